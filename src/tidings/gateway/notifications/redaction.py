@@ -11,7 +11,7 @@ import msgspec
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.notifications.states import SETTLED
-from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.id_spans import LOCK_SPAN, span_of
 from tidings.kit.broker.deadletters import DETAIL
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import first_id_at, now
@@ -111,7 +111,7 @@ async def redact(connection: Connection, ids: Sequence[UUID], *, erased: bool) -
     if not ids:
         return
     span = span_of(ids)
-    await connection.fetch(_LOCK, *span)
+    await connection.fetch(LOCK_SPAN, *span)
     await connection.execute(_NOTIFICATIONS, *span, now(), erased, ERASED)
     await connection.execute(_EVENTS, *span, erased)
     await connection.execute(_ATTACHMENTS, span.ids)
@@ -172,9 +172,6 @@ with ready as (
     delete from redactions_put_off where notification_id = any(array(select notification_id from ready))
 )
 select notification_id as id, there from ready
-"""
-_LOCK = """
-select from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
 """
 # Triggers make short rows whole, and remove the recipient's address (migrations/0038_recipients.sql).
 _NOTIFICATIONS = """

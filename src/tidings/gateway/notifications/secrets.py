@@ -17,7 +17,7 @@ from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import changed_edits, deleted
 from tidings.gateway.notifications.states import SETTLED
-from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.id_spans import LOCK_SPAN, span_of
 from tidings.kit.database import Connection, Database
 
 KEPT: Final = timedelta(hours=24)
@@ -65,7 +65,7 @@ class SecretsStore:
                 return 0
             # Notifications before dead letters, each by id: all code locks in this order.
             span = span_of(row["notification_id"] for row in due if row["notification_id"])
-            await connection.fetch(_LOCK, *span)
+            await connection.fetch(LOCK_SPAN, *span)
             letters = await connection.fetch(
                 _LETTERS, span.ids, [row["letter_id"] for row in due], list(Channel)
             )
@@ -94,9 +94,6 @@ union all
 (select notification_id, id from dead_letters where secrets_until <= now() and channel = any($2::text[])
     order by secrets_until limit $1)
 limit $1
-"""
-_LOCK = """
-select from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
 """
 _LETTERS = """
 select id, body, edits from dead_letters

@@ -13,7 +13,6 @@ from tidings.gateway.history.providers.client import ProviderReader
 from tidings.gateway.notifications.app import NotificationParts
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.accept.acceptance import Acceptance
-from tidings.gateway.sending.accept.api import Sending
 from tidings.gateway.sending.accept.client import ChannelServices
 from tidings.gateway.sending.accept.dry_runs import DryRuns
 from tidings.gateway.sending.accept.plain import PlainAccepts
@@ -21,7 +20,6 @@ from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.templates import TemplateChecks
-from tidings.gateway.sending.batches.api import BatchSending
 from tidings.gateway.sending.batches.dry_runs import DryBatches
 from tidings.gateway.sending.broadcasts.app import BroadcastParts, build_broadcasts
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
@@ -90,8 +88,8 @@ def build_sending(
         broadcasts=broadcasts,
         provides=[
             acceptance,
-            Sending(acceptance, dry_runs),
-            BatchSending(acceptance, DryBatches(dry_runs)),
+            dry_runs,
+            DryBatches(dry_runs),
             ScheduleStore(database),
             Planner(resolver),
             canceller,

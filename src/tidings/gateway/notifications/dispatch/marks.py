@@ -75,8 +75,7 @@ class QueuedMarks:
             except Exception:
                 # These marks are dropped, so that they do not block the others. A sweeper publishes them.
                 log.exception("marking_failed", count=len(due))
-            for notification_id in due:
-                self._waiting.pop(notification_id, None)
+            self.drop(due)
 
     def _due(self, moment: float) -> Sequence[UUID]:
         """The marks that are older than this time. They come first."""

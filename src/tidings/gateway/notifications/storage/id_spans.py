@@ -14,6 +14,9 @@ _NIL = UUID(int=0)
 GROUP_BITS = 0xFFFFF
 """The bits of an id that number all notifications of a request: 16 for each of up to 65,536 recipients."""
 
+LOCK_SPAN = """
+select from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
+"""
 ONLY_BY_INDEX = "set local enable_sort = off; set local enable_incremental_sort = off"
 """Makes PostgreSQL use the order of an index. Otherwise it might sort many rows."""
 

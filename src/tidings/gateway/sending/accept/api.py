@@ -1,6 +1,5 @@
 """`POST /v1/notifications`: sending one notification."""
 
-from dataclasses import dataclass
 from typing import Annotated, Any
 
 from litestar import Request, Response
@@ -71,14 +70,6 @@ def explain_size(request: Request[Any, Any, Any], _error: RequestEntityTooLarge)
     return render_problem(request, ContentTooLarge(message, code="body_too_large"))
 
 
-@dataclass(frozen=True, slots=True)
-class Sending:
-    """The dependencies of sending in one object, because Litestar starts a task for each of several."""
-
-    acceptance: Acceptance
-    dry_runs: DryRuns
-
-
 routes = Routes(PATH, guards=[requires(SCOPE)], tags=["notifications"])
 
 
@@ -95,7 +86,8 @@ routes = Routes(PATH, guards=[requires(SCOPE)], tags=["notifications"])
 async def send_notification(
     data: SkipValidation[JSONBody[NewNotification]],
     request: Request[Principal, None, State],
-    sending: NamedDependency[Sending],
+    acceptance: NamedDependency[Acceptance],
+    dry_runs: NamedDependency[DryRuns],
     idempotency_key: IdempotencyKey = None,
     *,
     dry_run: DryRunFlag = False,
@@ -110,9 +102,9 @@ async def send_notification(
     key = None if idempotency_key is None else read_key(idempotency_key)
     usage = usage_of(request)
     if dry_run or is_dry_run(request):
-        return Response(await sending.dry_runs.run(notification, key, request.user, usage), status_code=200)
+        return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)
     body = await request.body()
-    accepted, replayed = await sending.acceptance.accept(
+    accepted, replayed = await acceptance.accept(
         Submission(notification, key, request.user, usage, body=body if len(body) <= QUICK_BYTES else None)
     )
     return Response(accepted, status_code=202, headers=accepted_headers(accepted, replayed=replayed))

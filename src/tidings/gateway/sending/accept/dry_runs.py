@@ -3,6 +3,7 @@
 import asyncio
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from uuid import UUID
 
@@ -83,18 +84,13 @@ def _rank(outcome: ChannelOutlook | DryRun) -> tuple[int, datetime]:
     return _BEST_FIRST.index(outcome.would), outcome.until or _NEVER
 
 
+@dataclass(frozen=True, slots=True)
 class DryRuns:
     """Runs requests dry. A dry run counts against the limits on requests, and not on notifications."""
 
-    def __init__(
-        self,
-        resolver: RequestResolver,
-        keys: NotificationStore,
-        services: ChannelServices,
-    ) -> None:
-        self._resolver = resolver
-        self._keys = keys
-        self._services = services
+    resolver: RequestResolver
+    keys: NotificationStore
+    services: ChannelServices
 
     async def run(
         self,
@@ -115,7 +111,7 @@ class DryRuns:
         most = min(MOST_TRIED, MOST_TRIED_IN_BATCH // batch_size)
         try:
             key = key_of(request, idempotency_key)
-            with self._resolver.room() as room:
+            with self.resolver.room() as room:
                 return await self._run(
                     request, key, caller, usage, steps, batch_keys=batch_keys, room=room, most=most
                 )
@@ -136,7 +132,7 @@ class DryRuns:
     ) -> DryRun:
         """The outcome after the steps of `Acceptance`, in the same order."""
         fingerprint = await asyncio.to_thread(fingerprint_of, request, key)
-        earlier = await self._keys.receipt(caller.owner, key)
+        earlier = await self.keys.receipt(caller.owner, key)
         if earlier is not None:
             return _repeated(earlier, fingerprint)
         steps.append(ExplainedStep(step=Step.IDEMPOTENCY, verdict=Verdict.PASSED))
@@ -146,7 +142,7 @@ class DryRuns:
         elif limited := await _limited(in_one_form(named), request.channels, usage, steps):
             return limited
         try:
-            resolved = await self._resolver.resolve(
+            resolved = await self.resolver.resolve(
                 request, key, fingerprint, caller, batch_keys=batch_keys, room=room, dry_run=True
             )
         except Unavailable as error:
@@ -173,7 +169,7 @@ class DryRuns:
         if not resolved.is_event:
             steps += _waits(resolved.first_row)
         if resolved.claims:
-            holders = await self._keys.holders(resolved)
+            holders = await self.keys.holders(resolved)
             resolved = resolved.without(holders, "deduplicated")
             if not resolved.recipients:
                 earlier, is_other = next(iter(holders.values()))
@@ -215,7 +211,7 @@ class DryRuns:
 
     async def _outlook(self, row: NewRow, due: datetime | None, contact: Contact | None) -> ChannelOutlook:
         message, steps = _without_files(row.message)
-        found = await self._services.dry_run(message, due or now(), contact)
+        found = await self.services.dry_run(message, due or now(), contact)
         would, until = found.would, found.until
         if due is not None and would is Would.SEND:
             would, until = Would.WAIT, due

@@ -31,6 +31,10 @@ _MISSING = {
     ".webp": "image/webp",
     ".xlsx": f"{_OFFICE}.spreadsheetml.sheet",
 }
+# Only Python's own table, because the system's table differs between machines.
+_TYPES = mimetypes.MimeTypes()
+for _ending, _content_type in _MISSING.items():
+    _TYPES.add_type(_content_type, _ending)
 
 
 def content_type_of(filename: str) -> str:
@@ -40,17 +44,6 @@ def content_type_of(filename: str) -> str:
         return "application/gzip" if encoding == "gzip" else ANY_BYTES
     # MIME has special rules for attached emails (RFC 2046, section 5.2).
     return ANY_BYTES if guessed is None or guessed.startswith("message/") else guessed
-
-
-def _types() -> mimetypes.MimeTypes:
-    # Only Python's own table, because the system's table differs between machines.
-    types = mimetypes.MimeTypes()
-    for ending, content_type in _MISSING.items():
-        types.add_type(content_type, ending)
-    return types
-
-
-_TYPES = _types()
 
 
 Check = tuple[str, Callable[[str], object], str]

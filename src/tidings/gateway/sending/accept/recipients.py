@@ -158,7 +158,9 @@ class RecipientFinder:
             Unavailable: the user service is not responding.
         """
         contact = await _asked(self._users.contact(user_id), "the recipient's time zone")
-        return zone_in(_found(contact, user_id))
+        if contact is None:
+            raise _unknown(user_id)
+        return zone_in(contact)
 
     async def _find_by_user_id(self, name: str, caller: Principal, *, dry_run: bool) -> str:
         """The user in `user_id`. If the user service is not responding, the worker checks an id of ours."""
@@ -350,12 +352,6 @@ def _own_ids(request: NewNotification) -> list[tuple[str, To]]:
     return [
         (name, to) for to in named if to and (name := to.external_id if isinstance(to, Recipient) else to)
     ]
-
-
-def _found(contact: Contact | None, user_id: str) -> Contact:
-    if contact is None:
-        raise _unknown(user_id)
-    return contact
 
 
 def _unknown(user_id: str) -> Unprocessable:

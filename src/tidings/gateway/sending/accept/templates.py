@@ -97,20 +97,19 @@ class TemplateChecks:
 
     async def uses(self, template_id: str, name: str, version: int | None = None) -> bool:
         """Whether a `version` of a template, by default the newest, prints a variable on any channel."""
-        try:
-            template = await self._template(template_id, version, fresh=True)
-        except (RemoteUnavailable, RemoteProblem) as error:
-            raise _not_responding(error) from error
+        template = await self.compiled(template_id, version, fresh=True)
         return template is not None and any(name in names for names in template.variables.values())
 
-    async def compiled(self, template_id: str, version: int | None) -> CompiledTemplate | None:
+    async def compiled(
+        self, template_id: str, version: int | None, *, fresh: bool = False
+    ) -> CompiledTemplate | None:
         """A `version` of a template, archived or not, by default the newest; None if it does not exist.
 
         Raises:
             Unavailable: the template service is not responding, and the version is not cached.
         """
         try:
-            return await self._template(template_id, version, fresh=False)
+            return await self._template(template_id, version, fresh=fresh)
         except (RemoteUnavailable, RemoteProblem) as error:
             raise _not_responding(error) from error
 

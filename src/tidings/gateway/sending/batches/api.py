@@ -1,6 +1,5 @@
 """The public API for many notifications at once."""
 
-from dataclasses import dataclass
 from typing import Annotated, Any
 
 from litestar import Request, Response
@@ -47,14 +46,6 @@ def explain_size(request: Request[Any, Any, Any], _error: RequestEntityTooLarge)
     return render_problem(request, ContentTooLarge(message, code="body_too_large"))
 
 
-@dataclass(frozen=True, slots=True)
-class BatchSending:
-    """The dependencies of batches in one object."""
-
-    acceptance: Acceptance
-    dry_batches: DryBatches
-
-
 routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write")], tags=["notifications"])
 
 
@@ -76,7 +67,8 @@ routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write
 async def send_batch(
     data: SkipValidation[Annotated[NewBatch, examples.BATCH_BODY]],
     request: Request[Principal, None, State],
-    batches: NamedDependency[BatchSending],
+    acceptance: NamedDependency[Acceptance],
+    dry_batches: NamedDependency[DryBatches],
     idempotency_key: BatchKey = None,
     *,
     dry_run: DryRunFlag = False,
@@ -93,10 +85,10 @@ async def send_batch(
     batch = read_batch(data, None if idempotency_key is None else read_key(idempotency_key))
     usage = usage_of(request)
     if dry_run or is_dry_run(request):
-        return Response(await batches.dry_batches.run(batch, request.user, usage), status_code=200)
+        return Response(await dry_batches.run(batch, request.user, usage), status_code=200)
     size = len(await request.body())
     accept = accept_all_or_nothing if batch.all_or_nothing else accept_batch
-    return Response(await accept(batches.acceptance, batch, request.user, usage, size=size), status_code=202)
+    return Response(await accept(acceptance, batch, request.user, usage, size=size), status_code=202)
 
 
 routes.add_dry_run(

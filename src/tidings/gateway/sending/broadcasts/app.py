@@ -28,7 +28,6 @@ from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING, Bro
 from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHILE_RUNNING, BroadcastSender
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
-from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.database import Database
 from tidings.kit.jobs import Job
@@ -65,17 +64,16 @@ def build_broadcasts(
     watch = RefusalWatch(database, states)
     replacer = RevisionReplacer(database, canceller)
     retrier = BroadcastRetrier(database, states, resolver.recipients)
-    wakeups = BroadcastWakeups()
     jobs = [
         *(
             Job(name, step, due=due, wakeup=wakeup, waits=f"{name}_waits", failed=f"{name}_failed")
             for name, step, due, wakeup in (
-                ("broadcast_listing", lister.work, NEXT_LISTING, wakeups.add()),
-                ("broadcast_sending", sender.work, NEXT_SENDING, wakeups.add()),
-                ("broadcast_halting", halter.work, NEXT_HALTING, wakeups.add()),
+                ("broadcast_listing", lister.work, NEXT_LISTING, states.add_wakeup()),
+                ("broadcast_sending", sender.work, NEXT_SENDING, states.add_wakeup()),
+                ("broadcast_halting", halter.work, NEXT_HALTING, states.add_wakeup()),
                 ("broadcast_dry_run", dry_runs.work, NEXT_DRY_RUN, dry_runs.wakeup),
-                ("broadcast_replacing", replacer.work, NEXT_REPLACING, wakeups.add()),
-                ("broadcast_retrying", retrier.work, NEXT_RETRY, wakeups.add()),
+                ("broadcast_replacing", replacer.work, NEXT_REPLACING, states.add_wakeup()),
+                ("broadcast_retrying", retrier.work, NEXT_RETRY, states.add_wakeup()),
             )
         ),
         Job(
@@ -100,6 +98,5 @@ def build_broadcasts(
         counter,
         dry_runs,
         retrier,
-        wakeups,
     ]
     return BroadcastParts(jobs=jobs, provides=provides, needs=BroadcastNeeds(database), receivers=receivers)

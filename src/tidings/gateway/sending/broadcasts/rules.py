@@ -1,9 +1,10 @@
 """Decides when recipients get a broadcast, and calculates its progress."""
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from functools import cache, partial
 from hashlib import sha256
 from typing import Any, Final, NamedTuple
 from uuid import UUID
@@ -83,12 +84,7 @@ def recipient_lister(
 
     A local time has only passed if it was before `started_at`, however long sending takes.
     """
-    by_zone: dict[str | None, datetime | None] = {}
-
-    def due_in(zone: str | None) -> datetime | None:
-        if zone not in by_zone:
-            by_zone[zone] = due_in_zone(request, zone, started_at)
-        return by_zone[zone]
+    due_in = cache(partial(due_in_zone, request, started_at=started_at))
 
     def listed(member: AudienceMember) -> ListedRecipient:
         if member.address_key is None:
@@ -216,7 +212,5 @@ def _is_moving(counts: Counts) -> bool:
     return counts.get((PENDING, ""), 0) + untried(counts) > 0 and parked <= {Reason.QUIET_HOURS}
 
 
-def _total(
-    counts: Sequence[BroadcastCount], outcomes: Sequence[BroadcastOutcome] | set[BroadcastOutcome]
-) -> int:
+def _total(counts: Sequence[BroadcastCount], outcomes: Container[BroadcastOutcome]) -> int:
     return sum(one.count for one in counts if one.outcome in outcomes)

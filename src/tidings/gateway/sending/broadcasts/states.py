@@ -29,6 +29,7 @@ from tidings.kit.auth import Principal
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id, now
+from tidings.kit.jobs import Wakeup
 
 SCHEDULED: Final = BroadcastStatus.SCHEDULED
 RUNNING: Final = BroadcastStatus.RUNNING
@@ -72,6 +73,17 @@ class BroadcastStates:
     def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
         self._database = database
         self._recorder = recorder
+        self._wakeups: list[Wakeup] = []
+
+    def add_wakeup(self) -> Wakeup:
+        """The wake-up for one more job that a new or changed broadcast may need."""
+        self._wakeups.append(wakeup := Wakeup())
+        return wakeup
+
+    def wake(self) -> None:
+        """Start the work on a request's broadcast, which any gateway would otherwise find a moment later."""
+        for wakeup in self._wakeups:
+            wakeup.wake()
 
     async def create(self, planned: PlannedBroadcast, caller: Principal) -> tuple[StoredBroadcast, bool]:
         """Store a scheduled broadcast; the second value is False if an earlier request had the same key."""
@@ -111,11 +123,13 @@ class BroadcastStates:
             await self._record_callback(connection, broadcast_id)
         return True
 
-    async def request(self, transition: Transition, broadcast_id: UUID, caller: Principal) -> bool:
-        """Apply a caller's transition in a transaction of its own; returns whether the state allowed that."""
+    async def request(self, transition: Transition, broadcast_id: UUID, caller: Principal) -> None:
+        """Apply a caller's transition in a transaction of its own, if the state allows that."""
         because = BY_REQUEST if transition is PAUSE else None
         async with self._database.transaction() as connection:
-            return await self.apply(connection, transition, broadcast_id, actor=caller.owner, because=because)
+            done = await self.apply(connection, transition, broadcast_id, actor=caller.owner, because=because)
+        if done:
+            self.wake()
 
     async def pause_automatically(self, connection: Connection, broadcast_id: UUID, because: str) -> bool:
         """Pause a broadcast so that operators are alerted; returns whether its state allowed that."""

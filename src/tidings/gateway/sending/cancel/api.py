@@ -115,15 +115,13 @@ async def _others(
         return 0, []
     waiting = await canceller.cancel_many(NewCancels(group_id=found.group_id, dry_run=True), caller)
     left = waiting.left - (not found.settled)
+    if left <= 0:
+        return 0, []
     message = (
         f"Other notifications of the same request are still waiting: {left:,}. To cancel them, send "
         f'{{"group_id": "{found.group_id}"}} to POST /v1/notifications/cancel'
     )
-    return (
-        (left, [RequestWarning(code="others_still_wait", field="$", message=message)])
-        if left > 0
-        else (0, [])
-    )
+    return left, [RequestWarning(code="others_still_wait", field="$", message=message)]
 
 
 def _checked(wanted: NotificationFilter, caller: Principal) -> NotificationFilter:

@@ -30,33 +30,6 @@ class Selection:
     unknown: list[str]
 
 
-async def select(connection: Connection, wanted: NewCancels, caller: Principal) -> Selection:
-    """Select the notifications of a request in the transaction of `connection`, waiting ones first.
-
-    The amount of work is limited, however many are finished, because waiting ones are found by their state.
-    """
-    if wanted.filter is not None:
-        return await _select_by(connection, wanted.filter, wanted.before, caller)
-    condition, terms = _terms(wanted, caller)
-    # Rare and common names need different indexes, and a cached plan does not know which it has.
-    await connection.execute("set local plan_cache_mode = force_custom_plan")
-    rows = await connection.fetch(_WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS)
-    room = MAX_CANCELS - len(rows)
-    left = 0 if room else await _count(connection, condition, terms, MAX_CANCELS + MAX_LEFT) - MAX_CANCELS
-    if room and wanted.request_ids is not None:
-        rows += await connection.fetch(_SETTLED_NAMES, *terms, WAITING, room)
-    elif room and wanted.group_id is not None:
-        # The last request for a large group must not count those of the earlier requests again.
-        settled = await connection.fetch(_SETTLED_GROUP, *terms, WAITING, room + 1)
-        rows += settled if len(settled) <= room else []
-    unknown = []
-    if wanted.request_ids is not None:
-        met = {row["request_id"] for row in rows}
-        missing = await connection.fetch(_UNKNOWN, *terms)
-        unknown = [row["name"] for row in missing if row["name"] not in met]
-    return Selection([row["id"] for row in rows], left, unknown)
-
-
 def _terms(wanted: NewCancels, caller: Principal) -> tuple[str, tuple[object, bool, str | None]]:
     """The SQL condition for a request, with its values and the caller's restrictions."""
     if wanted.group_id is not None:
@@ -66,16 +39,6 @@ def _terms(wanted: NewCancels, caller: Principal) -> tuple[str, tuple[object, bo
     # Request ids belong to an API key, as idempotency keys do. Notification ids cannot be guessed, so they
     # need no such condition.
     return "request_id = any($1::text[])", (wanted.request_ids, caller.sandbox, owner_for(caller))
-
-
-async def count(connection: Connection, wanted: NewCancels, caller: Principal) -> int:
-    """Count the selected notifications that are waiting, up to 10,000."""
-    if wanted.filter is not None:
-        found = await _select_by(connection, wanted.filter, wanted.before, caller)
-        return min(len(found.ids) + found.left, MAX_LEFT)
-    condition, terms = _terms(wanted, caller)
-    await connection.execute("set local plan_cache_mode = force_custom_plan")
-    return await _count(connection, condition, terms, MAX_LEFT)
 
 
 async def _select_by(
@@ -176,14 +139,42 @@ class CancelStore:
         self._states = states
 
     async def select(self, wanted: NewCancels, caller: Principal) -> Selection:
-        """Select the notifications of a request: waiting ones first, then the oldest first."""
+        """Select the notifications of a request: waiting ones first, then the oldest first.
+
+        The amount of work is limited, however many are finished, because waiting ones are found by their state.
+        """
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
-            return await select(connection, wanted, caller)
+            if wanted.filter is not None:
+                return await _select_by(connection, wanted.filter, wanted.before, caller)
+            condition, terms = _terms(wanted, caller)
+            # Rare and common names need different indexes, and a cached plan does not know which it has.
+            await connection.execute("set local plan_cache_mode = force_custom_plan")
+            rows = await connection.fetch(_WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS)
+            room = MAX_CANCELS - len(rows)
+            most = MAX_CANCELS + MAX_LEFT
+            left = 0 if room else await _count(connection, condition, terms, most) - MAX_CANCELS
+            if room and wanted.request_ids is not None:
+                rows += await connection.fetch(_SETTLED_NAMES, *terms, WAITING, room)
+            elif room and wanted.group_id is not None:
+                # The last request for a large group must not count those of the earlier requests again.
+                settled = await connection.fetch(_SETTLED_GROUP, *terms, WAITING, room + 1)
+                rows += settled if len(settled) <= room else []
+            unknown = []
+            if wanted.request_ids is not None:
+                met = {row["request_id"] for row in rows}
+                missing = await connection.fetch(_UNKNOWN, *terms)
+                unknown = [row["name"] for row in missing if row["name"] not in met]
+            return Selection([row["id"] for row in rows], left, unknown)
 
     async def count(self, wanted: NewCancels, caller: Principal) -> int:
         """Count the selected notifications that are waiting, up to 10,000."""
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
-            return await count(connection, wanted, caller)
+            if wanted.filter is not None:
+                found = await _select_by(connection, wanted.filter, wanted.before, caller)
+                return min(len(found.ids) + found.left, MAX_LEFT)
+            condition, terms = _terms(wanted, caller)
+            await connection.execute("set local plan_cache_mode = force_custom_plan")
+            return await _count(connection, condition, terms, MAX_LEFT)
 
     async def cancel(
         self, ids: Sequence[UUID], barred: Collection[UUID], terms: CancelTerms

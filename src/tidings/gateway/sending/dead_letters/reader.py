@@ -32,6 +32,7 @@ class DeadLetterReader:
         """
         letter = await found(self._letters, letter_id, only_tests=only_tests)
         message = _message_in(letter)
+        replays = [await self._notifications.notification(one) for one in letter.summary.replayed_as]
         return DeadLetterDetail(
             **msgspec.structs.asdict(letter.summary),
             message=None if message is None else _shown(message),
@@ -39,7 +40,7 @@ class DeadLetterReader:
             edits=changed_edits(letter.edits, message, hidden) if message and letter.edits else letter.edits,
             revision=letter.revision,
             attempts=await self._attempts(letter.summary.notification_id),
-            replays=[one for key in letter.summary.replayed_as for one in await self._replay(key)],
+            replays=[msgspec.convert(one, ReplayedAs, from_attributes=True) for one in replays if one],
         )
 
     async def _attempts(self, notification_id: UUID | None) -> list[TimelineEvent]:
@@ -47,15 +48,6 @@ class DeadLetterReader:
             return []
         notification = await self._notifications.notification(notification_id)
         return [] if notification is None else notification.timeline
-
-    async def _replay(self, notification_id: UUID) -> list[ReplayedAs]:
-        one = await self._notifications.notification(notification_id)
-        if one is None:
-            return []
-        made = ReplayedAs(
-            id=one.id, status=one.status, settled=one.settled, reason=one.reason, accepted_at=one.accepted_at
-        )
-        return [made]
 
 
 def _shown(message: DeliveryMessage) -> DeliveryMessage:

@@ -115,13 +115,7 @@ class DeadLetterStore:
     ) -> list[DeadLetter]:
         """Matching dead letters, newest first, from the one that follows `before`."""
         where, values = conditions(wanted, only_tests=only_tests)
-        statement = _PAGE.format(
-            summary=_SUMMARY,
-            letters=LETTERS,
-            where=where,
-            before=len(values) + 1,
-            limit=len(values) + 2,
-        )
+        statement = _PAGE.format(where=where, before=len(values) + 1, limit=len(values) + 2)
         rows = await self._database.fetch(statement, *values, before, limit, limit=BACKGROUND_TIMEOUT)
         return [_summary(row) for row in rows]
 
@@ -130,7 +124,7 @@ class DeadLetterStore:
     ) -> list[DeadLetterGroup]:
         """Matching dead letters grouped by cause, the largest groups first."""
         where, values = conditions(wanted, only_tests=only_tests)
-        statement = _GROUPS.format(letters=LETTERS, where=where, limit=len(values) + 1)
+        statement = _GROUPS.format(where=where, limit=len(values) + 1)
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_WITHOUT_SORTING)
             rows = await connection.fetch(statement, *values, limit)
@@ -140,10 +134,9 @@ class DeadLetterStore:
         self, ids: Sequence[UUID], *, only_tests: bool, limit: float = DATABASE_TIMEOUT
     ) -> list[StoredDeadLetter]:
         """The existing dead letters with these ids."""
-        statement = _READ.format(summary=_SUMMARY, letters=LETTERS)
         async with self._database.transaction(limit=limit) as connection:
             await connection.execute(PLAN_ONCE)
-            rows = await connection.fetch(statement, list(ids), only_tests)
+            rows = await connection.fetch(_READ, list(ids), only_tests)
         return [_kept(row) for row in rows]
 
     async def edit(
@@ -229,9 +222,9 @@ _SUMMARY = """
     recorded_at, expires_at, edits is not null as edited, replayed_as, redacted_at,
     broadcast_of(notification_id) as broadcast_id
 """
-_PAGE = """
-select {summary} from {letters} where {where} and (${before}::uuid is null or id < ${before})
-order by id desc limit ${limit}
+_PAGE = f"""
+select {_SUMMARY} from {LETTERS} where {{where}} and (${{before}}::uuid is null or id < ${{before}})
+order by id desc limit ${{limit}}
 """
 # PostgreSQL expects as many groups as dead letters, so it would sort all of them first, which takes longer.
 _WITHOUT_SORTING = "set local enable_sort = off; set local enable_incremental_sort = off"
@@ -242,12 +235,12 @@ select {GROUP} as "group", reason, provider, template_id, cause, count(*) as cou
        count(*) filter (where cardinality(replayed_as) > 0) as replayed,
        min(recorded_at) as first_at, max(recorded_at) as last_at,
        max(id::text collate "C")::uuid as example_id
-from {{letters}} where {{where}}
+from {LETTERS} where {{where}}
 group by reason, provider, template_id, cause
 order by count desc, last_at desc limit ${{limit}}
 """
 _READ = f"""
-select {{summary}}, body, edits, revision, owner, status, address from {{letters}}
+select {_SUMMARY}, body, edits, revision, owner, status, address from {LETTERS}
 left join lateral (
     select owner, status, (message ->> 'sandbox')::boolean as is_test,
         {RECIPIENT.format(row="notifications")} ->> 'address' as address

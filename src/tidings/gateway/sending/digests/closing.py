@@ -77,33 +77,26 @@ class _Plan:
             self.alone += rest
 
 
+@dataclass(frozen=True, slots=True)
 class DigestCloser:
     """Closes digests. While the user service is down, they wait, because only it knows what was muted."""
 
-    def __init__(
-        self,
-        database: Database,
-        users: UsersClient,
-        states: NotificationStates,
-        dispatcher: NotificationDispatcher,
-        holds: DigestHolds,
-    ) -> None:
-        self._database = database
-        self._users = users
-        self._states = states
-        self._dispatcher = dispatcher
-        self._holds = holds
+    database: Database
+    users: UsersClient
+    states: NotificationStates
+    dispatcher: NotificationDispatcher
+    holds: DigestHolds
 
     async def close_due(self) -> bool:
         """Close some digests that are due; returns whether there were any."""
-        async with self._database.transaction(limit=CLOSING_TIMEOUT) as connection:
+        async with self.database.transaction(limit=CLOSING_TIMEOUT) as connection:
             due = await store.due_keys(connection)
         if not due:
             return False
-        contacts = dict(zip(due, await self._users.contacts(list(due.values())), strict=True))
-        categories = {one: await self._users.category(one) for one in set(map(category_of, due))}
-        holdings = {one: await self._holds.holding_in(one) for one in categories}
-        async with self._states.transaction(limit=CLOSING_TIMEOUT) as connection:
+        contacts = dict(zip(due, await self.users.contacts(list(due.values())), strict=True))
+        categories = {one: await self.users.category(one) for one in set(map(category_of, due))}
+        holdings = {one: await self.holds.holding_in(one) for one in categories}
+        async with self.states.transaction(limit=CLOSING_TIMEOUT) as connection:
             locked = await store.lock_due(connection, due)
             read = await store.already_seen(connection, [one for events in locked for one in events])
             plan = _Plan()
@@ -118,7 +111,7 @@ class DigestCloser:
             await store.hold_fallbacks(connection, ending, holdings)
             dispatches = await self._apply(connection, plan)
         for dispatch in dispatches:
-            self._dispatcher.hand_over(dispatch)
+            self.dispatcher.hand_over(dispatch)
         EVENTS.labels("digested").inc(sum(len(events) for _, events in plan.digests))
         EVENTS.labels("alone").inc(len(plan.alone))
         EVENTS.labels("left_out").inc(len(plan.left_out))
@@ -141,7 +134,7 @@ class DigestCloser:
             await store.reschedule(connection, dict.fromkeys(firsts, now()))
         if plan.alone:
             dispatches += await store.release(connection, plan.alone)
-        await self._states.finish(connection, _endings(plan.left_out, digest_ids), digests=digest_ids)
+        await self.states.finish(connection, _endings(plan.left_out, digest_ids), digests=digest_ids)
         return dispatches
 
 

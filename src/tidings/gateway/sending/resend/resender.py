@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
@@ -40,20 +41,14 @@ FAILED = {Status.FAILED, Status.DEAD_LETTERED}
 ARRIVED = {Status.SENT, Status.DELIVERED}
 
 
+@dataclass(frozen=True, slots=True)
 class Resender:
     """Rebuilds notifications, to show their content or to send them again."""
 
-    def __init__(
-        self,
-        store: ResendStore,
-        origins: Origins,
-        dispatcher: NotificationDispatcher,
-        channels: ChannelServices,
-    ) -> None:
-        self._store = store
-        self._origins = origins
-        self._dispatcher = dispatcher
-        self._channels = channels
+    store: ResendStore
+    origins: Origins
+    dispatcher: NotificationDispatcher
+    channels: ChannelServices
 
     async def content(self, notification_id: str, caller: Principal) -> NotificationContent:
         """The content of a notification, with dots for its secrets.
@@ -66,7 +61,7 @@ class Resender:
         """
         stored = await self._read(notification_id, caller)
         message = msgspec.structs.replace(hidden(stored.message, deleted=HIDDEN), address=stored.address)
-        content = await self._channels.content(message)
+        content = await self.channels.content(message)
         if stored.address is None:  # The user's address of today may not be the one that was used.
             content = msgspec.structs.replace(content, headers=[h for h in content.headers if h.name != "To"])
         return _without_address(content) if stored.message.secrets else content
@@ -94,7 +89,7 @@ class Resender:
         counted = await usage.count_notifications(message.user_id, [message.channel])
         row = None
         try:
-            message, claim = await self._origins.renew(
+            message, claim = await self.origins.renew(
                 Original(message, stored.address, stored.broadcast_id),
                 caller.senders,
                 # The repeat of a notification that has arrived can only be meant as a second one.
@@ -118,7 +113,7 @@ class Resender:
                 headers=trace_headers(),
                 replay_of=stored.message.notification_id,
             )
-            row = await self._store.repeat(Repeat(wanted, claim), copies, actor=caller.owner)
+            row = await self.store.repeat(Repeat(wanted, claim), copies, actor=caller.owner)
         finally:
             if row is None:
                 counted.refund()
@@ -126,11 +121,11 @@ class Resender:
             text = "An attachment of this notification was deleted. Send a new notification"
             raise Conflict(text, code="content_lost")
         if row.send_at is None:
-            self._dispatcher.hand_over(Dispatch.of(row))
+            self.dispatcher.hand_over(Dispatch.of(row))
         return fresh.notification_id
 
     async def _read(self, notification_id: str, caller: Principal) -> StoredNotification:
-        stored = await self._store.read(NOTIFICATION.id_of(notification_id), only_tests=caller.sandbox)
+        stored = await self.store.read(NOTIFICATION.id_of(notification_id), only_tests=caller.sandbox)
         found = NOTIFICATION.found(stored, notification_id)
         if found.redacted_at is not None:
             raise Gone(

@@ -47,17 +47,7 @@ class ResendStore:
     async def read(self, notification_id: UUID, *, only_tests: bool) -> StoredNotification | None:
         """A whole notification; None if it does not exist, or if `only_tests` excludes it."""
         row = await self._database.fetchrow(_READ, notification_id, only_tests)
-        if row is None:
-            return None
-        message = msgspec.convert(row["message"], DeliveryMessage)
-        return StoredNotification(
-            message,
-            row["owner"],
-            Status(row["status"]),
-            row["redacted_at"],
-            row["address"],
-            row["broadcast_id"],
-        )
+        return None if row is None else msgspec.convert(dict(row), StoredNotification)
 
     async def repeat(self, repeat: Repeat, copies: Mapping[UUID, UUID], *, actor: str) -> NewRow | None:
         """Commit a repeat with copies of its files; None if a file was deleted.

@@ -5,6 +5,7 @@ converted to UTC. The exception are hourly rules that name no hours of the day. 
 because that is what durations in hours mean in the standard (section 3.3.6).
 """
 
+from calendar import monthrange
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
@@ -18,7 +19,6 @@ from tidings.kit.wall_clock import moment_of
 HORIZON = timedelta(days=5 * 366)
 """How far to search. A rule without an occurrence in this time counts as ended."""
 
-_DAY = timedelta(days=1)
 _WEEK = timedelta(days=7)
 _HOUR = timedelta(hours=1)
 
@@ -262,8 +262,7 @@ def _days_in_year(day: date) -> int:
 
 
 def _days_in_month(day: date) -> int:
-    period = day.year * 12 + day.month
-    return (_first_of_month(period) - _DAY).day
+    return monthrange(day.year, day.month)[1]
 
 
 def _week_number_in(rule: Rule, day: date) -> bool:

@@ -16,7 +16,7 @@ from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.schedules.occurrences import Occurrence
 from tidings.gateway.sending.schedules.store import ordered_fields
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.ids import now
 
 MOST_REFUSALS = 3
@@ -91,6 +91,13 @@ class ScheduleStep:
             return ScheduleStatus.ENDED
         return ScheduleStatus.PAUSED if self.refusals >= MOST_REFUSALS else ScheduleStatus.ACTIVE
 
+    @property
+    def paused_because(self) -> str | None:
+        if self.status is not ScheduleStatus.PAUSED or self.problem is None:
+            return None
+        last = f"{self.problem.code}: {self.problem.detail}"
+        return f"{MOST_REFUSALS} occurrences in a row were refused, the last with {last}"
+
 
 class DueScheduleStore:
     """Due schedules, and their notifications."""
@@ -116,7 +123,9 @@ class DueScheduleStore:
             await add_notifications(connection, [row for one in fitting for row in one.rows])
             await connection.executemany(_MOVE_ON, [_columns(one) for one in fitting])
             for one in fitting:
-                await _record_pause(connection, one)
+                if one.paused_because:
+                    detail = {"because": one.paused_because}
+                    await record_audit(connection, "gateway", "schedule.paused", str(one.schedule.id), detail)
         return fitting
 
 
@@ -130,14 +139,13 @@ def _fits(leased: DueSchedule, row: asyncpg.Record | None) -> bool:
 def _columns(step: ScheduleStep) -> list[Any]:
     active = step.status is ScheduleStatus.ACTIVE
     local, at = step.following if step.following is not None and active else (None, None)
-    because = _because(step.problem) if step.status is ScheduleStatus.PAUSED and step.problem else None
     return [
         step.schedule.id,
         step.zone,
         local,
         at,
         step.status,
-        because,
+        step.paused_because,
         int(bool(step.rows)),
         step.skipped + int(step.problem is not None),
         step.refusals,
@@ -145,18 +153,6 @@ def _columns(step: ScheduleStep) -> list[Any]:
         now(),
         step.began_at,
     ]
-
-
-def _because(problem: ScheduleProblem) -> str:
-    return (
-        f"{MOST_REFUSALS} occurrences in a row were refused, the last with {problem.code}: {problem.detail}"
-    )
-
-
-async def _record_pause(connection: Connection, step: ScheduleStep) -> None:
-    if step.status is ScheduleStatus.PAUSED and step.problem is not None:
-        detail = {"because": _because(step.problem)}
-        await record_audit(connection, "gateway", "schedule.paused", str(step.schedule.id), detail)
 
 
 _LEASE_DUE = """

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+import msgspec
+
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.kit.database import Database
 
@@ -39,21 +41,12 @@ class MonitoringStore:
     async def waits(self) -> list[Wait]:
         """The longest wait of each priority among notifications that wait for their first attempt."""
         rows = await self._database.fetch(_WAITS, OLDEST, list(Priority))
-        return [Wait(Channel(row["channel"]), Priority(row["priority"]), row["seconds"]) for row in rows]
+        return [msgspec.convert(dict(row), Wait) for row in rows]
 
     async def held(self) -> list[HeldWait]:
         """The longest wait of each priority, state and reason, for notifications on hold or being retried."""
         rows = await self._database.fetch(_HELD, OLDEST, list(Reason))
-        return [
-            HeldWait(
-                Channel(one["channel"]),
-                Priority(one["priority"]),
-                one["seconds"],
-                one["status"],
-                one["reason"],
-            )
-            for one in rows
-        ]
+        return [msgspec.convert(dict(row), HeldWait) for row in rows]
 
     async def callbacks_fail_for(self) -> float:
         """Seconds since the first failure of the callback endpoint that has failed longest; 0 without one."""

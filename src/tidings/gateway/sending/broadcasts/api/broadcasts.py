@@ -39,7 +39,6 @@ from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, fingerp
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore
 from tidings.gateway.sending.broadcasts.states import ONGOING, PAUSE, RESUME, STOP, BroadcastStates, has_ended
 from tidings.gateway.sending.broadcasts.store import BroadcastStore, StoredBroadcast
-from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
@@ -131,7 +130,6 @@ async def send_broadcast(
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
     broadcast_states: States,
-    broadcast_wakeups: NamedDependency[BroadcastWakeups],
     audience_counter: NamedDependency[AudienceCounter],
     idempotency_key: Key = None,
 ) -> Response[Broadcast | BroadcastPlan]:
@@ -156,7 +154,7 @@ async def send_broadcast(
         planned = await broadcast_planner.plan(data, key, request.user)
         earlier, added = await broadcast_states.create(planned, request.user)
         if added:
-            broadcast_wakeups.wake()
+            broadcast_states.wake()
             return _accepted(earlier.broadcast, request.user)
     _check_repeated(earlier, data, key)
     return _accepted(earlier.broadcast, request.user, replayed=True)
@@ -289,19 +287,14 @@ async def list_broadcast_recipients(
     errors={409: ENDED},
 )
 async def pause_broadcast(
-    broadcast_id: IdInPath,
-    request: AuthenticatedRequest,
-    broadcasts: Store,
-    broadcast_states: States,
-    broadcast_wakeups: NamedDependency[BroadcastWakeups],
+    broadcast_id: IdInPath, request: AuthenticatedRequest, broadcasts: Store, broadcast_states: States
 ) -> Broadcast:
     """Stops sending within a few seconds, until you resume the broadcast. Pausing it twice is not an error.
 
     Waiting notifications are cancelled. Their recipients get new ones when you resume the broadcast.
     """
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
-    if await broadcast_states.request(PAUSE, found.id, request.user):
-        broadcast_wakeups.wake()
+    await broadcast_states.request(PAUSE, found.id, request.user)
     return await _going_on(broadcasts, broadcast_id, request.user)
 
 
@@ -319,14 +312,12 @@ async def resume_broadcast(
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
     broadcast_states: States,
-    broadcast_wakeups: NamedDependency[BroadcastWakeups],
 ) -> Broadcast:
     """Continues with the recipients who have not got the notification yet."""
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if request.user.senders and (message := await broadcasts.message(found.id)):
         await broadcast_planner.check_sender(message, request.user)
-    if await broadcast_states.request(RESUME, found.id, request.user):
-        broadcast_wakeups.wake()
+    await broadcast_states.request(RESUME, found.id, request.user)
     return await _going_on(broadcasts, broadcast_id, request.user)
 
 
@@ -338,16 +329,11 @@ async def resume_broadcast(
     errors={409: "`broadcast_ended`: It has already finished"},
 )
 async def stop_broadcast(
-    broadcast_id: IdInPath,
-    request: AuthenticatedRequest,
-    broadcasts: Store,
-    broadcast_states: States,
-    broadcast_wakeups: NamedDependency[BroadcastWakeups],
+    broadcast_id: IdInPath, request: AuthenticatedRequest, broadcasts: Store, broadcast_states: States
 ) -> Broadcast:
     """Stops a broadcast permanently, and cancels waiting notifications. Stopping it twice is not an error."""
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
-    if await broadcast_states.request(STOP, found.id, request.user):
-        broadcast_wakeups.wake()
+    await broadcast_states.request(STOP, found.id, request.user)
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if found.status is BroadcastStatus.FINISHED:
         raise Conflict(f"The broadcast {broadcast_id} has already finished", code="broadcast_ended")

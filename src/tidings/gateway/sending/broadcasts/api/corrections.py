@@ -21,7 +21,7 @@ from tidings.gateway.sending.broadcasts.api.broadcasts import (
 from tidings.gateway.sending.broadcasts.corrections.editing import BroadcastEditor
 from tidings.gateway.sending.broadcasts.corrections.retrying import BroadcastRetrier
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
-from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups
+from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.examples import example_of
@@ -55,7 +55,7 @@ async def edit_broadcast(
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_editor: NamedDependency[BroadcastEditor],
-    broadcast_wakeups: NamedDependency[BroadcastWakeups],
+    broadcast_states: NamedDependency[BroadcastStates],
 ) -> Broadcast:
     """Changes the notification, the speed or the name, for the recipients who have not got the broadcast.
 
@@ -64,7 +64,7 @@ async def edit_broadcast(
     """
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     await broadcast_editor.edit(found.id, data, request.user)
-    broadcast_wakeups.wake()
+    broadcast_states.wake()
     return shown_to(await find_broadcast(broadcasts, broadcast_id, request.user), request.user)
 
 
@@ -82,7 +82,7 @@ async def retry_broadcast(
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
     broadcast_retrier: NamedDependency[BroadcastRetrier],
-    broadcast_wakeups: NamedDependency[BroadcastWakeups],
+    broadcast_states: NamedDependency[BroadcastStates],
     dry_run: DryRunFlag = False,
 ) -> BroadcastRetry:
     """Sends the current revision to the recipients who failed, unless they may have it or cannot get it.
@@ -95,7 +95,7 @@ async def retry_broadcast(
     if dry_run or is_dry_run(request):
         return await broadcast_retrier.count(found.id)
     started = await broadcast_retrier.start(found.id, actor=request.user.owner)
-    broadcast_wakeups.wake()
+    broadcast_states.wake()
     return started
 
 

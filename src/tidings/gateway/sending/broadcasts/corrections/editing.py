@@ -12,9 +12,8 @@ from tidings.contracts.broadcasts import BroadcastStatus, NewBroadcast
 from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.sending.accept.fingerprints import storable
-from tidings.gateway.sending.broadcasts.corrections.retrying import check_can_send
+from tidings.gateway.sending.broadcasts.corrections.retrying import read_sendable
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, check_warm_up
-from tidings.gateway.sending.broadcasts.states import has_ended
 from tidings.gateway.sending.broadcasts.store import ordered_like, stored_request
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.auth import Principal
@@ -132,10 +131,7 @@ def _version(
 
 
 async def _editable(source: Database | Connection, statement: str, broadcast_id: UUID) -> _Editable:
-    row = await source.fetchrow(statement, broadcast_id)
-    if row is None:
-        raise has_ended(broadcast_id, "deleted")
-    check_can_send(broadcast_id, row["status"], is_redacted=row["is_redacted"])
+    row = await read_sendable(source, statement, broadcast_id)
     if row["status"] == BroadcastStatus.RUNNING:
         message = f"The broadcast {broadcast_id} is running. Pause it, change it, and then resume it"
         raise Conflict(message, code="broadcast_running")

@@ -17,11 +17,11 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warm_up import MAX_LIMIT, WarmUp
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.broadcasts.addresses import settle_addresses
-from tidings.gateway.sending.broadcasts.corrections.retrying import FAILURES, check_can_send
+from tidings.gateway.sending.broadcasts.corrections.retrying import FAILURES, read_sendable
 from tidings.gateway.sending.broadcasts.recipients import MAY_REACH, SENT_OR_WAITING
 from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
-from tidings.gateway.sending.broadcasts.states import has_ended, reopen
+from tidings.gateway.sending.broadcasts.states import reopen
 from tidings.gateway.sending.broadcasts.warm_up import SKIPPED_STATES, keep_used, read_room
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
@@ -183,11 +183,7 @@ async def admit(
 
 
 async def _read(source: Database | Connection, broadcast_id: UUID) -> _Broadcast:
-    row = await source.fetchrow(_READ, broadcast_id)
-    if row is None:
-        raise has_ended(broadcast_id, "deleted")
-    check_can_send(broadcast_id, row["status"], is_redacted=not row["message"])
-    return msgspec.convert(dict(row), _Broadcast)
+    return msgspec.convert(dict(await read_sendable(source, _READ, broadcast_id)), _Broadcast)
 
 
 def _corrected(broadcast_id: UUID, rest: str) -> Conflict:
@@ -197,6 +193,7 @@ def _corrected(broadcast_id: UUID, rest: str) -> Conflict:
 _READ = """
 select id, status, revision, message, request -> 'per_second' as per_second, request -> 'warm_up' as warm_up,
     request ->> 'once_per' as once_per, greatest(due_at, clock_timestamp()) as next_at,
+    message = '{}' as is_redacted,
     (select max(replaced_at) from broadcast_revisions where broadcast_id = $1) as corrected_at
 from broadcasts where id = $1
 """

@@ -8,12 +8,14 @@ from collections import Counter
 from typing import Final, NamedTuple
 from uuid import UUID
 
+import asyncpg
+
 from tidings.contracts.broadcast_changes import FINAL_REASONS, BroadcastRetry
 from tidings.contracts.broadcasts import OUTCOMES, BroadcastOutcome, BroadcastStatus
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.id_spans import LOCK_SPAN, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.broadcasts.counts import change_counts, counts_of
@@ -83,7 +85,7 @@ class BroadcastRetrier:
         """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
-            await _check(connection, _READ, broadcast_id)
+            await read_sendable(connection, _READ, broadcast_id)
             counts = await counts_of(connection, broadcast_id)
             rows = await _failed(connection, broadcast_id, _FIRST, _LAST, limit=MOST_CHECKED)
         rows = await self._without_old_bounces(rows)
@@ -111,7 +113,7 @@ class BroadcastRetrier:
         if counted.recipients:
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
                 await connection.execute(BY_KEY)
-                await _check(connection, _LOCK, broadcast_id)
+                await read_sendable(connection, _LOCK, broadcast_id)
                 await self._states.apply(connection, REOPEN, broadcast_id)
                 (retry,) = await connection.fetch(_START, broadcast_id, FAILURES, new_id())
                 await self._step(connection, _Retry(*retry))
@@ -133,7 +135,7 @@ class BroadcastRetrier:
         found = [] if is_stopped else await _failed(connection, broadcast_id, after, up_to, limit=BATCH)
         if ids := [one.id for one in await self._without_old_bounces(found) if not one.obstacle]:
             with_repeats = [*ids, *await connection.fetchval(_THEIR_REPEATS, ids)]
-            await connection.execute(_LOCK_NOTIFICATIONS, *span_of(with_repeats))
+            await connection.execute(LOCK_SPAN, *span_of(with_repeats))
             await connection.execute(_LOCK_LETTERS, with_repeats)
             # A replay or a late receipt may have come before the locks.
             again = await _failed(connection, broadcast_id, after, found[-1].id, limit=BATCH)
@@ -163,24 +165,19 @@ class BroadcastRetrier:
             await self._states.apply(connection, REOPEN, broadcast_id)
 
 
-async def _check(connection: Connection, statement: str, broadcast_id: UUID) -> None:
-    row = await connection.fetchrow(statement, broadcast_id)
-    if row is None:
-        raise has_ended(broadcast_id, "deleted")
-    check_can_send(broadcast_id, row["status"], is_redacted=row["is_redacted"])
-
-
-def check_can_send(broadcast_id: UUID, status: str, *, is_redacted: bool) -> None:
-    """Check that at least a retry could send a broadcast.
+async def read_sendable(source: Database | Connection, statement: str, broadcast_id: UUID) -> asyncpg.Record:
+    """Read a broadcast that at least a retry could send. `statement` selects `status` and `is_redacted`.
 
     Raises:
         Conflict: `broadcast_ended` or `redacted_broadcast`.
     """
-    if status == BroadcastStatus.STOPPED:
-        raise has_ended(broadcast_id, status)
-    if is_redacted:
+    row = await source.fetchrow(statement, broadcast_id)
+    if row is None or row["status"] == BroadcastStatus.STOPPED:
+        raise has_ended(broadcast_id, row["status"] if row else "deleted")
+    if row["is_redacted"]:
         message = f"The content of the broadcast {broadcast_id} has been deleted. Send another broadcast"
         raise Conflict(message, code="redacted_broadcast")
+    return row
 
 
 def _same_content(failures: Counter[str]) -> RequestWarning:
@@ -256,9 +253,6 @@ _THEIR_REPEATS = f"""
 select array(select again.id from unnest($1::uuid[]) as n (id) cross join lateral {REPEATS} as again)
 """  # noqa: S608 - a constant of ours
 # Notifications are locked before dead letters, as in erasures. A replay only locks its dead letter.
-_LOCK_NOTIFICATIONS = """
-select from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
-"""
 _LOCK_LETTERS = "select from dead_letters where notification_id = any($1::uuid[]) order by id for update"
 # Rows that an erasure has locked are left out, because the erasure removes their users. All rows exist, so
 # nothing is inserted. The dead letters are deleted, also those of failed repeats, because a replay would now

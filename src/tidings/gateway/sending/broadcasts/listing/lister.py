@@ -82,16 +82,13 @@ class AudienceLister:
             if not isinstance(error, RemoteProblem) or error.code != UNKNOWN_AUDIENCE:
                 log.warning("audience_waits", broadcast_id=str(part.id), error=str(error))
                 return False
-            await self._refuse(part.id, error)
+            because = f"Cannot read the audience: {error.problem.detail}"
+            async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+                await self._states.pause_automatically(connection, part.id, because)
             return True
         lister = recipient_lister(request, part.planned_start)
         await self._add(part.id, part.listed_after, found, [lister(one) for one in found.people])
         return True
-
-    async def _refuse(self, broadcast_id: UUID, refused: RemoteProblem) -> None:
-        because = f"Cannot read the audience: {refused.problem.detail}"
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            await self._states.pause_automatically(connection, broadcast_id, because)
 
     async def _add(
         self, broadcast_id: UUID, after: UUID | None, found: AudienceSlice, listed: Sequence[ListedRecipient]

@@ -4,6 +4,7 @@ After a pause, a trigger marks their recipients as due again (migrations/0028_br
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 from uuid import UUID
 
@@ -28,33 +29,31 @@ _REASONS: Final[Mapping[BroadcastStatus, str]] = {
 }
 
 
+@dataclass(frozen=True, slots=True)
 class BroadcastHalter:
     """Works on broadcasts that were paused or stopped."""
 
-    def __init__(
-        self, database: Database, canceller: Canceller, ending: BroadcastEnding, states: BroadcastStates
-    ) -> None:
-        self._database = database
-        self._states = states
-        self._canceller = canceller
-        self._ending = ending
+    database: Database
+    canceller: Canceller
+    ending: BroadcastEnding
+    states: BroadcastStates
 
     async def work(self) -> bool:
         """Cancel the waiting notifications of a broadcast; returns whether any broadcast was due."""
-        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
+        row = await self.database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
         if row is None:
             return False
         status = BroadcastStatus(row["status"])
-        rows = await self._database.fetch(_UNSENT, row["id"], WAITING, limit=BACKGROUND_TIMEOUT)
+        rows = await self.database.fetch(_UNSENT, row["id"], WAITING, limit=BACKGROUND_TIMEOUT)
         ids = [one["id"] for one in rows]
-        await self._canceller.cancel_queued(ids, _REASONS[status])
+        await self.canceller.cancel_queued(ids, _REASONS[status])
         if status is BroadcastStatus.STOPPED:  # after a pause, nothing would replace them
-            await self._canceller.stop_retries(ids)
+            await self.canceller.stop_retries(ids)
         await self._settle(row["id"], status)
         return True
 
     async def _settle(self, broadcast_id: UUID, status: BroadcastStatus) -> None:
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self.database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             locked = await connection.fetchrow(_LOCK, broadcast_id)
             if locked is None or locked["status"] != status:
                 return
@@ -62,9 +61,9 @@ class BroadcastHalter:
             if untried(counts) + held(counts):
                 await connection.execute(_LOOK_AGAIN, broadcast_id, AGAIN_SECONDS)
             elif status is BroadcastStatus.STOPPED:
-                await self._states.apply(connection, SETTLE, broadcast_id)
+                await self.states.apply(connection, SETTLE, broadcast_id)
             elif locked["complete"] and not unfinished(counts):
-                await self._ending.step(connection, broadcast_id, counts)
+                await self.ending.step(connection, broadcast_id, counts)
             else:
                 await connection.execute("update broadcasts set due_at = null where id = $1", broadcast_id)
 
