@@ -12,7 +12,7 @@ from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.upkeep.monitoring.gauges import HEALTH_TIMEOUT, gauge_readings
 from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, ErasureFollower, HistoryErasures
-from tidings.gateway.upkeep.retention.worker import RetentionTerms, RetentionWorker
+from tidings.gateway.upkeep.retention.worker import RetentionWorker
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.jobs import Job
 
@@ -22,7 +22,7 @@ async def build_upkeep(
 ) -> Parts:
     """Create the partitions that are missing, before anything is written to them."""
     settings, database = connections.settings, connections.database
-    retention = RetentionWorker(database, RetentionTerms.of(settings))
+    retention = RetentionWorker(database, settings)
     await retention.make_partitions()
     users = UsersClient(connections.services()["users"])
     history = HistoryErasures(database, notifications.states, ledger)

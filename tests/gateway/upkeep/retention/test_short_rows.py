@@ -83,7 +83,7 @@ async def test_shared_part_lasts_as_long_as_its_rows(opened, stored, world, data
         await world.users.http.delete(f"/users/{sent.users[0]}")
         await gateway.run("receive_erasures", "apply_erasures")
         await stored.connection.execute("delete from broadcasts")
-        assert await RetentionStore(database).remove_shared_parts(tomorrow, limit=10) == 0
+        assert await RetentionStore(database).remove("shared_parts", tomorrow, limit=10) == 0
         assert (await gateway.get(other)).json() == before
         matches = await gateway.post("/v1/notifications/search", json={"text": NAMES[0]})
         assert matches.json()["notifications"] == []

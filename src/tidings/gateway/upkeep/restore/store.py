@@ -1,8 +1,9 @@
 """SQL that holds back the work in a restored database, which may have been done or stopped since."""
 
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Final
+from typing import Final, TypeVar
 
 from tidings.contracts.broadcasts import Broadcast, BroadcastStatus
 from tidings.contracts.cancels import MAX_CANCELS
@@ -28,6 +29,7 @@ CANCELLING: Final = CancelTerms(
 )
 PAGE: Final = 1_000
 STEPS_AT_ONCE: Final = 5_000
+_Work = TypeVar("_Work", Broadcast, Schedule)
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,9 +62,10 @@ async def hold_work(database: Database) -> HeldWork:
     await leave_out_restored_steps(database)
     async with database.connection() as connection:
         overdue, newest = await connection.fetchval(_OVERDUE), await connection.fetchval(_NEWEST)
+    paused = await _read_all(ScheduleStore(database).page, status=ScheduleStatus.PAUSED, template_id=None)
     return HeldWork(
-        broadcasts=await _paused_broadcasts(BroadcastStore(database)),
-        schedules=await _held_schedules(ScheduleStore(database)),
+        broadcasts=await _read_all(BroadcastStore(database).page, status=BroadcastStatus.PAUSED),
+        schedules=[one for one in paused if one.paused_because == BECAUSE],
         overdue=overdue,
         gateway_runs=gateway_runs,
         newest_accepted_at=newest,
@@ -85,26 +88,11 @@ async def _cancel_unsent(database: Database, recorder: CallbackRecorder) -> None
         await store.cancel(some, set(some), CANCELLING)
 
 
-async def _paused_broadcasts(store: BroadcastStore) -> list[Broadcast]:
-    found: list[Broadcast] = []
-    while page := await store.page(
-        None, status=BroadcastStatus.PAUSED, before=found[-1].id if found else None, limit=PAGE
-    ):
+async def _read_all(read_page: Callable[..., Awaitable[list[_Work]]], **filters: object) -> list[_Work]:
+    found: list[_Work] = []
+    while page := await read_page(None, before=found[-1].id if found else None, limit=PAGE, **filters):
         found += page
     return found
-
-
-async def _held_schedules(store: ScheduleStore) -> list[Schedule]:
-    found: list[Schedule] = []
-    while page := await store.page(
-        None,
-        status=ScheduleStatus.PAUSED,
-        template_id=None,
-        before=found[-1].id if found else None,
-        limit=PAGE,
-    ):
-        found += page
-    return [one for one in found if one.paused_because == BECAUSE]
 
 
 _GATEWAY_RUNS = """

@@ -1,25 +1,15 @@
 """SQL that deletes old rows individually if a whole partition cannot be dropped."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
 
 from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.upkeep.retention.partitions import Partition
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import Database
 from tidings.kit.ids import first_id_at
 
 BATCH_TIMEOUT = 30.0
-
-
-@dataclass(frozen=True, slots=True)
-class Removal:
-    """A batch's number of deleted rows, and the id after which to continue (None: finished)."""
-
-    count: int
-    after: UUID | None
 
 
 class RetentionStore:
@@ -30,58 +20,24 @@ class RetentionStore:
 
     async def remove_settled(
         self, partition: Partition, *, older_than: datetime, after: UUID, limit: int
-    ) -> Removal:
-        """Delete the next finished notifications of a partition that have not changed since then."""
+    ) -> list[UUID]:
+        """Delete the next finished notifications of a partition, unchanged since then; returns their ids."""
         statement = _TAKE.format(table=f"notifications_{partition.suffix}")
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             end = first_id_at(older_than)
             rows = await connection.fetch(statement, after, end, SETTLED, older_than, limit)
             ids = [row["id"] for row in rows]
             if ids:
-                await _delete(connection, ids)
-        return Removal(len(ids), ids[-1] if len(ids) == limit else None)
+                span = span_of(ids)
+                await connection.execute(_DELETE_EVENTS, *span)
+                await connection.execute(_DELETE, *span)
+        return ids
 
-    async def remove_attachments(self, older_than: datetime, *, limit: int) -> int:
-        """Delete files of deleted notifications, unless a dead letter may still need them."""
-        return await self._remove(_ATTACHMENTS, first_id_at(older_than), limit)
-
-    async def remove_dead_letters(self, older_than: datetime, *, limit: int) -> int:
-        """Delete dead letters that were recorded before a time."""
-        return await self._remove(_DEAD_LETTERS, first_id_at(older_than), limit)
-
-    async def remove_replay_jobs(self, older_than: datetime, *, limit: int) -> int:
-        """Delete replay jobs that ended before a time."""
-        return await self._remove(_REPLAY_JOBS, older_than, limit)
-
-    async def remove_past_removals(self, older_than: datetime, *, limit: int) -> int:
-        """Delete removals from topics that are older than a time, and than every notification."""
-        return await self._remove(_PAST_REMOVALS, first_id_at(older_than), limit)
-
-    async def remove_schedules(self, older_than: datetime, *, limit: int) -> int:
-        """Delete schedules that ended before a time."""
-        return await self._remove(_SCHEDULES, older_than, limit)
-
-    async def remove_recipients(self, older_than: datetime, *, limit: int) -> int:
-        """Delete the recipients of broadcasts that ended before a time."""
-        return await self._remove(_RECIPIENTS, older_than, limit)
-
-    async def remove_broadcasts(self, older_than: datetime, *, limit: int) -> int:
-        """Delete broadcasts that ended before a time and have no more recipients."""
-        return await self._remove(_BROADCASTS, older_than, limit)
-
-    async def remove_shared_parts(self, older_than: datetime, *, limit: int) -> int:
-        """Delete what notifications of that age shared, once all of them are deleted or redacted."""
-        return await self._remove(_SHARED_PARTS, first_id_at(older_than), limit)
-
-    async def _remove(self, statement: str, older_than: UUID | datetime, limit: int) -> int:
+    async def remove(self, table: str, older_than: datetime, *, limit: int) -> int:
+        """Delete the next rows of a table that were recorded or ended before a time; returns how many."""
+        bound = first_id_at(older_than) if table in _BY_ID else older_than
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            return len(await connection.fetch(statement, older_than, limit))
-
-
-async def _delete(connection: Connection, ids: Sequence[UUID]) -> None:
-    span = span_of(ids)
-    await connection.execute(_DELETE_EVENTS, *span)
-    await connection.execute(_DELETE, *span)
+            return len(await connection.fetch(_BY_ID.get(table) or _BY_TIME[table], bound, limit))
 
 
 _TAKE = """
@@ -93,6 +49,7 @@ _DELETE_EVENTS = """
 delete from events where notification_id = any($1::uuid[]) and notification_id between $2 and $3
 """
 _DELETE = "delete from notifications where id = any($1::uuid[]) and id between $2 and $3"
+# The files of deleted notifications stay while a dead letter may still need them.
 _ATTACHMENTS = """
 delete from attachments where id = any(array(
     select id from attachments a
@@ -123,6 +80,7 @@ delete from replay_jobs where id = any(array(
 ))
 returning 1
 """
+# A removal from a topic stays until it is older than every notification.
 _PAST_REMOVALS = """
 delete from past_removals where ctid = any(array(
     select ctid from past_removals
@@ -145,7 +103,8 @@ delete from broadcast_recipients where ctid = any(array(
 ))
 returning 1
 """
-# A part only gets notifications in the transaction that creates it, so an unused one stays unused.
+# A part is unused once all its notifications are deleted or redacted.
+# It only gets notifications in the transaction that creates it, so an unused one stays unused.
 _SHARED_PARTS = """
 delete from shared_parts where id = any(array(
     select id from shared_parts p
@@ -165,3 +124,15 @@ delete from broadcasts where id = any(array(
 ))
 returning 1
 """
+_BY_ID = {
+    "attachments": _ATTACHMENTS,
+    "dead_letters": _DEAD_LETTERS,
+    "past_removals": _PAST_REMOVALS,
+    "shared_parts": _SHARED_PARTS,
+}
+_BY_TIME = {
+    "replay_jobs": _REPLAY_JOBS,
+    "schedules": _SCHEDULES,
+    "broadcast_recipients": _RECIPIENTS,
+    "broadcasts": _BROADCASTS,
+}

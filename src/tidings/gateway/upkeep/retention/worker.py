@@ -1,8 +1,8 @@
 """Creates new partitions, and deletes and redacts old records."""
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from datetime import datetime, timedelta
+from functools import partial
 from typing import Final
 from uuid import UUID
 
@@ -48,42 +48,28 @@ MADE_UNTIL = Gauge(
 log = structlog.get_logger(__name__)
 
 
-@dataclass(frozen=True, slots=True)
-class RetentionTerms:
-    """How long notifications are kept, and how long their content is kept; None: permanently."""
-
-    retention: timedelta | None
-    redact_after: timedelta | None
-
-    @classmethod
-    def of(cls, settings: GatewaySettings) -> "RetentionTerms":
-        return cls(
-            retention=timedelta(days=settings.retention_days) or None,
-            redact_after=timedelta(days=settings.redact_after_days) or None,
-        )
-
-
 class RetentionWorker:
-    """Applies the retention terms."""
+    """Keeps notifications and their content for as long as the settings say. 0 days mean permanently."""
 
-    def __init__(self, database: Database, terms: RetentionTerms) -> None:
+    def __init__(self, database: Database, settings: GatewaySettings) -> None:
         self._partitions = PartitionStore(database)
         self._retention = RetentionStore(database)
         self._redaction = RedactionStore(database)
         self._outcomes = OutcomeStore(database)
         self._results = ResultStore(database)
-        self._terms = terms
+        self._delete_after = timedelta(days=settings.retention_days) or None
+        self._redact_after = timedelta(days=settings.redact_after_days) or None
         self.wakeup = Wakeup()
 
     async def apply(self) -> None:
         """Create partitions, and delete and redact everything that is old enough."""
         done = await self.make_partitions()
-        if self._terms.retention is not None:
-            done &= await self._retain(now() - self._terms.retention)
-        if self._terms.redact_after is not None:
-            await self._redact(now() - self._terms.redact_after)
-        if terms := [term for term in (self._terms.retention, self._terms.redact_after) if term]:
-            remove = self._retention.remove_shared_parts
+        if self._delete_after is not None:
+            done &= await self._retain(now() - self._delete_after)
+        if self._redact_after is not None:
+            await self._redact(now() - self._redact_after)
+        if terms := [term for term in (self._delete_after, self._redact_after) if term]:
+            remove = partial(self._retention.remove, "shared_parts")
             await _to_the_end(REMOVED.labels("shared_parts"), remove, now() - min(terms), BATCH)
         for counts in (self._outcomes, self._results):
             await _to_the_end(REMOVED.labels("counts"), counts.remove, now() - COUNTS_KEPT, BATCH)
@@ -123,16 +109,16 @@ class RetentionWorker:
                 # The default partition contains more than a week. Other partitions are only dropped once all
                 # of their week is old.
                 await self._remove_rows(partition, oldest)
-        for what, remove, size in (
-            ("dead_letters", self._retention.remove_dead_letters, BATCH),
-            ("attachments", self._retention.remove_attachments, FILES_BATCH),
-            ("replay_jobs", self._retention.remove_replay_jobs, BATCH),
-            ("past_removals", self._retention.remove_past_removals, BATCH),
-            ("schedules", self._retention.remove_schedules, BATCH),
-            ("broadcast_recipients", self._retention.remove_recipients, RECIPIENTS_BATCH),
-            ("broadcasts", self._retention.remove_broadcasts, BATCH),
+        for table, size in (
+            ("dead_letters", BATCH),
+            ("attachments", FILES_BATCH),
+            ("replay_jobs", BATCH),
+            ("past_removals", BATCH),
+            ("schedules", BATCH),
+            ("broadcast_recipients", RECIPIENTS_BATCH),
+            ("broadcasts", BATCH),
         ):
-            await _to_the_end(REMOVED.labels(what), remove, oldest, size)
+            await _to_the_end(REMOVED.labels(table), partial(self._retention.remove, table), oldest, size)
         return done
 
     async def _drop(self, partition: Partition, oldest: datetime) -> bool:
@@ -154,11 +140,9 @@ class RetentionWorker:
         after: UUID | None = _NIL
         count = 0
         while after is not None:
-            removal = await self._retention.remove_settled(
-                partition, older_than=oldest, after=after, limit=BATCH
-            )
-            REMOVED.labels("notifications").inc(removal.count)
-            count, after = count + removal.count, removal.after
+            ids = await self._retention.remove_settled(partition, older_than=oldest, after=after, limit=BATCH)
+            REMOVED.labels("notifications").inc(len(ids))
+            count, after = count + len(ids), ids[-1] if len(ids) == BATCH else None
         if count:
             log.info("notifications_removed", partition=partition.suffix, count=count)
 
