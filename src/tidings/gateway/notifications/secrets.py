@@ -18,7 +18,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import changed_edits, deleted
 from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import LOCK_SPAN, span_of
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import Database
 
 KEPT: Final = timedelta(hours=24)
 """How long secrets stay after a failure, so that the notification can be replayed after an outage."""
@@ -40,11 +40,6 @@ def kept_until(message: DeliveryMessage, failed_at: datetime) -> datetime | None
         return None
     end = failed_at + KEPT
     return end if message.expires_at is None else min(end, message.expires_at)
-
-
-async def end_secrets(connection: Connection, notification_id: UUID) -> None:
-    """Delete the secrets of a failed notification soon, because it was sent again."""
-    await connection.execute(_END, notification_id)
 
 
 class SecretsStore:
@@ -112,4 +107,3 @@ update dead_letters d set body = r.body, edits = r.edits, secrets_until = null, 
 from unnest($1::uuid[], $2::bytea[], $3::jsonb[]) as r (id, body, edits) where d.id = r.id
 """
 _FORGET = "delete from kept_secrets where notification_id = any($1::uuid[]) and until <= now()"
-_END = "update kept_secrets set until = now() where notification_id = $1"

@@ -121,8 +121,10 @@ class NotificationStore:
         for one in batch:
             first.setdefault((one.owner, one.key), one)
         ordered = list(first.values())
-        rest = await self._take_at_once(ordered)
-        earlier = await self._take_in_steps(rest) if rest else {}
+        earlier = {}
+        if rest := await self._take_at_once(ordered):
+            async with self._states.transaction(limit=max(map(_time_for, rest))) as connection:
+                earlier = await self._take(connection, rest)
         receipts = {key: earlier.get(key) or fresh_receipt(one) for key, one in first.items()}
         return [
             receipts[one.owner, one.key]
@@ -149,16 +151,10 @@ class NotificationStore:
         refused = set(await self._database.fetchval(_TAKE, *columns, keys, fingerprints, self.lifetime))
         return [one for one in ordered if one.first.notification_id in refused] if refused else []
 
-    async def _take_in_steps(
-        self, ordered: Sequence[ResolvedRequest]
-    ) -> dict[tuple[str, str], AcceptReceipt]:
-        """Commit requests in one transaction; returns the receipts that do not follow from the requests."""
-        async with self._states.transaction(limit=max(map(_time_for, ordered))) as connection:
-            return await self._take(connection, ordered)
-
     async def _take(
         self, connection: Connection, ordered: Sequence[ResolvedRequest]
     ) -> dict[tuple[str, str], AcceptReceipt]:
+        """Store requests in steps; returns the receipts that do not follow from the requests."""
         claimed = await connection.fetch(_CLAIM_KEYS, *_key_columns(ordered, self.lifetime))
         fresh = {row["notification_id"] for row in claimed}
         taken = [one for one in ordered if one.first.notification_id not in fresh]

@@ -21,8 +21,8 @@ from tidings.contracts.callbacks import (
 from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.notifications.callbacks import examples
 from tidings.gateway.notifications.callbacks.app import Callbacks
-from tidings.gateway.notifications.callbacks.rules import ENDPOINT, check_address, found_for, owner_of
-from tidings.gateway.notifications.callbacks.store import MOST_ENDPOINTS
+from tidings.gateway.notifications.callbacks.rules import check_address, found_for, owner_of
+from tidings.gateway.notifications.callbacks.store import ENDPOINT, MOST_ENDPOINTS
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.http.examples import example_of
@@ -81,7 +81,7 @@ async def put_callback_endpoint(
     """Call this whenever your application starts: however many processes do, there is only one endpoint."""
     check_address(data.url, callbacks.policy.hosts)
     until = now() + callbacks.policy.overlap
-    found = await callbacks.named.put(request.user.owner, name, data, old_until=until)
+    found = await callbacks.endpoints.put(request.user.owner, name, data, old_until=until)
     if found is None:
         raise _too_many()
     endpoint, is_new = found

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 
 from tidings.gateway.notifications.callbacks.delivery_store import DeliveryStore
 from tidings.gateway.notifications.callbacks.dispatcher import CallbackDispatcher
-from tidings.gateway.notifications.callbacks.named_store import NamedEndpoints
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy, policy_of
 from tidings.gateway.notifications.callbacks.store import EndpointStore
@@ -25,7 +24,6 @@ class Callbacks:
     recorder: CallbackRecorder
     policy: CallbackPolicy
     endpoints: EndpointStore
-    named: NamedEndpoints
     deliveries: DeliveryStore
     sender: CallbackSender
     subscriptions: Subscriptions
@@ -47,7 +45,4 @@ async def open_callbacks(
         sender = CallbackSender(outbound, policy.seconds)
         consumer = CallbackConsumer(deliveries, sender, policy, dispatcher.wakeup.wake)
         recorder = CallbackRecorder(subscriptions, dispatcher.wakeup.wake)
-        named = NamedEndpoints(database, endpoints)
-        yield Callbacks(
-            recorder, policy, endpoints, named, deliveries, sender, subscriptions, dispatcher, consumer
-        )
+        yield Callbacks(recorder, policy, endpoints, deliveries, sender, subscriptions, dispatcher, consumer)

@@ -24,7 +24,8 @@ from tidings.contracts.callbacks import (
 from tidings.gateway.notifications.callbacks import examples
 from tidings.gateway.notifications.callbacks.app import Callbacks
 from tidings.gateway.notifications.callbacks.recorder import endpoint_body
-from tidings.gateway.notifications.callbacks.rules import DELIVERY, ENDPOINT, found_for
+from tidings.gateway.notifications.callbacks.rules import DELIVERY, found_for
+from tidings.gateway.notifications.callbacks.store import ENDPOINT
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.datetimes import storable_time
 from tidings.kit.errors import Conflict

@@ -6,14 +6,13 @@ from datetime import timedelta
 
 from tidings.contracts.callbacks import CallbackEndpoint, NewCallbackEndpoint
 from tidings.gateway.access.credentials.reach import owner_for
-from tidings.gateway.notifications.callbacks.store import EndpointStore
+from tidings.gateway.notifications.callbacks.store import ENDPOINT, EndpointStore
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.http.resources import Resource
 from tidings.kit.outbound import ForbiddenAddress, checked_url
 
-ENDPOINT = Resource("callback endpoint", code="unknown_callback_endpoint")
 DELIVERY = Resource("callback delivery", code="unknown_callback_delivery")
 JITTER = 0.2
 _random = random.SystemRandom()

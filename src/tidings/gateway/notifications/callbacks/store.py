@@ -16,12 +16,16 @@ from tidings.contracts.callbacks import (
     EventType,
     NamedCallbackEndpoint,
     NewCallbackEndpoint,
+    PutCallbackEndpoint,
 )
 from tidings.contracts.decoding import convert
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.database import Database
+from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now
+from tidings.kit.standard_webhooks import new_secret
 
+ENDPOINT = Resource("callback endpoint", code="unknown_callback_endpoint")
 MOST_ENDPOINTS = 50
 BY_ITS_OWNER = "It was disabled by its owner"
 
@@ -68,6 +72,35 @@ class EndpointStore:
             detail = {"url": new.url} if name is None else {"name": name, "url": new.url}
             await record_audit(connection, actor, "callback_endpoint.created", str(row["id"]), detail)
         return _endpoint(row)
+
+    async def put(
+        self, owner: str, name: str, wanted: NamedCallbackEndpoint, *, old_until: datetime
+    ) -> tuple[PutCallbackEndpoint, bool] | None:
+        """Create or update an endpoint; returns whether it is new. None if the owner has reached the limit.
+
+        If nothing differs, nothing is written. A replaced secret continues to sign until `old_until`.
+        """
+        secret = wanted.secret or new_secret()
+        if added := await self.add(owner, wanted, secret, actor=owner, name=name):
+            return await self._shown(owner, added.id, None if wanted.secret else secret), True
+        known = await self._database.fetchval(_KNOWN, owner, name)
+        if known is None:
+            return None
+        present = await self._shown(owner, known)
+        if patch := _difference(present, wanted):
+            await self.change(known, owner, patch, actor=owner)
+        if wanted.secret:
+            await self._replace_secret(owner, known, wanted.secret, old_until)
+        return await self._shown(owner, known), False
+
+    async def _replace_secret(self, owner: str, endpoint_id: UUID, secret: str, old_until: datetime) -> None:
+        async with self._database.transaction() as connection:
+            if await connection.fetchval(_SIGN_ANEW, endpoint_id, secret, old_until, now()):
+                await record_audit(connection, owner, "callback_endpoint.secret_rotated", str(endpoint_id))
+
+    async def _shown(self, owner: str, endpoint_id: UUID, secret: str | None = None) -> PutCallbackEndpoint:
+        found = ENDPOINT.found(await self.find(endpoint_id, owner), endpoint_id)
+        return PutCallbackEndpoint(**msgspec.structs.asdict(found), secret=secret)
 
     async def knows(self, owner: str) -> bool:
         """Whether an API key has this id."""
@@ -144,6 +177,18 @@ def secrets_of(row: asyncpg.Record) -> tuple[str, ...]:
     return (row["secret"], row["old_secret"]) if holds else (row["secret"],)
 
 
+def _difference(present: PutCallbackEndpoint, wanted: NamedCallbackEndpoint) -> CallbackEndpointPatch | None:
+    """The fields to change, if any. `enabled` is only compared if the request sets it."""
+    given: dict[str, object] = {
+        name: getattr(wanted, name)
+        for name in ("url", "events", "channels", "description")
+        if getattr(wanted, name) != getattr(present, name)
+    }
+    if isinstance(wanted.enabled, bool) and wanted.enabled != (present.status is EndpointStatus.ACTIVE):
+        given["enabled"] = wanted.enabled
+    return msgspec.structs.replace(CallbackEndpointPatch(), **given) if given else None
+
+
 def _changed(row: asyncpg.Record, given: Mapping[str, object]) -> list[object]:
     """The columns that a patch may change, in the order of `_UPDATE`."""
     fields = [given.get(name, row[name]) for name in ("url", "events", "channels", "description")]
@@ -206,3 +251,8 @@ set old_secret = secret, secret = $3, old_secret_until = $4, updated_at = $5 {_M
 """
 _DELETE = f"delete from callback_endpoints {_MINE} returning url"
 _SUBSCRIPTIONS = "select id, owner, events, channels from callback_endpoints"
+_KNOWN = "select id from callback_endpoints where owner = $1 and name = $2"
+_SIGN_ANEW = """
+update callback_endpoints set old_secret = secret, secret = $2, old_secret_until = $3, updated_at = $4
+where id = $1 and secret <> $2 returning true
+"""

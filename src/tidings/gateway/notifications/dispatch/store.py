@@ -10,9 +10,6 @@ import msgspec
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.queues import work_queue
 from tidings.gateway.notifications.states import HELD, mark_queued
-from tidings.gateway.notifications.storage.business_keys import (
-    drop_expired,
-)
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import DISPATCH_GRACE
@@ -97,10 +94,9 @@ class DispatchStore:
         return [row["id"] for row in rows]
 
     async def drop_expired_keys(self, *, limit: int) -> int:
-        """Delete expired idempotency keys and business keys; returns how many of each."""
+        """Delete expired idempotency keys and business keys; returns the most that one table had."""
         async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
-            business_keys = await drop_expired(connection, limit=limit)
-            return max(business_keys, len(await connection.fetch(_DROP_EXPIRED, now(), limit)))
+            return max([len(await connection.fetch(statement, now(), limit)) for statement in _DROP_EXPIRED])
 
 
 async def are_bundled(chosen: bool | None, database: Database) -> bool:  # noqa: FBT001 - the setting itself
@@ -148,8 +144,18 @@ with lost as (
 )
 update notifications n set dispatch_at = $3 from lost where n.id = lost.id returning n.id
 """
-_DROP_EXPIRED = """
-delete from idempotency_keys where ctid = any(array(
-    select ctid from idempotency_keys where expires_at <= $1 limit $2 for update skip locked
-)) returning 1
-"""
+# Keys that are being claimed again are skipped, because waiting for them could deadlock.
+_DROP_EXPIRED = [
+    f"""
+    delete from {name} where ctid = any(array(
+        select ctid from {name} where expires_at <= $1 limit $2 for update skip locked
+    )) returning 1
+    """
+    for name in (
+        "dedupe_keys",
+        "dedupe_recipients",
+        "dedupe_warnings",
+        "stored_responses",
+        "idempotency_keys",
+    )
+]

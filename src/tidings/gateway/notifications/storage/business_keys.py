@@ -108,11 +108,6 @@ async def find_holders(
     return {one.notification_id: holder for one in claims if key and (holder := key.holder_for(one))}
 
 
-async def drop_expired(connection: Connection, *, limit: int) -> int:
-    """Delete up to `limit` expired rows of each table; returns the largest number."""
-    return max([len(await connection.fetch(statement, now(), limit)) for statement in _DROP_EXPIRED])
-
-
 async def _held(
     connection: Connection, rows: Sequence[asyncpg.Record], claims: Sequence[BusinessKeyClaim]
 ) -> dict[tuple[str, str], _HeldKey]:
@@ -174,12 +169,3 @@ with redirected as (
 )
 insert into dedupe_warnings select owner, key, expires_at from redirected where warns
 """
-# Keys that are being claimed again are skipped, because waiting for them could deadlock.
-_DROP_EXPIRED = [
-    f"""
-    delete from {table} where ctid = any(array(
-        select ctid from {table} where expires_at <= $1 limit $2 for update skip locked
-    )) returning 1
-    """  # noqa: S608 - constants of ours
-    for table in ("dedupe_keys", "dedupe_recipients", "dedupe_warnings", "stored_responses")
-]

@@ -46,6 +46,11 @@ def content_warnings(request: NewNotification, unknown: str | None) -> list[Requ
     return warnings
 
 
+def in_notification(field: str) -> str:
+    """The path of a field of a single request in the request for a broadcast or a schedule."""
+    return f"$.notification{field.removeprefix('$')}"
+
+
 def unknown_category(category: str, field: str) -> RequestWarning:
     message = (
         f"There is no category {category}, so recipients can turn this notification off. Correct "

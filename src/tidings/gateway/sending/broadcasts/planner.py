@@ -33,9 +33,10 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.accept.fingerprints import storable
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.timing import timing_of
+from tidings.gateway.sending.accept.warnings import in_notification
 from tidings.gateway.sending.broadcasts.running.checks import SECRET_PERSON, has_secret_person
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
-from tidings.gateway.sending.broadcasts.warnings import in_notification, warnings_about
+from tidings.gateway.sending.broadcasts.warnings import warnings_about
 from tidings.kit.auth import Principal
 from tidings.kit.errors import (
     ContentTooLarge,

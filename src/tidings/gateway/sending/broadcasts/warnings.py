@@ -16,6 +16,7 @@ from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
 from tidings.contracts.users import Category
 from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.sending.accept.warnings import in_notification
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
 from tidings.rendering.expressions import ITEM, VALUE
 from tidings.rendering.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
@@ -65,11 +66,6 @@ def warm_up_warnings(warm_up: WarmUp | None, recipients: int) -> Iterator[Reques
     if warm_up and (periods := periods_for(recipients, warm_up, warm_up.limit)) > 1:
         message = f"The warm-up spreads {recipients:,} notifications over {periods:,} {warm_up.per}s"
         yield RequestWarning(code="waits_for_warm_up", field="$.warm_up", message=message)
-
-
-def in_notification(field: str) -> str:
-    """The path of a field of a single request in the request for a broadcast."""
-    return f"$.notification{field.removeprefix('$')}"
 
 
 def _other_tags(content: InlineContent, channel: Channel, warned: set[str]) -> Iterator[RequestWarning]:

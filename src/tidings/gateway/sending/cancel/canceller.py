@@ -13,8 +13,9 @@ from prometheus_client import Counter
 from tidings.contracts.cancels import MAX_CANCELS, CancelAnswer, CancelItem, CancelProblem, NewCancels
 from tidings.contracts.codes import Status
 from tidings.gateway.history.search.store import NOTIFICATION
+from tidings.gateway.notifications.progress import LockedNotification
 from tidings.gateway.sending.cancel.ledger import CancelLedger
-from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms, CurrentState
+from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 
@@ -62,7 +63,7 @@ class Canceller:
 
     async def cancel_each(self, ids: Sequence[UUID], terms: CancelTerms) -> list[CancelItem]:
         """Cancel up to 1,000 notifications. Unknown ids are left out."""
-        return [_item(standing, problem) for standing, problem in await self._decide(ids, terms)]
+        return [_item(state, problem) for state, problem in await self._decide(ids, terms)]
 
     async def cancel_queued(self, ids: Sequence[UUID], reason: str) -> None:
         """Cancel these notifications, unless a worker is already sending them. The audit log gets no entries.
@@ -83,20 +84,20 @@ class Canceller:
 
     async def _decide(
         self, ids: Sequence[UUID], terms: CancelTerms
-    ) -> list[tuple[CurrentState, ProblemError | None]]:
-        standings = await self._store.cancel(ids, (), terms)
-        waiting = [one.id for one in standings.values() if not one.status.settled]
+    ) -> list[tuple[LockedNotification, ProblemError | None]]:
+        states = await self._store.cancel(ids, (), terms)
+        waiting = [one.id for one in states.values() if not one.status.settled]
         decisions = await self._ledger.bar(waiting)
         if barred := [one for one, is_barred in decisions.items() if is_barred]:
-            standings |= await self._store.cancel(barred, barred, terms)
+            states |= await self._store.cancel(barred, barred, terms)
         stopped = await self._ledger.stop_retries([one for one in decisions if not decisions[one]])
         # A stopped notification fails, which would cause its fallback, or the fallbacks of its events.
-        fallbacks = [fallback for one in stopped if (fallback := standings[one].fallback_id)]
+        fallbacks = [fallback for one in stopped if (fallback := states[one].fallback_id)]
         if stopped and terms.whole_digests:
             fallbacks += await self._store.fallbacks_of_events(stopped)
         for start in range(0, len(fallbacks), MAX_CANCELS):
-            standings |= await self._store.cancel(fallbacks[start : start + MAX_CANCELS], (), terms)
-        found = [standings[one] for one in ids if one in standings]
+            states |= await self._store.cancel(fallbacks[start : start + MAX_CANCELS], (), terms)
+        found = [states[one] for one in ids if one in states]
         decided = [(one, _problem(one, decisions, is_stopped=one.id in stopped)) for one in found]
         for _, problem in decided:
             CANCELS.labels("cancelled" if problem is None else problem.code).inc()
@@ -111,28 +112,30 @@ def _subject(wanted: NewCancels) -> str:
     return str(wanted.group_id or wanted.schedule_id)
 
 
-def _problem(standing: CurrentState, decisions: dict[UUID, bool], *, is_stopped: bool) -> ProblemError | None:
-    if standing.status is Status.CANCELLED:
+def _problem(
+    state: LockedNotification, decisions: dict[UUID, bool], *, is_stopped: bool
+) -> ProblemError | None:
+    if state.status is Status.CANCELLED:
         return None
-    if standing.status.settled:
-        message = f"The notification {standing.id} is already {standing.status}, so it cannot be cancelled"
+    if state.status.settled:
+        message = f"The notification {state.id} is already {state.status}, so it cannot be cancelled"
         return Conflict(message, code="already_settled")
-    if standing.id in decisions:
+    if state.id in decisions:
         message = (
-            f"A worker has already started to send the notification {standing.id}, which is "
-            f"{standing.status}. It may have arrived"
+            f"A worker has already started to send the notification {state.id}, which is "
+            f"{state.status}. It may have arrived"
         ) + (", but it gets no further attempt" if is_stopped else "")
         return Conflict(message, code="already_sending")
     message = (
-        f"Cannot find out whether the notification {standing.id} was sent. Either Redis is not "
+        f"Cannot find out whether the notification {state.id} was sent. Either Redis is not "
         "responding, or the workers use another one (compare TIDINGS_CACHE_URL). The "
         "notification may still be sent. Try again"
     )
     return Unavailable(message, code="cache_unavailable")
 
 
-def _item(standing: CurrentState, problem: ProblemError | None) -> CancelItem:
+def _item(state: LockedNotification, problem: ProblemError | None) -> CancelItem:
     refused = None
     if problem is not None:
         refused = CancelProblem(status=problem.status, code=problem.code, detail=problem.detail)
-    return CancelItem(id=standing.id, request_id=standing.request_id, status=standing.status, problem=refused)
+    return CancelItem(id=state.id, request_id=state.request_id, status=state.status, problem=refused)

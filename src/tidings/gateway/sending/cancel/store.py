@@ -13,7 +13,7 @@ from tidings.contracts.notifications import NotificationFilter
 from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.history.search.search import Search
 from tidings.gateway.notifications.progress import LockedNotification
-from tidings.gateway.notifications.states import WAITING, NotificationStates, lock
+from tidings.gateway.notifications.states import WAITING, Locked, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.kit.audit.store import record as audit
 from tidings.kit.auth import Principal
@@ -121,16 +121,6 @@ class CancelTerms:
     whole_digests: bool = True
 
 
-@dataclass(frozen=True, slots=True)
-class CurrentState:
-    """A notification and its state."""
-
-    id: UUID
-    request_id: str
-    status: Status
-    fallback_id: UUID | None
-
-
 class CancelStore:
     """Cancels notifications in PostgreSQL."""
 
@@ -141,7 +131,7 @@ class CancelStore:
     async def select(self, wanted: NewCancels, caller: Principal) -> Selection:
         """Select the notifications of a request: waiting ones first, then the oldest first.
 
-        The amount of work is limited, however many are finished, because waiting ones are found by their state.
+        The work is limited, however many are finished, because waiting ones are found by their state.
         """
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             if wanted.filter is not None:
@@ -176,9 +166,7 @@ class CancelStore:
             await connection.execute("set local plan_cache_mode = force_custom_plan")
             return await _count(connection, condition, terms, MAX_LEFT)
 
-    async def cancel(
-        self, ids: Sequence[UUID], barred: Collection[UUID], terms: CancelTerms
-    ) -> dict[UUID, CurrentState]:
+    async def cancel(self, ids: Sequence[UUID], barred: Collection[UUID], terms: CancelTerms) -> Locked:
         """Cancel, in one transaction, what no worker can have taken; returns the states of all `ids`.
 
         Those are the notifications that the sweeper has not taken yet, and those that are `barred` in the
@@ -197,10 +185,8 @@ class CancelStore:
             late = [one.id for one in found if one.id in barred and one.status.settled]
             if late and terms.reason:
                 await connection.execute(_EXPLAIN, *span_of(late), terms.reason)
-        states = {one.id: one.status for one in found} | dict.fromkeys(moving, Status.CANCELLED)
-        return {
-            one.id: CurrentState(one.id, one.request_id, states[one.id], one.fallback_id) for one in found
-        }
+        cancelled = {one: msgspec.structs.replace(locked[one], status=Status.CANCELLED) for one in moving}
+        return {one.id: one for one in found} | cancelled
 
     async def fallbacks_of_events(self, digest_ids: Sequence[UUID]) -> list[UUID]:
         """The fallbacks of the events in these digests."""

@@ -6,7 +6,6 @@ import msgspec
 
 from tidings.contracts.dead_letters import DeadLetterDetail, ReplayedAs
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.notifications import TimelineEvent
 from tidings.contracts.secrets import changed_edits, hidden, hidden_address, hidden_body
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.sending.dead_letters.editor import found, original_of
@@ -32,6 +31,8 @@ class DeadLetterReader:
         """
         letter = await found(self._letters, letter_id, only_tests=only_tests)
         message = _message_in(letter)
+        original_id = letter.summary.notification_id
+        original = await self._notifications.notification(original_id) if original_id else None
         replays = [await self._notifications.notification(one) for one in letter.summary.replayed_as]
         return DeadLetterDetail(
             **msgspec.structs.asdict(letter.summary),
@@ -39,15 +40,9 @@ class DeadLetterReader:
             body=hidden_body(letter.body)[:SHOWN_CHARS] if message is None else None,
             edits=changed_edits(letter.edits, message, hidden) if message and letter.edits else letter.edits,
             revision=letter.revision,
-            attempts=await self._attempts(letter.summary.notification_id),
+            attempts=original.timeline if original else [],
             replays=[msgspec.convert(one, ReplayedAs, from_attributes=True) for one in replays if one],
         )
-
-    async def _attempts(self, notification_id: UUID | None) -> list[TimelineEvent]:
-        if notification_id is None:
-            return []
-        notification = await self._notifications.notification(notification_id)
-        return [] if notification is None else notification.timeline
 
 
 def _shown(message: DeliveryMessage) -> DeliveryMessage:

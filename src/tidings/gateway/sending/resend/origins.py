@@ -5,9 +5,11 @@ from dataclasses import dataclass
 from uuid import UUID
 
 import msgspec
+from msgspec.structs import replace
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.messages import DeliveryMessage
+from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.accept.recipients import RecipientFinder
@@ -24,6 +26,8 @@ from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.digests.copies import take_over_events, without_removed
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, invalid_field
+from tidings.kit.ids import new_id, now
+from tidings.kit.telemetry import trace_headers
 
 OF_ORIGIN = (
     "`broadcast_ended`, `redacted_broadcast`, `broadcast_paused`, `warm_up_used` or `broadcast_changed`: "
@@ -95,7 +99,7 @@ async def _readdressed(
             )
             raise invalid_field("$.to_current_address", text, code="user_taken_over")
     if not message.secrets:
-        return msgspec.structs.replace(message, address=None) if to_current_address else message
+        return replace(message, address=None) if to_current_address else message
     address = message.address or used
     if address and to_current_address:
         text = (
@@ -103,7 +107,17 @@ async def _readdressed(
             "reach another address, send a new notification"
         )
         raise invalid_field("$.to_current_address", text, code="secret_address")
-    return msgspec.structs.replace(message, address=address)
+    return replace(message, address=address)
+
+
+def new_row(
+    old: DeliveryMessage, owner: str, replay_of: UUID | None, *, sandbox: bool
+) -> tuple[NewRow, dict[UUID, UUID]]:
+    """The row that sends a message again, and the new ids of its files. `sandbox`: a test key sends it."""
+    new, copies = with_own_files(old)
+    new = replace(new, notification_id=new_id(), accepted_at=now(), sandbox=old.sandbox or sandbox)
+    body, headers = msgspec.json.encode(new), trace_headers()
+    return NewRow(message=new, body=body, owner=owner, headers=headers, replay_of=replay_of), copies
 
 
 async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list[NewRow | Conflict]:

@@ -24,17 +24,13 @@ from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
-from tidings.gateway.notifications.storage.attachments import with_own_files
-from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.accept.client import ChannelServices
 from tidings.gateway.sending.accept.inline_content import edited_content
 from tidings.gateway.sending.broadcasts.corrections.repeating import Repeat
-from tidings.gateway.sending.resend.origins import Original, Origins
+from tidings.gateway.sending.resend.origins import Original, Origins, new_row
 from tidings.gateway.sending.resend.store import ResendStore, StoredNotification
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Gone, invalid_field
-from tidings.kit.ids import new_id, now
-from tidings.kit.telemetry import trace_headers
 
 _LOCAL_PART = re.compile(r"[^\s<>@]{1,64}(?=@)")
 FAILED = {Status.FAILED, Status.DEAD_LETTERED}
@@ -97,21 +93,9 @@ class Resender:
                 to_current=options.to_current_address,
                 fresh=False,
             )
-            message, copies = with_own_files(message)
-            fresh = msgspec.structs.replace(
-                message,
-                notification_id=new_id(),
-                accepted_at=now(),
-                due_at=None,
-                sandbox=message.sandbox or caller.sandbox,
-                note=options.reason,
-            )
-            wanted = NewRow(
-                message=fresh,
-                body=msgspec.json.encode(fresh),
-                owner=stored.owner,
-                headers=trace_headers(),
-                replay_of=stored.message.notification_id,
+            message = msgspec.structs.replace(message, due_at=None, note=options.reason)
+            wanted, copies = new_row(
+                message, stored.owner, stored.message.notification_id, sandbox=caller.sandbox
             )
             row = await self.store.repeat(Repeat(wanted, claim), copies, actor=caller.owner)
         finally:
@@ -122,7 +106,7 @@ class Resender:
             raise Conflict(text, code="content_lost")
         if row.send_at is None:
             self.dispatcher.hand_over(Dispatch.of(row))
-        return fresh.notification_id
+        return row.message.notification_id
 
     async def _read(self, notification_id: str, caller: Principal) -> StoredNotification:
         stored = await self.store.read(NOTIFICATION.id_of(notification_id), only_tests=caller.sandbox)

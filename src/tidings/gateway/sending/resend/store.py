@@ -9,7 +9,6 @@ import msgspec
 
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import DeliveryMessage
-from tidings.gateway.notifications.secrets import end_secrets
 from tidings.gateway.notifications.storage.attachments import copy_files
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.resolved import NewRow
@@ -65,8 +64,7 @@ class ResendStore:
                 raise row
             # The dead letter, if there is one, shows that the notification was sent again.
             await connection.execute(_LINK, row.replay_of, made)
-            if row.replay_of is not None:
-                await end_secrets(connection, row.replay_of)
+            await connection.execute(_END_SECRETS, row.replay_of)
             detail = {"notification_id": str(made)}
             await audit(connection, actor, "notification.repeated", str(row.replay_of), detail)
         return row
@@ -83,3 +81,5 @@ set replayed_as = replayed_as || $2::uuid, revision = revision + 1,
     secrets_until = case when secrets_until is not null then now() end
 where notification_id = $1
 """
+# The secrets of a failed notification are deleted soon after it was sent again.
+_END_SECRETS = "update kept_secrets set until = now() where notification_id = $1"

@@ -3,7 +3,7 @@
 from itertools import islice
 from zoneinfo import ZoneInfo
 
-import msgspec
+from msgspec.structs import replace
 
 from tidings.contracts.contents import INLINE, InlineContent
 from tidings.contracts.notifications import NewNotification
@@ -15,13 +15,14 @@ from tidings.gateway.sending.accept.fingerprints import storable
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.stored_messages import resolve_again
 from tidings.gateway.sending.accept.timing import LONGEST_AHEAD, too_far_ahead
+from tidings.gateway.sending.accept.warnings import in_notification
 from tidings.gateway.sending.schedules.due import first_after
 from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence
-from tidings.gateway.sending.schedules.rule import Rule, parse_rule
+from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.gateway.sending.schedules.store import StoredSchedule
 from tidings.gateway.sending.schedules.worker import as_request
 from tidings.kit.auth import Principal
-from tidings.kit.errors import FieldFault, Unprocessable, invalid_field
+from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.ids import new_id, now
 from tidings.kit.wall_clock import zone_named
 
@@ -47,7 +48,10 @@ class Planner:
             Forbidden: the caller may not store the recipient.
             Unavailable: only the user service can answer, and it is not responding.
         """
-        rule = _rule(new)
+        try:
+            rule = parse_rule(new.rrule)
+        except ValueError as error:
+            raise invalid_field("$.rrule", str(error), code="invalid_rule") from error
         _refuse_odd_start(new)
         _refuse_files(new)
         notification = new.notification
@@ -56,18 +60,15 @@ class Planner:
             storable(request)
             resolved = await self._resolve(request, caller)
         except Unprocessable as error:
-            error.errors = [_within(fault) for fault in error.errors]
+            error.errors = [replace(one, field=in_notification(one.field)) for one in error.errors]
             raise
         user_id = resolved.first.user_id
         # A default channel is stored, because gateways of earlier releases need one to run the schedule.
         channel = None if resolved.first.template_channels else resolved.first.channel
-        new = msgspec.structs.replace(
-            new, notification=msgspec.structs.replace(notification, user_id=user_id, to=None, channel=channel)
-        )
+        new = replace(new, notification=replace(notification, user_id=user_id, to=None, channel=channel))
         zone = await self._zone(new.time_zone, user_id)
         warnings = [
-            msgspec.structs.replace(one, field=one.field.replace("$", "$.notification", 1))
-            for one in resolved.warnings
+            replace(one, field=one.field.replace("$", "$.notification", 1)) for one in resolved.warnings
         ]
         return new, zone, _first(Recurrence(rule, new.start_at_local), zone), warnings
 
@@ -89,7 +90,7 @@ class Planner:
             Unprocessable: the caller is limited to senders, and the notification could not be delivered.
         """
         if caller.senders:
-            owner = msgspec.structs.replace(caller, senders=tuple(stored.senders))
+            owner = replace(caller, senders=tuple(stored.senders))
             resolved = await self._resolve(as_request(stored.schedule.notification), owner)
             await resolve_again(self._resolver, resolved.first, version=None, key_senders=caller.senders)
 
@@ -101,14 +102,14 @@ class Planner:
         """The schedule with dots for the values that the newest version of its template marks as secret."""
         notification = schedule.notification
         if notification.content is not None and notification.confidential:
-            notification = msgspec.structs.replace(notification, content=_hidden(notification.content))
+            notification = replace(notification, content=_hidden(notification.content))
         if notification.template_id is not None and notification.variables:
             paths = await self._resolver.templates.secrets_now(
                 notification.template_id, notification.variables
             )
             variables = hidden_variables(notification.variables, paths)
-            notification = msgspec.structs.replace(notification, variables=variables)
-        return msgspec.structs.replace(schedule, notification=notification)
+            notification = replace(notification, variables=variables)
+        return replace(schedule, notification=notification)
 
     async def _resolve(self, request: NewNotification, caller: Principal) -> ResolvedRequest:
         """Check a request as an occurrence is checked."""
@@ -130,12 +131,12 @@ def _with_next_times(stored: StoredSchedule) -> Schedule:
     if stored.planned is None:
         return stored.schedule
     found = stored.recurrence.occurrences(ZoneInfo(stored.zone), since=stored.planned)
-    return msgspec.structs.replace(stored.schedule, next_at=[one.at for one in islice(found, SHOWN_MOMENTS)])
+    return replace(stored.schedule, next_at=[one.at for one in islice(found, SHOWN_MOMENTS)])
 
 
 def _hidden(content: InlineContent) -> InlineContent:
     dots = {channel: kind.saying(HIDDEN) for channel, kind in INLINE.items() if content.on(channel)}
-    return msgspec.structs.replace(content, **dots)
+    return replace(content, **dots)
 
 
 def _first(recurrence: Recurrence, zone: ZoneInfo) -> Occurrence:
@@ -145,13 +146,6 @@ def _first(recurrence: Recurrence, zone: ZoneInfo) -> Occurrence:
             "$.rrule", "The rule has no occurrence in the next five years", code="no_occurrence"
         )
     return first
-
-
-def _rule(new: NewSchedule) -> Rule:
-    try:
-        return parse_rule(new.rrule)
-    except ValueError as error:
-        raise invalid_field("$.rrule", str(error), code="invalid_rule") from error
 
 
 def _refuse_odd_start(new: NewSchedule) -> None:
@@ -170,7 +164,3 @@ def _refuse_files(new: NewSchedule) -> None:
         if one.content is not None:
             field = f"$.notification.email.attachments[{number}].content"
             raise invalid_field(field, _BY_URL)
-
-
-def _within(fault: FieldFault) -> FieldFault:
-    return FieldFault(field=f"$.notification{fault.field.removeprefix('$')}", message=fault.message)

@@ -65,7 +65,7 @@ class BroadcastEnding:
         The transaction of `connection` must have locked the broadcast, and all recipients must have outcomes.
         """
         if await connection.fetchval(_IS_RETRYING, broadcast_id):
-            await connection.execute(_DUE_IN, broadcast_id, UNCHECKED_SECONDS)
+            await connection.execute(DUE_IN, broadcast_id, UNCHECKED_SECONDS)
             return
         shared: list[_SharedAddress] = []
         if counts.get((SKIPPED, SkipReason.SAME_ADDRESS)):
@@ -82,12 +82,12 @@ class BroadcastEnding:
             digests = await self._digests({one.recipient for one in shared if one.recipient})
         except (RemoteUnavailable, RemoteProblem) as error:
             log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=str(error))
-            await connection.execute(_DUE_IN, broadcast_id, UNCHECKED_SECONDS)
+            await connection.execute(DUE_IN, broadcast_id, UNCHECKED_SECONDS)
             return
         await move_holders(connection, broadcast_id, _unserved(shared, digests))
         checked = [one.address for one in shared], [one.id for one in shared]
         await connection.execute(_CHECKED, broadcast_id, *checked)
-        await connection.execute(_DUE_IN, broadcast_id, 0.0)
+        await connection.execute(DUE_IN, broadcast_id, 0.0)
 
     async def _digests(self, addresses: set[str]) -> dict[str, UUID]:
         """The digests of these addresses; none if the user service belongs to a release that cannot say."""
@@ -156,4 +156,4 @@ set shared_address = null, shared_due_at = null, holder_notification = excluded.
     details = null
 """
 _IS_RETRYING = "select retry_up_to is not null from broadcasts where id = $1"
-_DUE_IN = "update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"
+DUE_IN = "update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"

@@ -13,7 +13,7 @@ from tidings.gateway.notifications.states import WAITING
 from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.recipients import WAITING_COPIES
 from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
-from tidings.gateway.sending.broadcasts.running.ending import BroadcastEnding
+from tidings.gateway.sending.broadcasts.running.ending import DUE_IN, BroadcastEnding
 from tidings.gateway.sending.broadcasts.states import IS_HALTED, SETTLE, BroadcastStates
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.database import BACKGROUND_TIMEOUT, Database
@@ -59,7 +59,7 @@ class BroadcastHalter:
                 return
             counts = await counts_of(connection, broadcast_id)
             if untried(counts) + held(counts):
-                await connection.execute(_LOOK_AGAIN, broadcast_id, AGAIN_SECONDS)
+                await connection.execute(DUE_IN, broadcast_id, AGAIN_SECONDS)
             elif status is BroadcastStatus.STOPPED:
                 await self.states.apply(connection, SETTLE, broadcast_id)
             elif locked["complete"] and not unfinished(counts):
@@ -81,4 +81,3 @@ select id from notifications where broadcast_id = $1 and status = any($2::text[]
 union all {WAITING_COPIES} order by id
 """  # noqa: S608 - the same
 _LOCK = "select status, listing_at is null as complete from broadcasts where id = $1 for no key update"
-_LOOK_AGAIN = "update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"

@@ -5,6 +5,7 @@ This way, a pause, a stop and opt-outs take effect within seconds, and tables an
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field
 from time import monotonic
 from typing import Any, Final
 from uuid import UUID
@@ -82,33 +83,26 @@ class _OthersAreDue(Exception):
     """Rolls back a step, because the next recipients changed while they were checked."""
 
 
+@dataclass(frozen=True, slots=True)
 class BroadcastSender:
     """Creates notifications for the recipients who are due."""
 
-    def __init__(
-        self,
-        database: Database,
-        acceptance: Acceptance,
-        checks: RunningChecks,
-        ending: BroadcastEnding,
-        states: BroadcastStates,
-    ) -> None:
-        self._database = database
-        self._states = states
-        self._checks = checks
-        self._ending = ending
-        self._acceptance = acceptance
-        self._speeds: LRUCache[tuple[UUID, int], WorkerSpeed] = LRUCache(MOST_MEASURED)
+    database: Database
+    acceptance: Acceptance
+    checks: RunningChecks
+    ending: BroadcastEnding
+    states: BroadcastStates
+    _speeds: LRUCache[tuple[UUID, int], WorkerSpeed] = field(default_factory=lambda: LRUCache(MOST_MEASURED))
 
     async def work(self) -> bool:
         """Create the next notifications of a running broadcast, or finish it; False if none is due."""
         with suppress(_OthersAreDue):
-            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            async with self.database.transaction(limit=BATCH_TIMEOUT) as connection:
                 due = await connection.fetchrow(_NEXT)
                 if due is None:
                     return False
                 rows = await self._step(connection, msgspec.convert(dict(due), _DueBroadcast))
-            self._acceptance.hand_over(rows)
+            self.acceptance.hand_over(rows)
         return True
 
     async def _step(self, connection: Connection, broadcast: _DueBroadcast) -> Sequence[NewRow]:
@@ -129,7 +123,7 @@ class BroadcastSender:
             del self._speeds[run]  # workers without work are not slow
         try:
             is_sending = user_ids or untried(counts) + held(counts)
-            present = await self._checks.addresses(common, user_ids) if is_sending else None
+            present = await self.checks.addresses(common, user_ids) if is_sending else None
             people = await self._missing_people(connection, broadcast_id, common, user_ids)
         except Unavailable as error:
             log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=error.detail)
@@ -142,11 +136,11 @@ class BroadcastSender:
         if warm_up and is_sending:
             user_ids = user_ids[: await read_room(connection, broadcast_id, warm_up, begin=True)]
         if isinstance(present, Unfit):
-            await self._states.pause_automatically(connection, broadcast_id, present.because)
+            await self.states.pause_automatically(connection, broadcast_id, present.because)
         elif user_ids:
             return await _create(connection, broadcast, user_ids, present=present, people=people)
         elif locked["complete"] and not unfinished(counts := await counts_of(connection, broadcast_id)):
-            await self._ending.step(connection, broadcast_id, counts)
+            await self.ending.step(connection, broadcast_id, counts)
         else:
             await connection.execute(
                 _POSTPONE, broadcast_id, speed.wait_for(lacking) if lacking else IDLE_SECONDS
@@ -158,7 +152,7 @@ class BroadcastSender:
     ) -> Mapping[str, Details]:
         if not user_ids or PERSON not in common.variables:
             return {}
-        return await self._checks.people(await without_details(connection, broadcast_id, user_ids))
+        return await self.checks.people(await without_details(connection, broadcast_id, user_ids))
 
 
 async def _create(

@@ -11,17 +11,14 @@ from prometheus_client import Counter
 from tidings.contracts.codes import Status
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
-from tidings.gateway.notifications.storage.attachments import with_own_files
-from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.dead_letters.editor import changed_meanwhile, edited_part, found, revised
 from tidings.gateway.sending.dead_letters.replays.store import Replay, ReplayStore, ReplayTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
-from tidings.gateway.sending.resend.origins import Original, Origins
+from tidings.gateway.sending.resend.origins import Original, Origins, new_row
 from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
-from tidings.kit.ids import new_id, now
+from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
-from tidings.kit.telemetry import trace_headers
 
 DISCARDED = "unknown_dead_letter"
 BROKEN = "internal_error"
@@ -119,19 +116,8 @@ class Replayer:
         message, claim = await self._origins.renew(
             original, terms.senders, again=terms.again, to_current=terms.to_current_address, fresh=True
         )
-        message, copies = with_own_files(message)
-        renewed = msgspec.structs.replace(
-            message,
-            notification_id=new_id(),
-            accepted_at=now(),
-            sandbox=message.sandbox or terms.sandbox,
-        )
-        row = NewRow(
-            message=renewed,
-            body=msgspec.json.encode(renewed),
-            owner=letter.owner or terms.actor,
-            headers=trace_headers(),
-            replay_of=letter.summary.notification_id,
+        row, copies = new_row(
+            message, letter.owner or terms.actor, letter.summary.notification_id, sandbox=terms.sandbox
         )
         return Replay(letter.summary.id, letter.revision, row, copies, claim)
 
