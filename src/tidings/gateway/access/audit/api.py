@@ -2,9 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Annotated, Literal, get_args
-from uuid import UUID
 
 import msgspec
 from litestar.di import NamedDependency
@@ -30,6 +28,7 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, position_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.ids import uuid_of
 
 LoggingService = Literal["gateway", "users", "templates", "inbox"]
 Log = Literal[LoggingService, "all"]
@@ -144,14 +143,7 @@ async def list_audit_entries(
     """
     wanted = asked(actor=actor, action=action, subject=subject, since=since, correlation_id=correlation_id)
     page = await audit_logs.page(service, wanted, partial=partial, cursor=cursor, limit=limit)
-    keys = await key_store.names(_ids_in(page))
+    texts = {text for entry in page.entries for text in (entry.actor, entry.subject)}
+    keys = await key_store.names(filter(None, map(uuid_of, texts)))
     people = await people_store.renamed({entry.actor for entry in page.entries})
     return msgspec.structs.replace(page, names=people | keys)
-
-
-def _ids_in(page: AuditEntries) -> set[UUID]:
-    found = set()
-    for text in {text for entry in page.entries for text in (entry.actor, entry.subject)}:
-        with suppress(ValueError):
-            found.add(UUID(text))
-    return found

@@ -14,7 +14,7 @@ from tidings.gateway.access.credentials.recipient_tokens import (
     RecipientChecks,
     TokenRecipients,
 )
-from tidings.gateway.access.credentials.secrets import SecretSeal
+from tidings.gateway.access.credentials.secrets import SecretSeal, secret_of
 from tidings.gateway.access.credentials.sessions.checks import SessionChecks
 from tidings.gateway.access.credentials.sessions.openid import IdTokens
 from tidings.gateway.access.credentials.sessions.people import PeopleStore
@@ -28,6 +28,7 @@ from tidings.gateway.settings import GatewaySettings
 from tidings.kit.access_tokens import AccessTokens, KeyRing
 from tidings.kit.auth import Authenticator
 from tidings.kit.http.service import Check
+from tidings.kit.ids import new_id
 from tidings.kit.jobs import Job
 from tidings.kit.openid import OpenIdProvider
 
@@ -45,7 +46,7 @@ async def build_credentials(connections: Connections) -> CredentialParts:
     api_keys = KeyChecks(store)
     for key in (settings.bootstrap_api_key, settings.bootstrap_test_api_key):
         if key is not None:
-            await api_keys.bootstrap(key)
+            await store.add_first(new_id(), secret_of(key))
     secrets = SecretSeal(settings.service_secrets)
     signing_keys = SigningKeys(SigningStore(database), settings.service_secrets)
     session_store, lifetime = SessionStore(database), timedelta(hours=settings.session_hours)

@@ -11,15 +11,12 @@ from tidings.contracts.keys import ApiKey, IssuedApiKey, KeyRotation, NewApiKey
 from tidings.contracts.scopes import ROLE_SCOPES
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.gateway.access.credentials.secrets import PREFIX_CHARS, new_key, secret_of
-from tidings.gateway.access.credentials.store import KeyStore, Revocation
+from tidings.gateway.access.credentials.store import API_KEY, KeyStore
 from tidings.gateway.access.credentials.verification import KeyChecks
 from tidings.kit.auth import Principal
 from tidings.kit.datetimes import written
 from tidings.kit.errors import Conflict, Forbidden, Unavailable, invalid_field
-from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now
-
-API_KEY = Resource("API key", code="unknown_api_key")
 
 
 class KeyManagement:
@@ -100,16 +97,8 @@ class KeyManagement:
         """
         if caller.sandbox and (await self.find(key_id)).mode == "live":
             raise Forbidden("A test key cannot revoke a live key", code="cannot_grant")
-        match await self._store.revoke(key_id, actor=caller.owner, even_last=force):
-            case Revocation.UNKNOWN:
-                raise API_KEY.missing(key_id)
-            case Revocation.LAST:
-                raise Conflict(
-                    "No other live key can create keys. Create one first, or add ?force=true",
-                    code="last_api_key",
-                )
-            case Revocation.DONE:
-                self._api_keys.forget()
+        await self._store.revoke(key_id, actor=caller.owner, even_last=force)
+        self._api_keys.forget()
 
     async def read(self, key_id: UUID, caller: Principal) -> ApiKey:
         """A key, even if it was revoked or has expired.

@@ -3,7 +3,6 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from enum import Enum, auto
 from uuid import UUID
 
 import asyncpg
@@ -14,7 +13,11 @@ from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
 from tidings.gateway.access.credentials.secrets import Secret
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
+from tidings.kit.errors import Conflict
+from tidings.kit.http.resources import Resource
 from tidings.kit.ids import now
+
+API_KEY = Resource("API key", code="unknown_api_key")
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,14 +29,6 @@ class Holder:
     sandbox: bool
     ends_at: datetime | None
     senders: tuple[str, ...]
-
-
-class Revocation(Enum):
-    """The result of revoking a key."""
-
-    DONE = auto()
-    UNKNOWN = auto()
-    LAST = auto()
 
 
 class KeyStore:
@@ -85,12 +80,7 @@ class KeyStore:
                 key.smtp_priority,
                 key.smtp_confidential,
             )
-            detail: dict[str, object] = {
-                "name": key.name,
-                "scopes": key.scopes,
-                "role": key.role,
-                "mode": key.mode,
-            }
+            detail = {name: getattr(key, name) for name in ("name", "scopes", "role", "mode")}
             optional = ("senders", "smtp_category", "smtp_priority", "smtp_confidential")
             detail |= {name: value for name in optional if (value := getattr(key, name))}
             await record(connection, actor, "api_key.created", str(key.id), detail)
@@ -143,20 +133,18 @@ class KeyStore:
             await record(connection, actor, "api_key.rotated", str(key_id), detail)
         return None if row is None else _key(row)
 
-    async def revoke(self, key_id: UUID, *, actor: str, even_last: bool) -> Revocation:
+    async def revoke(self, key_id: UUID, *, actor: str, even_last: bool) -> None:
         """Revoke a key, unless it is the last one that can create keys. Revoking it twice is not an error."""
         async with self._database.transaction() as connection:
             # Two callers that revoke the last two keys at the same time must not both see another key.
             await connection.execute("lock table api_keys in share row exclusive mode")
-            row = await connection.fetchrow(_READ_ONE, key_id)
-            if row is None:
-                return Revocation.UNKNOWN
+            row = API_KEY.found(await connection.fetchrow(_READ_ONE, key_id), key_id)
             if not even_last and await _is_last(connection, _key(row)):
-                return Revocation.LAST
+                message = "No other live key can create keys. Create one first, or add ?force=true"
+                raise Conflict(message, code="last_api_key")
             revoked = await connection.fetchval(_REVOKE, key_id, now())
             if revoked is not None:
                 await record(connection, actor, "api_key.revoked", str(key_id), {"name": row["name"]})
-        return Revocation.DONE
 
 
 async def _is_last(connection: Connection, key: ApiKey) -> bool:

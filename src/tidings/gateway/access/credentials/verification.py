@@ -13,14 +13,13 @@ from tidings.gateway.access.credentials.secrets import (
     SESSION_PREFIX,
     SecretSeal,
     digest_of,
-    secret_of,
 )
 from tidings.gateway.access.credentials.store import Holder, KeyStore
 from tidings.kit.access_tokens import AccessTokens, Claims, principal_of
 from tidings.kit.auth import KeyCheck, Principal
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import Unauthenticated, Unavailable
-from tidings.kit.ids import new_id, now
+from tidings.kit.ids import now
 
 REMEMBERED_SECONDS = 10
 
@@ -84,10 +83,6 @@ class KeyChecks:
                 return None
             self._by_id[key_id] = holder
         return self._used(holder)
-
-    async def bootstrap(self, key: str) -> None:
-        """Register a first key with all scopes. Its prefix tells whether it is a test key."""
-        await self._store.add_first(new_id(), secret_of(key))
 
     async def refuse_first_keys_in_use(self) -> None:
         """Raise if callers still use a key from the environment a week after it was made."""

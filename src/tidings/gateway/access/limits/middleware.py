@@ -1,6 +1,6 @@
 """Applies limits to all authenticated requests, and adds headers with the rest of each limit."""
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
 
@@ -58,23 +58,16 @@ def tell_what_is_left(app: ASGIApp) -> ASGIApp:
     """Middleware that adds the rest of each counted limit to the response headers."""
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
-        await app(scope, receive, telling_what_is_left(lambda: scope["state"].get("usage"), send))
-
-    return middleware
-
-
-def telling_what_is_left(tally_at_hand: Callable[[], RateLimitUsage | None], send: Send) -> Send:
-    """`send` for one response. By then, the request may have been charged."""
-
-    async def send_with_limits(message: Message) -> None:
-        if message["type"] == "http.response.start":
-            usage = tally_at_hand()
-            if usage is not None:
+        async def send_with_limits(message: Message) -> None:
+            # By now, the request may have been charged.
+            if message["type"] == "http.response.start" and (usage := scope["state"].get("usage")):
                 await usage.settle()
                 message["headers"] = [*message["headers"], *headers_of(usage)]
-        await send(message)
+            await send(message)
 
-    return send_with_limits
+        await app(scope, receive, send_with_limits)
+
+    return middleware
 
 
 def headers_of(usage: RateLimitUsage) -> list[tuple[bytes, bytes]]:

@@ -24,7 +24,7 @@ from tidings.gateway.front.inbox.browsers import PATH
 from tidings.gateway.front.inbox.feed import CountFeed
 from tidings.gateway.front.inbox.streams import stream_of
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
-from tidings.kit.auth import AuthenticatedRequest, Principal, ServiceTokens, only_services, requires
+from tidings.kit.auth import AuthenticatedRequest, ServiceTokens, only_services, requires
 from tidings.kit.errors import Forbidden, Unprocessable
 from tidings.kit.http.collaborators import collaborator
 
@@ -67,7 +67,9 @@ async def forward_inbox(
     tokens: NamedDependency[ServiceTokens],
 ) -> ASGIResponse:
     path = request.scope["raw_path"].decode("ascii").removeprefix("/v1") + query_of(request)
-    token = token_of(request.user, tokens)
+    # The inbox service recognises the person by this token.
+    caller = request.user
+    token = tokens.sign(INBOX, [RECIPIENT_SCOPE], on_behalf_of=caller.owner, sandbox=caller.sandbox)
     return await forwarder.forward(request, _policy(request, INBOX, path, token))
 
 
@@ -171,11 +173,6 @@ INBOX_ROUTES = [
     _to_users("mutes", ["GET", "POST"], query_of),
     forward_inbox,
 ]
-
-
-def token_of(caller: Principal, tokens: ServiceTokens) -> str:
-    """The token with which the inbox service recognises the person."""
-    return tokens.sign(INBOX, [RECIPIENT_SCOPE], on_behalf_of=caller.owner, sandbox=caller.sandbox)
 
 
 def _policy(request: AuthenticatedRequest, service: str, path: str, token: str) -> ForwardingPolicy:

@@ -1,7 +1,7 @@
 """The API descriptions of the services as callers of the gateway see them, and all of them as one."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 import msgspec
@@ -98,14 +98,8 @@ def _with_recipient_token(path: str, item: Document) -> Document:
 def _added_paths(paths: Document) -> dict[str, Any]:
     """The paths that the gateway adds below `/v1/inbox`, derived from the forwarded `paths`."""
     added: dict[str, Any] = {}
-    for part, method, operation in _operations(paths):
-        added.setdefault(f"{PATH}/{part}", {})[method] = operation
-    return added
-
-
-def _operations(paths: Document) -> Iterator[tuple[str, str, Document]]:
     if counts := paths.get(f"{PATH}/counts"):
-        yield "stream", "get", _stream(counts["get"])
+        added[f"{PATH}/stream"] = {"get": _stream(counts["get"])}
     for part, method, name, summary in _OF_USER:
         path = f"/v1/users/{{user_id}}/{part}"
         if path in paths:
@@ -117,7 +111,8 @@ def _operations(paths: Document) -> Iterator[tuple[str, str, Document]]:
                 "security": [{RECIPIENT: [PREFERENCES]}],
                 "parameters": _parameters(paths[path][method], without={"user_id", "by"}),
             }
-            yield part, method, paths[path][method] | own
+            added.setdefault(f"{PATH}/{part}", {})[method] = paths[path][method] | own
+    return added
 
 
 def _stream(counts: Document) -> Document:

@@ -53,9 +53,7 @@ def life_cursor_of(last_event_id: str | None) -> LifeCursor:
     """
     if last_event_id is None:
         return LifeCursor()
-    found = _IN_LIFE.fullmatch(last_event_id)
-    if found is None:
-        raise _foreign(last_event_id)
+    found = _parse(_IN_LIFE, last_event_id)
     return LifeCursor(int(found[1]), bool(found[2]))
 
 
@@ -67,9 +65,7 @@ def position_in_feed(last_event_id: str | None) -> Position | None:
     """
     if last_event_id is None:
         return None
-    found = _IN_FEED.fullmatch(last_event_id)
-    if found is None:
-        raise _foreign(last_event_id)
+    found = _parse(_IN_FEED, last_event_id)
     return Position(int(found[1]), int(found[2]))
 
 
@@ -208,8 +204,10 @@ def _text(position: Position) -> str:
     return f"{position.transaction}-{position.number}"
 
 
-def _foreign(last_event_id: str) -> Malformed:
-    return Malformed(
+def _parse(pattern: re.Pattern[str], last_event_id: str) -> re.Match[str]:
+    if found := pattern.fullmatch(last_event_id):
+        return found
+    raise Malformed(
         f"Last-Event-ID: {last_event_id[:50]!r} did not come from this stream. Connect without it",
         code="bad_last_event_id",
     )

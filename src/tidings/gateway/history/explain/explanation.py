@@ -102,13 +102,10 @@ def _accepted(found: Notification, background: Background, event: TimelineEvent)
         detail = f"a digest of {background.event_count} events, which the filter `digest_id` finds"
         yield step(Step.DIGEST, Verdict.PASSED, detail)
     if found.replay_of is not None:
-        yield step(Step.REPLAY, Verdict.PASSED, _repeats(found))
+        note = f": {found.note}" if found.note else ""
+        yield step(Step.REPLAY, Verdict.PASSED, f"sends {found.replay_of} again{note}")
     if background.fallback_id is not None:
         yield step(Step.FALLBACK, Verdict.PASSED, f"the fallback is {background.fallback_id}")
-
-
-def _repeats(found: Notification) -> str:
-    return f"sends {found.replay_of} again{f': {found.note}' if found.note else ''}"
 
 
 def _scheduled(background: Background, event: TimelineEvent) -> ExplainedStep:

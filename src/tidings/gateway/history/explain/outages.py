@@ -90,8 +90,9 @@ def outage_of(states: ChannelStates | None, priority: Priority) -> Outage | None
     if not providers or len(reasons) < len(providers):
         return None
     until = [one.until for one in providers if one.until and one.until > now()]
+    names = " or ".join(one.name for one in providers)
     return Outage(
-        subject=_subject(states.channel, providers),
+        subject=f"the {states.channel} provider{'s' if len(providers) > 1 else ''} {names}",
         cause=" and ".join(_cause(one) for one in providers),
         reason=reasons[0],
         until=min(until, default=None),
@@ -102,11 +103,6 @@ def _serving(providers: Iterable[ProviderState], priority: Priority) -> list[Pro
     """The providers of a priority's lane. Without lanes, all providers serve every priority."""
     every = list(providers)
     return [one for one in every if any(place.lane == priority for place in one.lanes)] or every
-
-
-def _subject(channel: Channel, providers: list[ProviderState]) -> str:
-    names = " or ".join(one.name for one in providers)
-    return f"the {channel} provider{'s' if len(providers) > 1 else ''} {names}"
 
 
 def _cause(provider: ProviderState) -> str:

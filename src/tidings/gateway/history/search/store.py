@@ -1,12 +1,13 @@
 """Reading notifications and their timelines from PostgreSQL."""
 
 from collections.abc import Sequence
-from datetime import datetime, timedelta
+from datetime import timedelta
 from typing import Any
 from uuid import UUID
 
 import asyncpg
 import msgspec
+from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.decoding import convert, known
@@ -54,7 +55,7 @@ class SearchStore:
             events = await connection.fetch(_READ_EVENTS, notification_id)
         deleted = sorted(set(map(json_path, row["deleted_secrets"])))
         found = _notification(row, _timeline(row, events), reads_users=reads_users)
-        return msgspec.structs.replace(found, deleted_secrets=deleted)
+        return replace(found, deleted_secrets=deleted)
 
     async def page(
         self,
@@ -93,14 +94,7 @@ class SearchStore:
             self._database.connection() as connection,
             connection.transaction(isolation="repeatable_read", readonly=True),
         ):
-            ids, rest = await find_subjects(
-                connection,
-                search.text,
-                search.filter,
-                before=before,
-                limit=search.limit,
-                only_tests=only_tests,
-            )
+            ids, rest = await find_subjects(connection, search, before=before, only_tests=only_tests)
             rows = await connection.fetch(_READ_SEVERAL, *span_of(ids), list(Channel)) if ids else []
         return SubjectMatches(
             notifications=[_notification(row, [], reads_users=reads_users) for row in rows],
@@ -123,7 +117,7 @@ def _notification(row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_u
     recipient = row["recipient"] and msgspec.convert(row["recipient"], RecordedRecipient)
     if recipient and message.secrets and not reads_users:
         recipient = RecordedRecipient(address=hidden_address(recipient.address))
-        timeline = [msgspec.structs.replace(one, address=hidden_address(one.address)) for one in timeline]
+        timeline = [replace(one, address=hidden_address(one.address)) for one in timeline]
     return Notification(
         id=row["id"],
         request_id=row["request_id"],
@@ -163,17 +157,12 @@ def _notification(row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_u
 def _timeline(row: asyncpg.Record, events: Sequence[asyncpg.Record]) -> list[TimelineEvent]:
     steps = [TimelineEvent(status=Status.ACCEPTED, at=row["accepted_at"])]
     if row["send_at"] is not None:
-        steps.append(_scheduled(row["accepted_at"], row["send_at"]))
+        steps.append(replace(steps[0], status=Status.SCHEDULED, next_attempt_at=row["send_at"]))
     if row["queued_at"] is not None:
         steps.append(TimelineEvent(status=Status.QUEUED, at=row["queued_at"]))
     steps += convert([dict(event) for event in events], list[TimelineEvent])
     tries = [step for step in steps if step.attempt]
     return sorted(steps, key=lambda step: _place(step, tries))
-
-
-def _scheduled(accepted_at: datetime, send_at: datetime) -> TimelineEvent:
-    """The step `scheduled`, which follows the acceptance of a scheduled notification."""
-    return TimelineEvent(status=Status.SCHEDULED, at=accepted_at, next_attempt_at=send_at)
 
 
 def _place(step: TimelineEvent, tries: Sequence[TimelineEvent]) -> tuple[Any, ...]:

@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 from tidings.contracts.notifications import NotificationFilter
+from tidings.contracts.subjects import SubjectSearch
 from tidings.gateway.history.search.search import Search
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.kit.database import Connection
@@ -38,19 +39,14 @@ class Matches(NamedTuple):
 
 
 async def find_subjects(
-    connection: Connection,
-    text: str,
-    wanted: NotificationFilter,
-    *,
-    before: UUID | None,
-    limit: int,
-    only_tests: bool,
+    connection: Connection, query: SubjectSearch, *, before: UUID | None, only_tests: bool
 ) -> Matches:
     """Search the notifications below `before`, in the transaction of `connection`.
 
     Raises:
         Unprocessable: the text has no word, or contains U+0000.
     """
+    text, wanted, limit = query.text, query.filter, query.limit
     if "\0" in text or not text.split():
         raise invalid_field("$.text", "The text needs at least one word, and cannot contain U+0000")
     values: list[object]

@@ -11,7 +11,7 @@ from tidings.contracts.codes import Status
 from tidings.contracts.statistics import Interval, Period, Split, Statistics
 from tidings.gateway.history.search.filters import ChannelName, Since, States, Template, Until, between
 from tidings.gateway.history.statistics.periods import Span, periods_in, span_asked_for
-from tidings.gateway.history.statistics.store import OutcomeCount, OutcomeStore, StatisticsQuery
+from tidings.gateway.history.statistics.store import OutcomeStore, StatisticsQuery
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
@@ -130,21 +130,15 @@ async def read_statistics(
     for one in found:
         totals[one.name] += one.count
     names = dict(totals.most_common(MOST_NAMES))
+    each = [Period(since=since, until=until, counts={}) for since, until in periods]
+    for one in found:
+        if one.name in names:
+            each[one.period].counts[one.name] = one.count
     return Statistics(
         since=periods[0][0],
         until=periods[-1][1],
         split=wanted.split,
         counts=names,
         more=len(totals) > len(names),
-        periods=_each(periods, [one for one in found if one.name in names]) if by else [],
+        periods=each if by else [],
     )
-
-
-def _each(periods: list[Span], found: list[OutcomeCount]) -> list[Period]:
-    counts: list[dict[str, int]] = [{} for _ in periods]
-    for one in found:
-        counts[one.period][one.name] = one.count
-    return [
-        Period(since=since, until=until, counts=counted)
-        for (since, until), counted in zip(periods, counts, strict=True)
-    ]
