@@ -54,6 +54,6 @@ async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
             jobs=[
                 *credentials.jobs,
                 Job("claims", idempotency.renew_claims, every=renewal, waits="claims_not_renewed"),
-                Job("expired_responses", idempotency.drop_expired, every=60, waits="cleaning_failed"),
+                Job("expired_responses", responses.drop_expired, every=60, waits="cleaning_failed"),
             ],
         )

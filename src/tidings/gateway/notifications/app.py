@@ -104,5 +104,5 @@ def _callback_jobs(callbacks: Callbacks, changes: ChangeFollower) -> list[Job]:
         ),
         Job("subscriptions", subscriptions.refresh, every=2, waits="subscriptions_not_refreshed"),
         Job("changes", changes.catch_up, every=2, waits="changes_wait"),
-        Job("old_callbacks", dispatcher.drop_old, every=60, waits="cleaning_failed"),
+        Job("old_callbacks", callbacks.deliveries.drop_old, every=60, waits="cleaning_failed"),
     ]

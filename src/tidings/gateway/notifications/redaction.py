@@ -72,7 +72,8 @@ class RedactionStore:
             rows = await connection.fetch(_NEXT, position, first_id_at(older_than), limit)
             if not rows:
                 return 0
-            await redact(connection, [row["id"] for row in rows if _is_due(row)], erased=False)
+            due = [row["id"] for row in rows if Status(row["status"]).settled and row["redacted_at"] is None]
+            await redact(connection, due, erased=False)
             unsettled = [row["id"] for row in rows if not Status(row["status"]).settled]
             await connection.execute(_PUT_OFF, unsettled)
             await connection.execute(_MOVE_ON, rows[-1]["id"])
@@ -146,10 +147,6 @@ async def _redact_callbacks(connection: Connection, ids: Sequence[UUID], *, eras
     ]
     if changed:
         await connection.execute(_CALLBACKS, *map(list, zip(*changed, strict=True)))
-
-
-def _is_due(row: asyncpg.Record) -> bool:
-    return Status(row["status"]).settled and row["redacted_at"] is None
 
 
 # Not the row's lock, because storing an erasure holds that for a moment.

@@ -15,9 +15,7 @@ from tidings.gateway.access.idempotency.store import EarlierResponse, ResponseSt
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Forbidden, Unavailable, Unprocessable
 from tidings.kit.http.collaborators import collaborator
-from tidings.kit.ids import now
 
-DROPPED_AT_ONCE = 500
 HAS_KEYS_OF_ITS_OWN = "has_keys_of_its_own"
 """Option of routes that have their own idempotency."""
 WRITES = frozenset({"POST", "PUT", "PATCH", "DELETE"})
@@ -83,10 +81,6 @@ class IdempotencyMiddleware:
         """
         if self._held:
             await self._store.renew(tuple(self._held))
-
-    async def drop_expired(self) -> bool:
-        """Delete some expired responses; returns whether there may be more."""
-        return await self._store.drop_expired(before=now(), limit=DROPPED_AT_ONCE) == DROPPED_AT_ONCE
 
     def _answer_again(
         self, caller: Principal, key: str, fingerprint: bytes, earlier: EarlierResponse

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import timedelta
 from uuid import UUID
 
 from tidings.kit.database import Database
@@ -11,6 +11,7 @@ from tidings.kit.ids import new_id, now
 STORE_TIMEOUT = 5.0
 """Time limit for storing a response. Without it, the write would run again when it is repeated."""
 RENEW_TIMEOUT = 5.0
+DROPPED_AT_ONCE = 500
 DROP_TIMEOUT = 10.0
 
 
@@ -79,9 +80,10 @@ class ResponseStore:
         """Release the key of a request that changed nothing, so that any request can use it."""
         await self._database.execute(_RELEASE, claim.owner, claim.key, claim.id, limit=STORE_TIMEOUT)
 
-    async def drop_expired(self, *, before: datetime, limit: int) -> int:
-        """Delete expired responses; returns how many."""
-        return len(await self._database.fetch(_DROP_EXPIRED, before, limit, limit=DROP_TIMEOUT))
+    async def drop_expired(self) -> bool:
+        """Delete some expired responses; returns whether there may be more."""
+        rows = await self._database.fetch(_DROP_EXPIRED, now(), DROPPED_AT_ONCE, limit=DROP_TIMEOUT)
+        return len(rows) == DROPPED_AT_ONCE
 
 
 _CLAIM = """

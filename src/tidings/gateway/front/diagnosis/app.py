@@ -9,10 +9,9 @@ from tidings.gateway.access.credentials.recipient_tokens import INBOX
 from tidings.gateway.front.diagnosis.broadcasts import look_at_broadcasts
 from tidings.gateway.front.diagnosis.buffering import look_at_stream
 from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, Diagnoses
-from tidings.gateway.front.diagnosis.digests import look_at_digests
 from tidings.gateway.front.diagnosis.lost import look_for_lost_messages
-from tidings.gateway.front.diagnosis.senders import look_at_senders
 from tidings.gateway.front.diagnosis.store import ExpectedStore
+from tidings.gateway.front.diagnosis.stored_settings import look_at_digests, look_at_senders
 from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.gateway.parts import Connections

@@ -185,11 +185,11 @@ class DeliveryStore:
             await record_audit(connection, actor, "callback_endpoint.recovered", str(endpoint_id), detail)
         return len(rows)
 
-    async def drop_old(self, *, limit: int) -> int:
-        """Delete events that are older than they are kept; returns how many."""
+    async def drop_old(self, *, limit: int = 500) -> bool:
+        """Delete some events that are older than they are kept; returns whether there may be more."""
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(READS_SHORT_ROWS)
-            return len(await connection.fetch(_DROP, now() - self._policy.kept, limit))
+            return len(await connection.fetch(_DROP, now() - self._policy.kept, limit)) == limit
 
 
 async def _stop(connection: Connection, endpoint_id: UUID, status: EndpointStatus, because: str) -> None:

@@ -25,10 +25,6 @@ class CallbackDispatcher:
         self._broker = broker
         self.wakeup = Wakeup()
 
-    async def drop_old(self) -> bool:
-        """Delete some deliveries that are older than they are kept; returns whether there may be more."""
-        return await self._store.drop_old(limit=BURST) == BURST
-
     async def publish_due(self) -> bool:
         """Publish one burst; returns whether there may be more."""
         orders = await self._store.lease(limit=BURST)

@@ -4,7 +4,7 @@ If that request is part of a batch, each recipient of the batch gets one notific
 recipient of an event does so too, whichever request was the first.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import NamedTuple
@@ -79,7 +79,7 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
     for one in claims:
         first.setdefault((one.owner, one.dedupe_key), one)
     wanted = sorted(one[:5] for one in first.values())
-    held = await _held(connection, await connection.fetch(_CLAIM, *_columns(wanted), now()), claims)
+    held = await _held(connection, await connection.fetch(_CLAIM, *zip(*wanted, strict=True), now()), claims)
     late: list[tuple[BusinessKeyClaim, DedupeHolder]] = []
     joined = []
     for one in claims:
@@ -91,9 +91,9 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
         elif holder.notification_id != one.notification_id:
             late.append((one, holder))
     if joined:
-        await connection.execute(_JOIN, *_columns(joined))
+        await connection.execute(_JOIN, *zip(*joined, strict=True))
     if whole := [(one.owner, one.request_key, *by) for one, by in late if one.batch_keys is not None]:
-        await connection.execute(_REDIRECT, *_columns(whole))
+        await connection.execute(_REDIRECT, *zip(*whole, strict=True))
     return {one.notification_id: holder for one, holder in late}
 
 
@@ -126,10 +126,6 @@ async def _held(
         for row in await connection.fetch(_READ_RECIPIENTS, *span_of(keys)):
             keys[row["id"]].add(row["user_id"], row["id"], row["address"])
     return held
-
-
-def _columns(rows: Iterable[Sequence[object]]) -> Iterable[Sequence[object]]:
-    return zip(*rows, strict=True)
 
 
 # A key in use is written unchanged, so that the statement locks and returns it. The lock also covers its rows

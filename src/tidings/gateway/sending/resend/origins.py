@@ -1,4 +1,7 @@
-"""Prepares and stores repeats and replays, which follow whatever their originals were made from."""
+"""Prepares and stores repeats and replays, which follow whatever their originals were made from.
+
+Those of digests leave out removed events, and take over unsent ones.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -23,7 +26,9 @@ from tidings.gateway.sending.broadcasts.corrections.repeating import (
     current_revision,
 )
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
-from tidings.gateway.sending.digests.copies import take_over_events, without_removed
+from tidings.gateway.sending.digests import closed_store
+from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT
+from tidings.gateway.sending.digests.contents import digests_of
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.ids import new_id, now
@@ -61,9 +66,9 @@ class Origins:
     ) -> tuple[DeliveryMessage, BroadcastClaim | None]:
         """The message to send, still with its old id, and the claim that its broadcast must `admit`.
 
-        It raises the errors of `without_removed`, `current_revision`, `resolve_again` and `_readdressed`.
+        It raises the errors of `_without_removed`, `current_revision`, `resolve_again` and `_readdressed`.
         """
-        message, claim = await without_removed(self.database, original.message), None
+        message, claim = await _without_removed(self.database, original.message), None
         if original.broadcast_id:
             message, claim = await current_revision(
                 self.database,
@@ -130,5 +135,41 @@ async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list
             outcomes[place] = outcome
     rows = [one for one in outcomes if isinstance(one, NewRow)]
     await add_notifications(connection, rows)
-    await take_over_events(connection, rows)
+    await _take_over_events(connection, rows)
     return outcomes
+
+
+async def _without_removed(database: Database, message: DeliveryMessage) -> DeliveryMessage:
+    """A stored message as it is sent again. A worker judges mutes and addresses, as at each attempt.
+
+    Raises:
+        Conflict: `removed_from_topic`.
+    """
+    if not message.has_events:
+        return message
+    async with database.connection(limit=CLOSING_TIMEOUT) as connection:
+        old = await closed_store.read(connection, message.notification_id)
+        if old is None or not old.has_removed:
+            return message
+        if not old.events:
+            text = "The user was removed from the topics of all events in this digest, so it is not sent"
+            raise Conflict(text, code="removed_from_topic")
+        [row] = await digests_of(connection, [(message.template_id, [one.id for one in old.events])])
+    new, address = row.message, row.message.address if message.address else None
+    return replace(
+        message, variables=new.variables, topic=new.topic, address=address, of_events=new.of_events
+    )
+
+
+async def _take_over_events(connection: Connection, rows: Sequence[NewRow]) -> None:
+    """Let events follow the new copies of their digests, in the transaction that stores those."""
+    moves = {
+        event.id: row.message.notification_id
+        for row in rows
+        if row.replay_of
+        and row.message.has_events
+        and (old := await closed_store.read(connection, row.replay_of))
+        for event in old.events
+    }
+    if moves:
+        await closed_store.move(connection, moves)

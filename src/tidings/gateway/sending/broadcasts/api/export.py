@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
@@ -52,7 +53,8 @@ class RecipientAddresses:
         others = [one for one in recipients if one.id not in found and one.user_id != SkipReason.ERASED]
         current = await self._current([one.user_id for one in others], channel) if others else []
         found.update(zip((one.id for one in others), current, strict=True))
-        return [_with(one, found.get(one.id, _UNKNOWN)) for one in recipients]
+        known = [(one, found.get(one.id, _UNKNOWN)) for one in recipients]
+        return [replace(one, address=its.address, external_id=its.external_id) for one, its in known]
 
     async def _current(self, user_ids: Sequence[str], channel: Channel) -> list[RecordedRecipient]:
         try:
@@ -65,10 +67,6 @@ class RecipientAddresses:
             RecordedRecipient(address=address_of(one), external_id=one.external_id) if one else _UNKNOWN
             for one in contacts
         ]
-
-
-def _with(recipient: BroadcastRecipient, known: RecordedRecipient) -> BroadcastRecipient:
-    return msgspec.structs.replace(recipient, address=known.address, external_id=known.external_id)
 
 
 _RECORDED = f"""

@@ -1,6 +1,7 @@
-"""Checks whether the digest of each category can be rendered.
+"""Checks whether the digest of each category can be rendered, and emails of each sender can be sent.
 
-A category may be stored before its template, and the template may change afterwards.
+A category may be stored before its template, and new senders need a domain that the email service knows.
+The template and the settings of that service may change afterwards.
 """
 
 import asyncio
@@ -8,11 +9,13 @@ from collections.abc import Iterable
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.client.internal.templates import TemplatesClient
+from tidings.contracts.senders import MAX_SENDERS, Senders, SendingDomains
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Categories
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
 from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.mail.addresses import ascii_domain
 
 
 def look_at_digests(users: ServiceHttp, templates: TemplatesClient) -> DiagnosticCheck:
@@ -42,3 +45,25 @@ def _finding(category_id: str, template_id: str, template: CompiledTemplate | No
         remedy = "Restore the template, or use another one"
         return subject.warning(f"Its digests still use the archived template {template_id}", remedy)
     return None
+
+
+def look_at_senders(users: ServiceHttp, email: ServiceHttp) -> DiagnosticCheck:
+    """The check for all senders in the user service."""
+
+    async def examine() -> Iterable[Finding]:
+        try:
+            domains = (await email.read(SendingDomains, "/sending-domains")).domains
+            found = await users.read(Senders, "/senders", params={"limit": str(MAX_SENDERS)})
+        except (RemoteProblem, RemoteUnavailable):
+            return []  # the findings about the services say why
+        by_id = {sender.id: ascii_domain(sender.address.rpartition("@")[2]) for sender in found.senders}
+        return [_waiting(sender, domain) for sender, domain in by_id.items() if domain not in domains]
+
+    return DiagnosticCheck(Subject(Area.SETTINGS, "senders"), examine)
+
+
+def _waiting(sender_id: str, domain: str) -> Finding:
+    remedy = f'Add a table [domains."{domain}"] to the providers file of the email service, and restart it'
+    return Subject(Area.SETTINGS, f"sender {sender_id}").error(
+        f"Emails from this sender wait, because the email service cannot send from {domain}", remedy
+    )
