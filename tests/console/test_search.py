@@ -1,11 +1,13 @@
 """The search box finds subjects and phone numbers."""
 
+import asyncio
 from random import randrange
 from uuid import uuid4
 
 from msgspec import convert
 from playwright.async_api import expect
 
+from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import NewUser
@@ -44,3 +46,20 @@ async def test_subjects_and_phone_numbers(page, stack, check):
     )
     older = {"text": word, "cursor": str(sent.id)}
     assert f"Your {word} is here" in await (await page.request.post("/search/subjects", form=older)).text()
+
+
+async def test_late_refresh_keeps_the_results(page):
+    """If the overview's refresh arrives after the results of a search have replaced it, the results stay."""
+    refreshes = asyncio.Queue()
+    await page.goto("/")
+    await page.route("/", refreshes.put)
+    refresh = await refreshes.get()
+    await page.get_by_role("combobox", name="Search").fill(f"parcel{uuid4().hex[:12]}")
+    await page.keyboard.press("Enter")
+    await page.wait_for_url("/search")
+    await page.evaluate(
+        "navigation.onnavigate = (event) => { event.preventDefault(); window.left = true; }; 0"
+    )
+    await refresh.continue_()
+    await eventually(lambda: page.evaluate("pending.size === 0"))
+    assert not await page.evaluate("window.left")

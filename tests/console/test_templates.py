@@ -71,7 +71,7 @@ async def test_editing_publishing_and_rolling_back_a_template(page, stack, autho
     assert len(await stack.inbox(to=f"{name}@example.com")) == 1
 
     await page.get_by_role("button", name="Save draft").click()
-    await page.get_by_role("status").get_by_text("Drafts are never sent").wait_for()
+    await page.locator("#state[data-saved]").get_by_text("Drafts are never sent").wait_for()
     assert await authoring.template(name) is None
     for note in ("Our first greeting", "A shorter subject"):
         if note != "Our first greeting":
@@ -169,7 +169,7 @@ async def test_handlebars_are_translated(page, authoring, template_id):
     source = "<p>Hi {{firstName}}</p>\n{{#each order.items}}<p>{{this.title}}</p>{{/each}}"
     await source_in(page).fill(source + "{{#shout}}{{/shout}}")
     await page.get_by_role("button", name="Convert placeholders").click()
-    await page.get_by_role("link", name="English: email, line 2").first.wait_for()
+    await page.locator("#state").get_by_role("link", name="English: email, line 2").first.wait_for()
     assert await source_in(page).input_value() == source + "{{#shout}}{{/shout}}"
     await source_in(page).fill(source)
     await page.get_by_role("button", name="Convert placeholders").click()

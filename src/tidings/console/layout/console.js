@@ -45,12 +45,14 @@ async function load(id, url, options = {}) {
   pending.get(id)?.abort();
   const ending = new AbortController();
   pending.set(id, ending);
-  for (const one of ids) document.getElementById(one)?.setAttribute("aria-busy", "true");
+  const shown = ids.filter((one) => document.getElementById(one));
+  for (const one of shown) document.getElementById(one).setAttribute("aria-busy", "true");
   try {
     const answer = await fetch(url, { ...options, signal: ending.signal, headers: { "X-Region": id } });
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
     await released;
-    if (ending.signal.aborted) return;
+    // Other content, such as the results of a search, may have replaced the region meanwhile.
+    if (ending.signal.aborted || shown.some((one) => !document.getElementById(one))) return;
     if (page.querySelector("[data-fault]") || !ids.map((one) => swap(one, page)).every(Boolean)) {
       if (options.method === "POST") return showRejection(page, answer.status, options.form, id);
       if (answer.status >= 500) return announce("The gateway is not responding. This part of the page was not updated.");
