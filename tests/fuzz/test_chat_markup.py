@@ -5,7 +5,7 @@ import json
 import re
 from types import SimpleNamespace
 
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 from markdown_it import MarkdownIt
 
@@ -123,6 +123,7 @@ async def test_imitators_of_slack(title, body):
 
 
 @given(titles, bodies)
+@example("T", "\r#")
 async def test_discord(title, body):
     """Each character of markup has a backslash, and each backslash is one that Discord removes."""
     sent = await payload(DiscordProvider, "discord", title, body)

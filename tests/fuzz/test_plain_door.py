@@ -6,7 +6,7 @@ import re
 from itertools import count
 
 import pytest
-from hypothesis import given
+from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from gateway.conftest import API_KEY, TEST_API_KEY, settings, user_id, world  # noqa: F401 - fixtures
@@ -19,6 +19,8 @@ pytestmark = BESIDE_EXAMPLES
 ONCE, USER = b"<once>", b"<user>"
 """In a body, these stand for a text that differs in each request, and for the id of a stored user."""
 _CHANGING = re.compile(rb'[0-9a-f]{8}-[0-9a-f-]{27}|"(?:accepted_at|correlation_id)":"[^"]*"|once-\d{8}')
+_FIXED_KEY = re.compile(rb'"(?:request_id|dedupe_key)": "(?!<once>|"|a\\u0000)')
+"""With such a key, the second request would be a repeat of the first."""
 _COMPARED = (b"content-type", b"location", b"www-authenticate", b"ratelimit-policy")
 _numbers = count()
 
@@ -76,6 +78,7 @@ def bodies(draw):
     if draw(st.integers(0, 7)) == 7:
         start = draw(st.integers(0, len(body)))
         body = body[:start] + draw(st.binary(max_size=2)) + body[start + draw(st.integers(0, 2)) :]
+    assume(not _FIXED_KEY.search(body))
     return body
 
 

@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from support.template_grammar import VALUES, rendered, sources
@@ -113,6 +113,7 @@ def test_damaged_source_has_only_documented_errors(source, values):
     dialect=st.sampled_from(["sendgrid", "postmark"]),
     html=st.booleans(),
 )
+@example(source="{{order.st\\}}", dialect="sendgrid", html=False)
 def test_handlebars_is_translated_or_reported(source, dialect, html):
     """A translation without errors compiles."""
     translated, errors = translate(source, dialect, html=html)

@@ -28,7 +28,7 @@ _OWN_PARAMETER = re.compile(r"(?:wait|with_components)=")
 _MARKDOWN = re.compile(
     r"(?P<url>https?://[^\s<\[\\]+)"  # in a URL, Discord reads no markup and shows backslashes
     r"|[\\`*_~|<>\[\]]|@(?=everyone|here)|(?<!\w):(?=[\w+-]+:)"
-    r"|^[ \t]*(?:[#-]|[0-9]+\.(?=\s))",  # headings, small print and lists
+    r"|^[^\S\n]*(?:[#-]|[0-9]+\.(?=\s))",  # headings, small print and lists
     re.MULTILINE,
 )
 

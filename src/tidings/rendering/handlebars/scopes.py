@@ -1,5 +1,6 @@
 """Finds the value for a name. Inside a loop, names belong to the item, and `../` leads out of it."""
 
+import json
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -51,8 +52,10 @@ class ValuePath:
         for step in self.steps[1:]:
             if step.isdigit():
                 yield f"[{step}]"
+            elif _NAME.match(step) and step not in _RESERVED:
+                yield f".{step}"
             else:
-                yield f".{step}" if _NAME.match(step) and step not in _RESERVED else f'["{step}"]'
+                yield f"[{json.dumps(step, ensure_ascii=False)}]"
 
 
 @dataclass(frozen=True, slots=True)
