@@ -205,6 +205,7 @@ class Pacer(Protocol):
         """The reason why the message would have to wait now. Nothing is reserved."""
 
 
+@dataclass(eq=False, repr=False)
 class DeliveryChannel(ABC, Generic[Content, Target]):
     """A channel, as the pipeline uses it. A new one only needs the abstract methods.
 
@@ -212,13 +213,10 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
     """
 
     name: ClassVar[ChannelName]
-    pacer: Pacer | None = None
 
-    def __init__(
-        self, providers: Sequence[Provider[Content, Target]], sandbox: Provider[Content, Target]
-    ) -> None:
-        self.providers = providers
-        self.sandbox = sandbox
+    providers: Sequence[Provider[Content, Target]]
+    sandbox: Provider[Content, Target]
+    pacer: Pacer | None = field(default=None, init=False)
 
     @property
     def no_target(self) -> Reason:

@@ -16,6 +16,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import copy_context
+from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import chain
@@ -56,30 +57,22 @@ YIELD_SECONDS: Final = 0.001
 log = structlog.get_logger(__name__)
 
 
+@dataclass(eq=False, repr=False)
 class DeliveryConsumer:
     """The handler of a channel's work queues. For each priority, at most `places` messages are in work."""
 
-    def __init__(
-        self,
-        pipeline: Pipeline[Any, Any],
-        *,
-        directory: Directory,
-        dispatcher: Dispatcher,
-        routes: Routes[Any, Any],
-        backpressure: Backpressure,
-        reporter: Reporter,
-        schedule: RetrySchedule,
-        places: Mapping[Priority, int],
-    ) -> None:
-        self._pipeline = pipeline
-        self._directory = directory
-        self._dispatcher = dispatcher
-        self._routes = routes
-        self._backpressure = backpressure
-        self._reporter = reporter
-        self._schedule = schedule
-        self._places = {
-            lane: ConcurrencyLimit(most, partial(self._patience, most)) for lane, most in places.items()
+    pipeline: Pipeline[Any, Any]
+    directory: Directory
+    dispatcher: Dispatcher
+    routes: Routes[Any, Any]
+    backpressure: Backpressure
+    reporter: Reporter
+    schedule: RetrySchedule
+    places: Mapping[Priority, int]
+
+    def __post_init__(self) -> None:
+        self._limits = {
+            lane: ConcurrencyLimit(most, partial(self._patience, most)) for lane, most in self.places.items()
         }
 
     def _patience(self, most: int, wanted: int, free: int) -> float:
@@ -88,7 +81,7 @@ class DeliveryConsumer:
         The sends to a quick provider end before the next list is prepared, which would delay their records. A
         slow provider gets further messages while it works on half of them. Smaller parts cost more CPU time.
         """
-        if self._dispatcher.turns.are_slow:
+        if self.dispatcher.turns.are_slow:
             return max(0, min(wanted, most // 2) - free) * 2 * PLACE_SECONDS
         return max((wanted - free) * PLACE_SECONDS, (most - free) * YIELD_SECONDS)
 
@@ -121,8 +114,8 @@ class DeliveryConsumer:
     async def _let_in(self, jobs: list[DeliveryJob], tasks: asyncio.TaskGroup, finish: Finish) -> None:
         """Start jobs of one priority, as soon as they have places and a provider can be tried."""
         gives_up_at = now() + timedelta(seconds=BACKPRESSURE_TIMEOUT)
-        lane, gate, count = jobs[0].message.priority, self._backpressure, len(jobs)
-        places, sandbox = self._places[lane], jobs[0].message.sandbox
+        lane, gate, count = jobs[0].message.priority, self.backpressure, len(jobs)
+        places, sandbox = self._limits[lane], jobs[0].message.sandbox
 
         def is_open() -> bool:
             return not gate.is_stopping and (sandbox or gate.is_open(lane))  # the sandbox needs no provider
@@ -149,12 +142,12 @@ class DeliveryConsumer:
         self, jobs: list[DeliveryJob], finish: Finish, at: datetime, *, gives_up: bool
     ) -> list[DeliveryJob]:
         """End the jobs that have expired `at` the gate, or park all. Returns the others."""
-        routes, waiting = self._routes.by_lane[jobs[0].message.priority].values(), []
+        routes, waiting = self.routes.by_lane[jobs[0].message.priority].values(), []
         for job in jobs:
             if gives_up or (job.message.expires_at is not None and job.message.expires_at <= at):
                 for route in routes:
                     job.trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skipped())
-                finish(job, Attempt(parked(self._routes.held(routes)) if gives_up else Expired()))
+                finish(job, Attempt(parked(self.routes.held(routes)) if gives_up else Expired()))
             else:
                 waiting.append(job)
         return waiting
@@ -166,19 +159,19 @@ class DeliveryConsumer:
         for job in jobs:
             job.leave = leave
         try:
-            contacts = await self._directory.contacts([job.message for job in jobs])
+            contacts = await self.directory.contacts([job.message for job in jobs])
         except Exception as error:  # noqa: BLE001 - see `_after_bug`
             for job in jobs:
                 finish(job, job.context.run(_after_bug, job.message, error))
             return
-        with self._dispatcher.collecting(jobs[0].message.priority):
+        with self.dispatcher.collecting(jobs[0].message.priority):
             async for some in in_small_groups(list(zip(jobs, contacts, strict=True))):
                 for job, contact in some:
                     tasks.create_task(self._attempt(job, contact, finish), context=job.context)
 
     async def _attempt(self, job: DeliveryJob, contact: Contact | Failed | Retry, finish: Finish) -> None:
         try:
-            attempt = await self._pipeline.deliver(
+            attempt = await self.pipeline.deliver(
                 job.message, contact, job.trace, attempt=job.delivery.attempt, first=job.begin()
             )
         except (Exception, asyncio.CancelledError) as error:
@@ -194,13 +187,13 @@ class DeliveryConsumer:
             if attempt is None:
                 settle(job.delivery, Requeue())
             else:
-                own, settlement = job.context.run(job.conclude, attempt, self._schedule)
+                own, settlement = job.context.run(job.conclude, attempt, self.schedule)
                 events += own
                 settlements.append((job.delivery, settlement))
         # While enough messages wait here, the broker does not have to send more yet.
-        can_wait = self._places[results[0][0].message.priority].is_crowded
+        can_wait = self._limits[results[0][0].message.priority].is_crowded
         try:
-            await self._reporter.report(*events, can_wait=can_wait)
+            await self.reporter.report(*events, can_wait=can_wait)
         except BrokerUnavailable:
             settlements = [(delivery, UNREPORTED) for delivery, _ in settlements]
         for delivery, settlement in settlements:

@@ -1,5 +1,6 @@
 """Dry runs: the pipeline up to the claim. Nothing is sent or counted."""
 
+from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Generic
 
@@ -20,14 +21,12 @@ from tidings.delivery.verdicts import combine, outcome_of, parked
 from tidings.kit.auth import requires
 
 
+@dataclass(eq=False, repr=False)
 class ChannelDryRuns(Generic[Content, Target]):
     """Runs messages through the pipeline up to the first provider."""
 
-    def __init__(
-        self, preparation: Preparation[Content, Target], router: FailoverRouter[Content, Target]
-    ) -> None:
-        self._preparation = preparation
-        self._router = router
+    preparation: Preparation[Content, Target]
+    router: FailoverRouter[Content, Target]
 
     async def predict(
         self, message: DeliveryMessage, at: datetime, contact: Contact | None = None
@@ -37,7 +36,7 @@ class ChannelDryRuns(Generic[Content, Target]):
         If `contact` is given, no contact is looked up.
         """
         trace = Trace()
-        prepared = await self._preparation.prepare(message, trace, at=at, counts=False, contact=contact)
+        prepared = await self.preparation.prepare(message, trace, at=at, counts=False, contact=contact)
         if isinstance(prepared, Prepared):
             ending = await self._before_providers(prepared, trace)
         else:
@@ -57,7 +56,7 @@ class ChannelDryRuns(Generic[Content, Target]):
         return None if admitted else combine(endings)
 
     async def _of_one(self, outbound: OutboundMessage[Content, Target], trace: Trace) -> Outcome | None:
-        answer = await self._router.dry_run(outbound, trace)
+        answer = await self.router.dry_run(outbound, trace)
         if isinstance(answer, Held):
             return parked(answer)
         return outcome_of(answer, WhenAmbiguous.RETRY) if answer else None

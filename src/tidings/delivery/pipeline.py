@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
 from typing import Generic
 from uuid import UUID
 
@@ -48,32 +49,25 @@ COPIES_AT_ONCE = 4
 History = Mapping[str, ProviderAccepted | UnconfirmedSend]
 
 
+@dataclass(eq=False, repr=False)
 class Pipeline(Generic[Content, Target]):
     """Runs one channel's deliveries. Between messages, it stores nothing.
 
     For each priority, at most `at_once` sends run at the same time, however many devices the users have.
     """
 
-    def __init__(
-        self,
-        channel: DeliveryChannel[Content, Target],
-        preparation: Preparation[Content, Target],
-        router: FailoverRouter[Content, Target],
-        ledger: Ledger,
-        at_once: Mapping[Priority, int],
-        *,
-        quotes: QuotedSecrets,
-        waits: Callable[[UUID, int], TargetWaits],
-    ) -> None:
-        self._channel = channel
-        self._preparation = preparation
-        self._router = router
-        self._ledger = ledger
-        self._quotes = quotes
-        self._waits = waits
+    channel: DeliveryChannel[Content, Target]
+    preparation: Preparation[Content, Target]
+    router: FailoverRouter[Content, Target]
+    ledger: Ledger
+    at_once: Mapping[Priority, int]
+    quotes: QuotedSecrets
+    waits: Callable[[UUID, int], TargetWaits]
+
+    def __post_init__(self) -> None:
         # A send that has not started cannot time out while it waits for a connection. If this process dies,
         # its outcome is known.
-        self._sending = {lane: ConcurrencyLimit(most) for lane, most in at_once.items()}
+        self._sending = {lane: ConcurrencyLimit(most) for lane, most in self.at_once.items()}
 
     async def deliver(
         self,
@@ -91,7 +85,7 @@ class Pipeline(Generic[Content, Target]):
         history: History = {}
         if not first:
             try:
-                found = await self._ledger.history(message.notification_id)
+                found = await self.ledger.history(message.notification_id)
             except LedgerUnavailable as error:
                 trace.note(Step.LEDGER, Verdict.WAITS, "it is not responding")
                 return Attempt(wait_for_ledger(error))
@@ -102,38 +96,38 @@ class Pipeline(Generic[Content, Target]):
             _note_history(trace, history)
             if is_stopped:
                 return _after(message, history, Attempt(STOPPED_IN_DOUBT))
-        prepared = await self._preparation.prepare(
+        prepared = await self.preparation.prepare(
             message, trace, at=now(), looked_up=contact, is_begun=bool(history)
         )
         if isinstance(prepared, Suppressed) and prepared.reason is Reason.DIGESTED and not history:
             # Otherwise another delivery of this message could send it beside its replacement.
             try:
-                if not await self._ledger.bar_replaced(message.notification_id):
+                if not await self.ledger.bar_replaced(message.notification_id):
                     return await self.deliver(message, contact, trace, attempt=attempt, first=False)
             except LedgerUnavailable as error:
                 prepared = wait_for_ledger(error)
         if isinstance(prepared, Prepared):
-            await self._quotes.remember(message)
-            is_single = self._channel.name in prepared.outbound_messages
-            waits = None if is_single else self._waits(message.notification_id, attempt)
+            await self.quotes.remember(message)
+            is_single = self.channel.name in prepared.outbound_messages
+            waits = None if is_single else self.waits(message.notification_id, attempt)
             outcomes = await self._send_all(prepared, trace, history, waits, attempt=attempt, first=first)
-            await self._channel.taken(prepared.outbound_messages, outcomes)
+            await self.channel.taken(prepared.outbound_messages, outcomes)
             made, counted = self._result(prepared, outcomes), prepared.contact
             is_counted_in_vain = all(map(is_unsent, outcomes.values()))
         else:
             # A worker may have died after it had counted the message.
             made, counted, is_counted_in_vain = Attempt(prepared), None, not first and not history
         if is_counted_in_vain:
-            await self._preparation.release(message, counted)
+            await self.preparation.release(message, counted)
         return _after(message, history, made) if history else made
 
     async def send_again(self, message: DeliveryMessage, key: str, *, after: str) -> Outcome:
         """Send to one device again, because the send with the provider's id `after` did not arrive."""
-        prepared = await self._preparation.prepare(message, Trace(), at=now(), is_begun=True)
+        prepared = await self.preparation.prepare(message, Trace(), at=now(), is_begun=True)
         if not isinstance(prepared, Prepared):
             return prepared
         if key not in prepared.outbound_messages:
-            return Failed(self._channel.no_target, "The user does not have this device any more")
+            return Failed(self.channel.no_target, "The user does not have this device any more")
         own = f"{key}:{after}"
         alone = replace(prepared, outbound_messages={own: prepared.outbound_messages[key]})
         return (await self._send_all(alone, Trace(), {}, None, attempt=1, first=False))[own]
@@ -146,7 +140,7 @@ class Pipeline(Generic[Content, Target]):
             apart = prepared.outbound_messages[key].apart if key in prepared.outbound_messages else ()
             return Attempt(only, apart=apart)
         # The user's only address has the channel's name as its key. Its outcome is that of the notification.
-        others = {key: outcome for key, outcome in targets.items() if key != self._channel.name}
+        others = {key: outcome for key, outcome in targets.items() if key != self.channel.name}
         return Attempt(combine(list(outcomes.values())), others)
 
     async def _send_all(
@@ -166,7 +160,7 @@ class Pipeline(Generic[Content, Target]):
             known = history.get(key)
             before = known if isinstance(known, UnconfirmedSend) else None
             claim = SendClaim(
-                self._ledger,
+                self.ledger,
                 outbound,
                 key,
                 attempt=waits.attempt_of(key) if waits else attempt,
@@ -209,8 +203,8 @@ class Pipeline(Generic[Content, Target]):
         if not isinstance(outcome := await sending, Retry):
             return outcome
         wait = waits.begin(key, outcome)
-        if self._channel.pacer and not outcome.is_turn and not to.message.sandbox:
-            await self._channel.pacer.keep_place(to, wait.after or 0)
+        if self.channel.pacer and not outcome.is_turn and not to.message.sandbox:
+            await self.channel.pacer.keep_place(to, wait.after or 0)
         return wait
 
     async def _send(
@@ -219,7 +213,7 @@ class Pipeline(Generic[Content, Target]):
         place = self._sending[outbound.message.priority]
         await place.enter()
         try:
-            answer = await self._router.send(
+            answer = await self.router.send(
                 outbound, claim, trace=trace, when_ambiguous=claim.policy, prefer=doubt
             )
         except Stopped as stopped:
@@ -240,7 +234,7 @@ class Pipeline(Generic[Content, Target]):
             return parked(answer)
         if answer.owner is ErrorOwner.RECIPIENT:
             try:
-                await self._channel.recipient_refused(outbound, answer)
+                await self.channel.recipient_refused(outbound, answer)
             except RemoteUnavailable as error:
                 # The provider will reject the address again, and then it can be stored.
                 return service_down("users", error)

@@ -30,6 +30,7 @@ from tidings.email.providers.sandbox import EmailSandboxProvider
 from tidings.email.receipts.bounce_mailbox import bounce_mailbox
 from tidings.email.receipts.rules import EMAIL_RECEIPTS
 from tidings.email.return_path import ReturnPath
+from tidings.email.senders.choice import SenderLookup
 from tidings.email.senders.sender import EmailSenders
 from tidings.email.settings import EmailSettings
 from tidings.kit.auth import ServiceTokens
@@ -60,12 +61,12 @@ async def open_email(
         )
         webhooks = EMAIL_KINDS.webhooks(providers.configs, resources)
         channel = EmailChannel(
-            given.renderer,
             EMAIL_KINDS.providers(providers.configs, resources),
             EmailSandboxProvider(receipts_publisher(given.broker, Channel.EMAIL)),
+            given.renderer,
             Attachments(outbound, AttachmentsClient(gateway).fetch),
             given.users,
-            senders=senders,
+            SenderLookup(senders, given.users),
         )
         async with open_runtime(channel, providers, given) as runtime:
             yield runtime, webhooks

@@ -2,7 +2,7 @@
 
 import gc
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import msgspec
 
@@ -20,38 +20,28 @@ from tidings.delivery.consent import sender_of
 from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Refused, Retry
 from tidings.email.attachments import Attachments
-from tidings.email.composed_email import ComposedEmail, EmailProvider, OutboundEmail, reader_of
+from tidings.email.composed_email import ComposedEmail, OutboundEmail, reader_of
 from tidings.email.mailbox_providers import mailbox_provider_of
 from tidings.email.mime.builder import headers_of
 from tidings.email.mime.entities import as_read
 from tidings.email.providers.sandbox import is_magic
 from tidings.email.senders.choice import SenderLookup
-from tidings.email.senders.sender import EmailSender, EmailSenders
+from tidings.email.senders.sender import EmailSender
 from tidings.rendering.bounded import BoundedRenderer
 
 LARGE_BYTES = 1024 * 1024
 
 
+@dataclass(eq=False, repr=False)
 class EmailChannel(DeliveryChannel[ComposedEmail, str]):
     """Sends to one address per user."""
 
     name = Channel.EMAIL
 
-    def __init__(
-        self,
-        renderer: BoundedRenderer,
-        providers: Sequence[EmailProvider],
-        sandbox: EmailProvider,
-        attachments: Attachments,
-        users: UsersClient,
-        *,
-        senders: EmailSenders,
-    ) -> None:
-        super().__init__(providers, sandbox)
-        self._renderer = renderer
-        self._senders = SenderLookup(senders, users)
-        self._attachments = attachments
-        self._users = users
+    renderer: BoundedRenderer
+    attachments: Attachments
+    users: UsersClient
+    senders: SenderLookup
 
     def targets(self, contact: Contact) -> Sequence[tuple[str, str]]:
         """The user's address. Its ledger key is constant, so a corrected address is still the same send."""
@@ -93,19 +83,19 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         """The email with its files, in the requested language, the user's, or the template's default."""
         locales = (message.locale, contact.locale)
         if message.content is None:
-            email = await self._renderer.render(RenderedEmail, template, message.variables, locales, provided)
+            email = await self.renderer.render(RenderedEmail, template, message.variables, locales, provided)
         else:
             email = await self._with_text(message.content.email)
         if email is None:
             return None
-        sender = await self._senders.of(message.email, self._users.categories.get(template.category))
+        sender = await self.senders.of(message.email, self.users.categories.get(template.category))
         if not isinstance(sender, EmailSender):
             return sender
         if message.email is None:
             return ComposedEmail(email, sender, category=template.category)
         if sum(file.size or 0 for file in message.email.attachments) >= LARGE_BYTES:
             gc.collect(1)  # until then, the traceback of a failed send keeps its files in memory
-        files = await self._attachments.load(message.email)
+        files = await self.attachments.load(message.email)
         left_out = await self._left_out([*message.email.cc, *message.email.bcc], message, template.category)
         if not isinstance(files, tuple):
             return files
@@ -139,7 +129,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         """Add the address to the suppression list, if the server is sure that it no longer exists."""
         if refused.dead:
             source = f"{refused.provider}: {refused.detail}"
-            await self._users.suppress(
+            await self.users.suppress(
                 email=reader_of(outbound),
                 reason=SuppressionReason.HARD_BOUNCE,
                 source=source,
@@ -149,7 +139,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
     async def _with_text(self, email: RenderedEmail | None) -> RenderedEmail | None:
         if email is None or email.html is None or email.text is not None:
             return email
-        return msgspec.structs.replace(email, text=await self._renderer.text_of(email.html))
+        return msgspec.structs.replace(email, text=await self.renderer.text_of(email.html))
 
     async def _left_out(
         self, copies: Sequence[str], message: DeliveryMessage, category_id: str
@@ -158,10 +148,10 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         if not copies:
             return {}
         try:
-            found = await self._users.check_addresses(copies)
+            found = await self.users.check_addresses(copies)
         except (RemoteUnavailable, RemoteProblem) as error:
             return service_down("users", error)
-        category = self._users.categories.get(category_id)
+        category = self.users.categories.get(category_id)
         switches = {
             None: Reason.CHANNEL_SWITCHED_OFF,
             sender_key(sender_of(message, category).id): Reason.CHANNEL_SWITCHED_OFF,

@@ -148,18 +148,13 @@ class ServiceTokens:
         )
 
 
+@dataclass(eq=False, repr=False)
 class Authenticator:
     """Verifies the `Authorization: Bearer` header of a request, for every kind of credential."""
 
-    def __init__(
-        self,
-        tokens: ServiceTokens,
-        check_key: KeyCheck | None = None,
-        check_access_token: TokenCheck | None = None,
-    ) -> None:
-        self._tokens = tokens
-        self._check_key = check_key
-        self._check_access_token = check_access_token
+    tokens: ServiceTokens
+    check_key: KeyCheck | None = None
+    check_access_token: TokenCheck | None = None
 
     async def authenticate(self, header: str | None) -> Principal:
         """The caller.
@@ -175,14 +170,14 @@ class Authenticator:
         if is_api_key(credential):
             return await self._owner_of(credential)
         # An attacker can choose the branch, but each accepts only one algorithm and its own keys.
-        if self._check_access_token is not None and is_access_token(credential):
-            return await self._check_access_token(credential)
+        if self.check_access_token is not None and is_access_token(credential):
+            return await self.check_access_token(credential)
         if "." not in credential:
             raise Unauthenticated("This is not an API key. API keys begin with `tdg_live_` or `tdg_test_`")
-        return self._tokens.check(credential)
+        return self.tokens.check(credential)
 
     async def _owner_of(self, key: str) -> Principal:
-        principal = await self._check_key(key) if self._check_key else None
+        principal = await self.check_key(key) if self.check_key else None
         if principal is None:
             raise Unauthenticated(
                 "This API key is unknown, was revoked or has expired", code="unknown_api_key"

@@ -21,6 +21,7 @@ from tidings.push.providers.expo.provider import ExpoProvider
 from tidings.push.providers.fcm.provider import FcmProvider
 from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.resources import PushResources, ReportUrl
+from tidings.push.providers.sandbox import PushSandboxProvider
 from tidings.push.providers.webpush.keys import base64url, public_point
 from tidings.push.providers.webpush.provider import WebPushConfig, private_key
 from tidings.push.receipts.tickets import Tickets
@@ -43,7 +44,9 @@ async def open_app(settings: PushSettings) -> AsyncIterator[Litestar]:
                 provider.look_for_key()
         with_receipts = [provider for provider in made if isinstance(provider, ExpoProvider)]
         tickets = Tickets(given.broker, {one.name for one in with_receipts}, settings.receipt_seconds)
-        channel = PushChannel(given.renderer, made, given.users, tickets, settings.remedy)
+        channel = PushChannel(
+            made, PushSandboxProvider(), given.renderer, given.users, tickets, settings.remedy
+        )
         async with (
             open_runtime(channel, providers, given) as runtime,
             consuming_tickets(with_receipts, tickets, runtime),

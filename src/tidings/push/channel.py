@@ -1,6 +1,7 @@
 """The push channel, as the pipeline uses it."""
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 
 import msgspec
 import structlog
@@ -15,14 +16,15 @@ from tidings.contracts.users import Contact, PushToken
 from tidings.delivery.channel import DeliveryChannel
 from tidings.delivery.outcome import Failed, Outcome, Refused, Retry, Sent
 from tidings.kit.broker.port import BrokerUnavailable
-from tidings.push.outbound_message import OutboundPush, PushProvider, app_data
-from tidings.push.providers.sandbox import PushSandboxProvider, is_magic
+from tidings.push.outbound_message import OutboundPush, app_data
+from tidings.push.providers.sandbox import is_magic
 from tidings.push.receipts.tickets import Tickets, kept_for_retry
 from tidings.rendering.bounded import BoundedRenderer
 
 log = structlog.get_logger(__name__)
 
 
+@dataclass(eq=False, repr=False)
 class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
     """Sends to all devices of a user, and removes those that no longer work.
 
@@ -31,19 +33,10 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
 
     name = Channel.PUSH
 
-    def __init__(
-        self,
-        renderer: BoundedRenderer,
-        providers: Sequence[PushProvider],
-        users: UsersClient,
-        tickets: Tickets,
-        remedy: Callable[[str], str],
-    ) -> None:
-        super().__init__(providers, PushSandboxProvider())
-        self._renderer = renderer
-        self._users = users
-        self._tickets = tickets
-        self._remedy = remedy
+    renderer: BoundedRenderer
+    users: UsersClient
+    tickets: Tickets
+    remedy: Callable[[str], str]
 
     def targets(self, contact: Contact) -> Sequence[tuple[str, PushToken]]:
         """The devices that a provider can reach, by the id of their registration."""
@@ -82,7 +75,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
         if message.content is not None:
             return message.content.push
         locales = (message.locale, contact.locale)
-        return await self._renderer.render(RenderedPush, template, message.variables, locales, provided)
+        return await self.renderer.render(RenderedPush, template, message.variables, locales, provided)
 
     async def taken(
         self, outbound_messages: Mapping[str, OutboundPush], outcomes: Mapping[str, Outcome]
@@ -93,7 +86,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
                 id=ref, provider=outcome.taken.provider, device_id=outbound.target.id, at=outcome.taken.at
             )
             for key, outbound in outbound_messages.items()
-            if isinstance(outcome := outcomes[key], Sent) and (ref := self._tickets.ticket(outcome.taken))
+            if isinstance(outcome := outcomes[key], Sent) and (ref := self.tickets.ticket(outcome.taken))
         ]
         if not tickets:
             return
@@ -106,7 +99,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
             message=kept_for_retry(outbound.message),
         )
         try:
-            await self._tickets.keep(push)
+            await self.tickets.keep(push)
         except BrokerUnavailable as error:
             # The report of the send uses the same broker. If it fails, all of this is repeated.
             log.warning("receipts_not_awaited", error=str(error))
@@ -115,13 +108,13 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
         """Remove the device, if the provider is sure that its token no longer works."""
         if not refused.dead:
             return
-        await self._users.remove_token(
+        await self.users.remove_token(
             outbound.contact.user_id, outbound.target.id, reason=refused.detail[:200]
         )
         log.info("token_removed", token_id=str(outbound.target.id), provider=refused.provider)
 
     def _no_provider(self, kind: str) -> Failed:
-        detail = f"No `{kind}` provider is set up: {self._remedy(kind)}"
+        detail = f"No `{kind}` provider is set up: {self.remedy(kind)}"
         return Failed(Reason.NO_PUSH_PROVIDER, detail, kind)
 
     def _is_reached(self, token: PushToken) -> bool:

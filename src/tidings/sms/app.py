@@ -50,9 +50,9 @@ async def open_app(settings: SmsSettings) -> AsyncIterator[Litestar]:
             given.session, settings.public_url, outbound, settings.countries, given.redis
         )
         channel = SmsChannel(
-            given.renderer,
             SMS_KINDS.providers(providers.configs, resources),
             SmsSandboxProvider(receipts_publisher(given.broker, Channel.SMS)),
+            given.renderer,
             given.users,
             SmsGuard(given.redis, settings.limits, countries.turned_away),
         )

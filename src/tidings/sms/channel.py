@@ -1,6 +1,7 @@
 """The SMS channel, as the pipeline uses it."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from datetime import datetime
 
 from msgspec import structs
@@ -24,28 +25,20 @@ from tidings.delivery.outcome import Outcome, Refused, Retry, Suppressed, is_uns
 from tidings.kit.gsm import without_typography
 from tidings.kit.phone_numbers import country_of
 from tidings.rendering.bounded import BoundedRenderer
-from tidings.sms.composed_sms import ComposedSms, OutboundSms, SmsProvider
+from tidings.sms.composed_sms import ComposedSms, OutboundSms
 from tidings.sms.limits import SmsGuard
 from tidings.sms.providers.sandbox import is_magic
 
 
+@dataclass(eq=False, repr=False)
 class SmsChannel(DeliveryChannel[ComposedSms, str]):
     """Sends text messages to the phone numbers of users."""
 
     name = Channel.SMS
 
-    def __init__(
-        self,
-        renderer: BoundedRenderer,
-        providers: Sequence[SmsProvider],
-        sandbox: SmsProvider,
-        users: UsersClient,
-        guard: SmsGuard,
-    ) -> None:
-        super().__init__(providers, sandbox)
-        self._renderer = renderer
-        self._users = users
-        self._guard = guard
+    renderer: BoundedRenderer
+    users: UsersClient
+    guard: SmsGuard
 
     def targets(self, contact: Contact) -> Sequence[tuple[str, str]]:
         """The user's number. Its ledger key is constant, so a corrected number is still the same send."""
@@ -63,12 +56,12 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
     ) -> ComposedSms | Retry | None:
         """The text message in the requested language, the user's, or the template's default."""
         # This comes before any wait, so that it is the sender that the pipeline has just checked.
-        sender_id = sender_of(message, self._users.categories.get(template.category)).id
+        sender_id = sender_of(message, self.users.categories.get(template.category)).id
         if message.content is None:
             locales = (message.locale, contact.locale)
             if any(one != HIDDEN and without_typography(one) != one for one in secret_texts(message)):
                 template = _keeping_characters(template)
-            sms = await self._renderer.render(RenderedSms, template, message.variables, locales, provided)
+            sms = await self.renderer.render(RenderedSms, template, message.variables, locales, provided)
         else:
             sms = message.content.sms
         if sms is None:
@@ -79,7 +72,7 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         if sender_id == DEFAULT_SENDER:
             return ComposedSms(sms)
         try:
-            sender = await self._users.sender(sender_id)
+            sender = await self.users.sender(sender_id)
         except RemoteUnavailable as error:
             return service_down("users", error)
         return ComposedSms(sms, sender_id, sender.sms if sender else {})
@@ -115,11 +108,11 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         (outbound,) = outbound_messages.values()
         if outbound.message.sandbox or is_magic(outbound.target):
             return None  # nothing is sent
-        return await self._guard.refusal(outbound, at=at, counts=counts)
+        return await self.guard.refusal(outbound, at=at, counts=counts)
 
     async def forecast(self, wanted: NewForecast) -> Sequence[RequestWarning]:
         """A warning if the limit for other countries is too small for so many recipients."""
-        return await self._guard.forecast(wanted)
+        return await self.guard.forecast(wanted)
 
     async def taken(
         self, outbound_messages: Mapping[str, OutboundSms], outcomes: Mapping[str, Outcome]
@@ -127,7 +120,7 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         """Text messages that were not sent do not count towards the limits."""
         for key, outbound in outbound_messages.items():
             if is_unsent(outcomes[key]):
-                await self._guard.release(outbound)
+                await self.guard.release(outbound)
 
     async def recipient_refused(self, outbound: OutboundSms, refused: Refused) -> None:
         """Add the number to the suppression list if the recipient has opted out.
@@ -135,7 +128,7 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         Other numbers are only added after a delivery report, because a sender may be the reason.
         """
         if refused.opted_out:
-            await self._users.suppress(
+            await self.users.suppress(
                 phone=outbound.target,
                 reason=SuppressionReason.STOPPED,
                 source=f"{refused.provider}: {refused.detail}",

@@ -79,26 +79,19 @@ class ReceiptRules:
     further_kinds: tuple[str, ...] = ()
 
 
+@dataclass(eq=False, repr=False)
 class ReceiptsConsumer:
     """The handler of a receipts queue. Applying a report twice, or out of order, causes no error."""
 
-    def __init__(
-        self,
-        rules: ReceiptRules,
-        memory: ReceiptMemory,
-        users: UsersClient,
-        ledger: Ledger,
-        reporter: Reporter,
-        *,
-        quotes: QuotedSecrets,
-    ) -> None:
-        self._rules = rules
-        self._memory = memory
-        self._addresses = AddressNotes(users, memory, rules.suppressions)
-        self._replies = users.replies
-        self._ledger = ledger
-        self._reporter = reporter
-        self._quotes = quotes
+    rules: ReceiptRules
+    memory: ReceiptMemory
+    users: UsersClient
+    ledger: Ledger
+    reporter: Reporter
+    quotes: QuotedSecrets
+
+    def __post_init__(self) -> None:
+        self._addresses = AddressNotes(self.users, self.memory, self.rules.suppressions)
 
     async def __call__(self, delivery: Delivery) -> Settlement:
         """Apply one report. It is acknowledged after all its effects."""
@@ -110,14 +103,14 @@ class ReceiptsConsumer:
             for change in sorted(report.subscriptions, key=attrgetter("at")):
                 await self._addresses.note_subscription(change)
             for reply in report.replies:
-                await self._replies.add(reply)
+                await self.users.replies.add(reply)
         except (RemoteUnavailable, BrokerUnavailable) as error:
             log.warning("receipts_wait", error=str(error))
             return Delay(NEIGHBOUR_DOWN_SECONDS, counted=False)
         return Acknowledge()
 
     async def _apply(self, receipts: Sequence[Receipt]) -> None:
-        new = await self._quotes.hidden(sorted(await self._memory.unseen(receipts), key=attrgetter("at")))
+        new = await self.quotes.hidden(sorted(await self.memory.unseen(receipts), key=attrgetter("at")))
         real = [receipt for receipt in new if receipt.provider != SANDBOX]
         # Use the latest receipt of each send, and prefer the user's to a copy's. Any of them proves that a
         # provider accepted the send.
@@ -131,13 +124,13 @@ class ReceiptsConsumer:
             one for one in new if one.kind is not ReceiptKind.ACCEPTED or one.notification_id in proven
         ]
         events = map(_event, filter(_is_the_persons, reported))
-        await concurrently(EVENTS_AT_ONCE, self._reporter.report, events)
+        await concurrently(EVENTS_AT_ONCE, self.reporter.report, events)
         # Do this last, because a remembered receipt is never applied again.
-        await self._memory.remember(new)
+        await self.memory.remember(new)
         for receipt in new:
             # A receipt from the bounce mailbox counts for the relay that sent the email.
             RECEIPTS.labels(
-                senders.get(receipt.notification_id, receipt.provider), self._rules.counted_as(receipt)
+                senders.get(receipt.notification_id, receipt.provider), self.rules.counted_as(receipt)
             ).inc()
 
     async def _note_taken(self, senders: dict[UUID, str], proven: set[UUID], receipt: Receipt) -> None:
@@ -146,12 +139,12 @@ class ReceiptsConsumer:
         If it had one, measure it and find its provider.
         """
         try:
-            history = await self._ledger.history(receipt.notification_id)
+            history = await self.ledger.history(receipt.notification_id)
         except LedgerUnavailable:
             return
         # An email that was sent in spite of its cancellation also has no record, so it is handled in the same
         # way.
-        key = receipt.target or self._rules.channel
+        key = receipt.target or self.rules.channel
         known = history.get(key) if isinstance(history, dict) else None
         if known is None and receipt.copy:  # a provider may accept copies, although it rejects the user
             return
@@ -162,13 +155,13 @@ class ReceiptsConsumer:
                 # A copy must follow its email and its earlier steps, whatever the provider's clock says.
                 at=now() if receipt.target else receipt.at,
             )
-            await self._ledger.record(receipt.notification_id, key, taken)
+            await self.ledger.record(receipt.notification_id, key, taken)
             if not isinstance(known, UnconfirmedSend) or not known.attempt:  # the send is still running
                 return
             if receipt.target:
                 # With an attempt, the step belongs to the copy and leaves the notification's state.
                 event = _event(structs.replace(receipt, kind=ReceiptKind.ACCEPTED, at=taken.at))
-                await self._reporter.report(structs.replace(event, target=key, attempt=known.attempt))
+                await self.reporter.report(structs.replace(event, target=key, attempt=known.attempt))
             else:
                 proven.add(receipt.notification_id)
             return

@@ -2,6 +2,7 @@
 
 import random
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import cache, lru_cache, partial
 from time import monotonic
 from typing import Any, Generic, TypeGuard
@@ -83,24 +84,20 @@ class _Routed(msgspec.Struct, Generic[Content, Target]):
         return with_detours(answer, self.refusals) if isinstance(answer, ProviderAccepted) else answer
 
 
+@dataclass(eq=False, repr=False)
 class FailoverRouter(Generic[Content, Target]):
     """Sends messages through a channel's providers, which share the `places` of each priority."""
 
-    def __init__(
-        self,
-        channel: DeliveryChannel[Content, Target],
-        file: Providers,
-        routes: Routes[Content, Target],
-        places: Mapping[Priority, int],
-        dispatcher: Dispatcher,
-    ) -> None:
-        self._dispatcher = dispatcher
-        self._channel = channel
-        self._file = file
-        self._routes = routes
+    channel: DeliveryChannel[Content, Target]
+    file: Providers
+    routes: Routes[Content, Target]
+    places: Mapping[Priority, int]
+    dispatcher: Dispatcher
+
+    def __post_init__(self) -> None:
         self._for_sender: Callable[[Route[Content, Target], str], Route[Content, Target]]
         self._for_sender = lru_cache(KEPT_SENDER_ROUTES)(SenderRoute)
-        self._shares = {lane: shares(routes.by_name, most) for lane, most in places.items()}
+        self._shares = {lane: shares(self.routes.by_name, most) for lane, most in self.places.items()}
 
     async def send(
         self,
@@ -125,17 +122,17 @@ class FailoverRouter(Generic[Content, Target]):
         """
         routed = _Routed(outbound, claim, trace, when_ambiguous)
         if self._is_sandboxed(outbound):
-            send = self._send_to(self._channel.sandbox, routed, None)
-            sandboxed = _answer_to(send, await self._dispatcher.ask(send), trace)
+            send = self._send_to(self.channel.sandbox, routed, None)
+            sandboxed = _answer_to(send, await self.dispatcher.ask(send), trace)
             assert sandboxed is not None  # noqa: S101 - only a send with a permit can lose it
             trace.note(Step.PROVIDER, Verdict.TRIED, short_result(sandboxed))
             return sandboxed
         order = self._order(outbound, when_ambiguous, prefer, trace)
         if not order:
             return _nobody_reaches(outbound)
-        if self._channel.pacer is None:
+        if self.channel.pacer is None:
             return await self._in_order(order, routed)
-        answer = await self._channel.pacer.send(outbound, partial(self._in_order, order, routed))
+        answer = await self.channel.pacer.send(outbound, partial(self._in_order, order, routed))
         if isinstance(answer, Held) and answer.is_turn:
             _note_turn(trace, answer)
         return answer
@@ -157,8 +154,8 @@ class FailoverRouter(Generic[Content, Target]):
                 return Held(Reason.PROVIDER_UNAVAILABLE, detail, SILENT_HOLD)
             remaining = turns_end - monotonic()
             if min(route.wait() for route in responding) >= remaining:
-                return self._routes.held(responding)
-            await self._routes.changed(remaining)
+                return self.routes.held(responding)
+            await self.routes.changed(remaining)
             # The next round would skip these providers for the same reason.
             tried = [one for one in trace.decisions[before:] if one.verdict == Verdict.TRIED]
             trace.decisions[before:] = tried
@@ -173,10 +170,10 @@ class FailoverRouter(Generic[Content, Target]):
         Nothing is sent or reserved. If a step has several providers, the next random choice may differ.
         """
         if self._is_sandboxed(outbound):
-            trace.note(Step.PROVIDER, Verdict.PASSED, f"{self._channel.sandbox.name}: {TRIED_FIRST}")
+            trace.note(Step.PROVIDER, Verdict.PASSED, f"{self.channel.sandbox.name}: {TRIED_FIRST}")
             return None
         order = self._order(outbound, WhenAmbiguous.RETRY, None, trace)
-        if order and self._channel.pacer and (held := await self._channel.pacer.dry_run(outbound)):
+        if order and self.channel.pacer and (held := await self.channel.pacer.dry_run(outbound)):
             _note_turn(trace, held)
             return held
         for index, route in enumerate(order):
@@ -184,10 +181,10 @@ class FailoverRouter(Generic[Content, Target]):
                 trace.note(Step.PROVIDER, Verdict.PASSED, f"{route.provider.name}: {TRIED_FIRST}")
                 return None
             trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skipped())
-        return self._routes.held(order) if order else _nobody_reaches(outbound)
+        return self.routes.held(order) if order else _nobody_reaches(outbound)
 
     def _is_sandboxed(self, outbound: OutboundMessage[Content, Target]) -> bool:
-        return outbound.message.sandbox or self._channel.is_magic(outbound.target)
+        return outbound.message.sandbox or self.channel.is_magic(outbound.target)
 
     async def _once_through(
         self, order: Sequence[Route[Content, Target]], routed: _Routed[Content, Target]
@@ -196,7 +193,7 @@ class FailoverRouter(Generic[Content, Target]):
 
         None if the remaining providers are unavailable now, and the others can never send this message.
         """
-        deadline = monotonic() + self._file.message_seconds
+        deadline = monotonic() + self.file.message_seconds
         refusals, skipped = routed.refusals, False
         for index, route in enumerate(order):
             if refusals and monotonic() >= deadline and not _only_unsuited(refusals):
@@ -274,13 +271,13 @@ class FailoverRouter(Generic[Content, Target]):
         with span("ask provider", SpanKind.CLIENT, {"tidings.provider": name}) as asked:
             send = self._send_to(route.provider, routed, permit)
             send.in_batch, send.budget = in_batch, route.budget
-            answer = _answer_to(send, await self._dispatcher.ask(send), routed.trace)
+            answer = _answer_to(send, await self.dispatcher.ask(send), routed.trace)
             if isinstance(answer, Refused):
                 asked.fail(answer.owner)
         if _counts(answer):
             result = "taken" if isinstance(answer, ProviderAccepted) else answer.owner
-            _attempts(self._channel.name, name, result).inc()
-            _seconds(self._channel.name, name).observe(send.seconds)
+            _attempts(self.channel.name, name, result).inc()
+            _seconds(self.channel.name, name).observe(send.seconds)
             route.ended(answer, send.seconds)
             self._shares[route.lane][name].note_answer(answer, send.seconds)
         return answer, send.in_batch
@@ -291,7 +288,7 @@ class FailoverRouter(Generic[Content, Target]):
         routed: _Routed[Content, Target],
         permit: CallPermit | None,
     ) -> OpenSend:
-        result = self._dispatcher.loop.create_future()
+        result = self.dispatcher.loop.create_future()
         return OpenSend(
             routed.outbound,
             provider=provider,
@@ -309,13 +306,13 @@ class FailoverRouter(Generic[Content, Target]):
         trace: Trace,
     ) -> list[Route[Content, Target]]:
         order = []
-        for name in dict.fromkeys(drawn(self._file.lanes[outbound.message.priority])):
+        for name in dict.fromkeys(drawn(self.file.lanes[outbound.message.priority])):
             route = self._route(name, outbound)
             if isinstance(route, str):
                 trace.note(Step.PROVIDER, Verdict.SKIPPED, f"{name}: {route}")
             else:
                 order.append(route)
-        preferred = self._route(prefer, outbound) if prefer and prefer in self._routes.by_name else None
+        preferred = self._route(prefer, outbound) if prefer and prefer in self.routes.by_name else None
         if not isinstance(preferred, Route) or not preferred.provider.idempotent:
             return order
         others = [route for route in order if route.provider is not preferred.provider]
@@ -323,8 +320,8 @@ class FailoverRouter(Generic[Content, Target]):
 
     def _route(self, name: str, outbound: OutboundMessage[Content, Target]) -> Route[Content, Target] | str:
         """The provider, or the reason why it can never send this message."""
-        route = self._routes.by_lane[outbound.message.priority][name]
-        sender = self._channel.sender(outbound.content)
+        route = self.routes.by_lane[outbound.message.priority][name]
+        sender = self.channel.sender(outbound.content)
         if sender is not None and not sender.allows(name):
             return NOT_FOR_SENDER
         if not route.provider.takes(outbound.target):

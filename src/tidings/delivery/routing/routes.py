@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from math import inf
@@ -37,28 +38,19 @@ CREDENTIAL_REFUSED = Gauge(
 )
 
 
+@dataclass(eq=False, repr=False)
 class Route(Generic[Content, Target]):
     """One provider with its breaker, its budget, the senders that it rejects, and recent calls.
 
     Its answers are for messages of one `lane`, because lower priorities use up their budget sooner.
     """
 
-    def __init__(
-        self,
-        provider: Provider[Content, Target],
-        breaker: Breaker,
-        budget: Budget,
-        senders: RejectedSenders,
-        calls: CallLog,
-        *,
-        lane: Priority = Priority.CRITICAL,
-    ) -> None:
-        self.provider = provider
-        self.breaker = breaker
-        self.budget = budget
-        self.senders = senders
-        self.calls = calls
-        self.lane = lane
+    provider: Provider[Content, Target]
+    breaker: Breaker
+    budget: Budget
+    senders: RejectedSenders
+    calls: CallLog
+    lane: Priority = Priority.CRITICAL
 
     def on(self, lane: Priority) -> "Route[Content, Target]":
         """The same provider for the messages of another lane."""

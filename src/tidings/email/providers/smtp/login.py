@@ -32,25 +32,21 @@ class _Grant(msgspec.Struct, frozen=True):
     refresh_token: str | None = None
 
 
+@dataclass(eq=False, repr=False)
 class FreshToken:
     """An access token for a refresh token. It is renewed before it expires (RFC 6749, section 6).
 
     `form` contains the other fields for the endpoint. The response may replace the refresh token.
     """
 
-    def __init__(
-        self,
-        url: str,
-        form: dict[str, str],
-        refresh_token: RefreshToken,
-        session: aiohttp.ClientSession,
-        seconds: float,
-    ) -> None:
-        self._url = url
-        self._form = form
-        self._refresh_token = refresh_token
-        self._session = session
-        self._timeout = aiohttp.ClientTimeout(total=seconds)
+    url: str
+    form: dict[str, str]
+    refresh_token: RefreshToken
+    session: aiohttp.ClientSession
+    seconds: float
+
+    def __post_init__(self) -> None:
+        self._timeout = aiohttp.ClientTimeout(total=self.seconds)
         self._lock = asyncio.Lock()
         self._token = ""
         self._renew_at = 0.0
@@ -77,26 +73,26 @@ class FreshToken:
 
     async def _exchange(self) -> _Grant:
         refused: dict[str, OperatorNeeded] = {}
-        while (refresh_token := await self._refresh_token.next(refused)) is not None:
+        while (refresh_token := await self.refresh_token.next(refused)) is not None:
             try:
-                grant = await self._ask({**self._form, "refresh_token": refresh_token})
+                grant = await self._ask({**self.form, "refresh_token": refresh_token})
             except OperatorNeeded as error:
                 refused[refresh_token] = error
                 continue
             if grant.refresh_token and grant.refresh_token != refresh_token:
-                await self._refresh_token.replace(grant.refresh_token)
+                await self.refresh_token.replace(grant.refresh_token)
             return grant
         raise next(iter(refused.values()))
 
     async def _ask(self, form: dict[str, str]) -> _Grant:
         try:
-            async with self._session.post(self._url, data=form, timeout=self._timeout) as answer:
+            async with self.session.post(self.url, data=form, timeout=self._timeout) as answer:
                 body = await answer.read()
                 status = answer.status
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            detail = f"{self._url} gives no access token: {type(error).__name__}: {error}"
+            detail = f"{self.url} gives no access token: {type(error).__name__}: {error}"
             raise ConversationLost(Stage.LOGIN, detail) from error
-        detail = f"{self._url} gives no access token: {status} {body[:300].decode(errors='replace')}"
+        detail = f"{self.url} gives no access token: {status} {body[:300].decode(errors='replace')}"
         if status >= _OUTAGE or status in _TRY_LATER:
             raise ConversationLost(Stage.LOGIN, detail)
         try:
