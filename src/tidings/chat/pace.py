@@ -10,7 +10,6 @@ from typing import Final
 
 import structlog
 from cachetools import LRUCache
-from redis.exceptions import RedisError
 
 from tidings.chat.line import NAP_SECONDS, Ending, Lines, Place
 from tidings.chat.providers.http import ChatProvider, OutboundChat
@@ -18,7 +17,7 @@ from tidings.chat.targets import Pace
 from tidings.contracts.codes import ErrorOwner, Reason
 from tidings.delivery.outcome import Answer, Held, Refused
 from tidings.kit.ids import new_id, now
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 REMEMBERED: Final = 10_000
 LONGEST_HOLD_SECONDS: Final = 3600.0
@@ -26,7 +25,6 @@ LONGEST_HOLD_SECONDS: Final = 3600.0
 LOOK_SECONDS: Final = 300.0
 """The longest time for which a message waits for a destination that the user may have removed."""
 LAST_LOOK_SECONDS: Final = 5.0
-_REDIS_DOWN: Final = (RedisError, OSError, TimeoutError)
 _WAITS: Final = {
     "": (Reason.PACED, "gets messages at its own pace"),
     "throttled": (Reason.PROVIDER_THROTTLED, "asked for a pause"),
@@ -78,7 +76,7 @@ class DestinationPacer:
     async def keep_place(self, outbound: OutboundChat, seconds: float) -> None:
         """Let later messages wait for a retry, if there is one. Without Redis, there is no order."""
         if seconds < inf:
-            with suppress(*_REDIS_DOWN):
+            with suppress(*UNREACHABLE):
                 await self._lines.keep(outbound.target.key, outbound.message, seconds)
 
     async def dry_run(self, outbound: OutboundChat) -> Held | None:
@@ -90,7 +88,7 @@ class DestinationPacer:
         key = outbound.target.key
         try:
             place = await self._lines.ask(key, outbound.message, self._paces(outbound), request, patience)
-        except _REDIS_DOWN as error:
+        except UNREACHABLE as error:
             log.warning("pace_not_shared", error=redis_reason(error))
             wait = self._free_at.get(key, 0.0) - monotonic()
             place = Place("park", max(wait, NAP_SECONDS)) if wait > 0 else Place("go", 0)
@@ -103,7 +101,7 @@ class DestinationPacer:
         key = outbound.target.key
         try:
             hold = await self._lines.end(key, request, ending, asked)
-        except _REDIS_DOWN:
+        except UNREACHABLE:
             hold = (asked or self._lines.hold) if ending in _WAITS else 0.0
         even = max(pace.seconds / pace.messages for pace in self._paces(outbound))
         self._free_at[key] = monotonic() + max(hold, even)

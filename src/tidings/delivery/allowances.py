@@ -5,16 +5,11 @@ from datetime import UTC
 from math import ceil
 from typing import Any
 
-from litestar import post
-from litestar.di import NamedDependency
-from litestar.params import JSONBody
-
 from tidings.contracts.allowances import Forecast, NewForecast
 from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.channel import DeliveryChannel
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.routes import Routes
-from tidings.kit.auth import requires
 from tidings.kit.ids import now
 
 AUDIENCE = "$.audience"
@@ -62,9 +57,3 @@ def waiting(recipients: int, per_day: int) -> str:
         f"The others wait. Broadcasts can use at most {per_day:,} a day, so this one needs "
         f"{days:,} more day{'s' if days != 1 else ''}, or longer if you also send other notifications."
     )
-
-
-@post("/forecasts", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
-async def forecast(data: JSONBody[NewForecast], forecasts: NamedDependency[Forecasts]) -> Forecast:
-    """For the gateway's dry runs of broadcasts."""
-    return await forecasts.of(data)

@@ -4,12 +4,8 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Generic
 
-from litestar import post
-from litestar.di import NamedDependency
-from litestar.params import JSONBody
-
 from tidings.contracts.codes import Reason, WhenAmbiguous
-from tidings.contracts.explaining import ChannelDryRun, NewChannelDryRun, Would
+from tidings.contracts.explaining import ChannelDryRun, Would
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact
@@ -18,7 +14,6 @@ from tidings.delivery.outcome import Expired, Held, Outcome, Retry
 from tidings.delivery.preparation import Preparation, Prepared
 from tidings.delivery.routing.failover import FailoverRouter
 from tidings.delivery.verdicts import combine, outcome_of, parked
-from tidings.kit.auth import requires
 
 
 @dataclass(eq=False, repr=False)
@@ -60,14 +55,6 @@ class ChannelDryRuns(Generic[Content, Target]):
         if isinstance(answer, Held):
             return parked(answer)
         return outcome_of(answer, WhenAmbiguous.RETRY) if answer else None
-
-
-@post("/rehearsals", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
-async def dry_run(
-    data: JSONBody[NewChannelDryRun], dry_runs: NamedDependency[ChannelDryRuns[object, object]]
-) -> ChannelDryRun:
-    """For the gateway's dry runs."""
-    return await dry_runs.predict(data.message, data.at, data.contact)
 
 
 def _prediction(ending: Outcome | None, trace: Trace, at: datetime) -> ChannelDryRun:

@@ -28,7 +28,6 @@ import msgspec
 import structlog
 from redis.asyncio import Redis
 from redis.exceptions import ConnectionError as RedisConnectionError
-from redis.exceptions import RedisError
 from redis.exceptions import TimeoutError as RedisTimeoutError
 
 from tidings.contracts.ledger import CANCELLED, LEASES, REPLACED, WORKERS_HERE, ledger_key
@@ -48,7 +47,7 @@ from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.background import background
 from tidings.kit.batching import Batcher
 from tidings.kit.cache import own_connection
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 RENEW_SECONDS = 1.5
 LOOK_CLOSELY_SECONDS = 0.1
@@ -68,7 +67,6 @@ COPIES_FOLLOW: Final = "to"
 
 It lists them as deferred. Such a worker finds no address for this field, so it retries and sends nothing.
 """
-_UNREACHABLE = (RedisError, OSError, TimeoutError)
 _SILENT = (RedisTimeoutError, TimeoutError)
 _AWAY = (RedisConnectionError, OSError)
 
@@ -284,7 +282,7 @@ class Ledger:
             raise LedgerUnavailable("Redis did not answer in time, and has not since")
         try:
             answer = await call()
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             self._is_behind = True
             self._is_silent = isinstance(error, _SILENT)
             # A full Redis rejects writes for a long time, but still responds to reads. Do not wait for it.
@@ -298,7 +296,7 @@ class Ledger:
         answers = iter(await self._call(list(chain.from_iterable(changes))))
         self._changed_at = monotonic() if any(changes) else self._changed_at
         if self._is_behind:
-            with suppress(*_UNREACHABLE):
+            with suppress(*UNREACHABLE):
                 await self._restore()
         return [list(islice(answers, len(steps))) for steps in changes]
 
@@ -307,7 +305,7 @@ class Ledger:
             answers, calls = await self._script(steps)
         except _AWAY:
             # The idle connections of the pool are lost, too, but would fail at their next use.
-            with suppress(*_UNREACHABLE):
+            with suppress(*UNREACHABLE):
                 await self._redis.connection_pool.disconnect(inuse_connections=False)
             raise
         self._is_behind = self._is_behind or calls <= self._calls
@@ -345,7 +343,7 @@ class Ledger:
 
     async def renew_lease(self) -> None:
         """Renew the lease of this process, and write entries again that Redis lacks."""
-        with suppress(*_UNREACHABLE):
+        with suppress(*UNREACHABLE):
             await self._steps.submit([])
             self._is_silent, self._away_since = False, None
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
@@ -368,7 +366,7 @@ class Ledger:
 
     async def end_lease(self) -> None:
         """End the lease of this process, so that its claims are free immediately."""
-        with suppress(*_UNREACHABLE):
+        with suppress(*UNREACHABLE):
             await self._steps.join()  # each call renews the lease
             await self._redis.delete(LEASES + self._owner)
 

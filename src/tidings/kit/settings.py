@@ -297,7 +297,7 @@ def read_value(path: str) -> str:
 
 
 def _parse(text: str, hint: Any) -> Any:  # noqa: ANN401 - a setting may have any type
-    plain = _without_meta(hint)
+    plain = get_args(hint)[0] if get_origin(hint) is Annotated else hint
     if "secret" not in _extra(hint):
         text = text.strip() or text  # a shell keeps the \r of a file that was saved on Windows
         if text[0] == text[-1] and text[0] in "\"'" and len(text) > 2:  # noqa: PLR2004 - the quotes alone
@@ -325,10 +325,6 @@ def _meta(hint: Any) -> Meta | None:  # noqa: ANN401 - the same
     # An optional setting is a union, and one of its members has the Meta.
     parts = [part for member in (hint, *get_args(hint)) for part in get_args(member)]
     return next((part for part in parts if isinstance(part, Meta)), None)
-
-
-def _without_meta(hint: Any) -> Any:  # noqa: ANN401 - the same
-    return get_args(hint)[0] if get_origin(hint) is Annotated else hint
 
 
 UsersUrl = Annotated[str, Meta(description="the user service", examples=["http://users:8001"], extra=SHARED)]

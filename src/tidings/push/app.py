@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import cache
+from functools import cache, partial
 from uuid import UUID
 
 from litestar import Litestar
@@ -20,7 +20,7 @@ from tidings.push.channel import PushChannel
 from tidings.push.providers.expo.provider import ExpoProvider
 from tidings.push.providers.fcm.provider import FcmProvider
 from tidings.push.providers.registry import PUSH_KINDS
-from tidings.push.providers.resources import PushResources, ReportUrl
+from tidings.push.providers.resources import PushResources
 from tidings.push.providers.sandbox import PushSandboxProvider
 from tidings.push.providers.webpush.keys import base64url, public_point
 from tidings.push.providers.webpush.provider import WebPushConfig, private_key
@@ -37,7 +37,7 @@ async def open_app(settings: PushSettings) -> AsyncIterator[Litestar]:
         open_outbound(allow=frozenset(settings.webpush_hosts), connections=settings.all_places) as outbound,
         open_collaborators(Channel.PUSH, settings) as given,
     ):
-        resources = PushResources(given.session, outbound, _report_url(settings))
+        resources = PushResources(given.session, outbound, partial(_report_url, settings))
         made = PUSH_KINDS.providers(providers.configs, resources)
         for provider in made:
             if isinstance(provider, FcmProvider):
@@ -68,13 +68,9 @@ def _api(key: str | None) -> HttpApi:
     return channel_api("push", routes(key))
 
 
-def _report_url(settings: PushSettings) -> ReportUrl:
-    base = settings.public_url.rstrip("/")
-
-    def url(notification_id: UUID, device_id: UUID) -> str:
-        return base + engagement_path(settings.service_secret, notification_id, device_id, at=now())
-
-    return url
+def _report_url(settings: PushSettings, notification_id: UUID, device_id: UUID) -> str:
+    path = engagement_path(settings.service_secret, notification_id, device_id, at=now())
+    return settings.public_url.rstrip("/") + path
 
 
 SERVICE = Service("push", PushSettings, serving(open_app))

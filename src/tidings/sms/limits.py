@@ -18,7 +18,6 @@ from uuid import UUID
 import structlog
 from prometheus_client import Counter
 from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.contracts.allowances import NewForecast, reserve_note, share_of
 from tidings.contracts.codes import Priority, Reason
@@ -26,7 +25,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.allowances import AUDIENCE, waiting
 from tidings.delivery.outcome import Retry, Suppressed
 from tidings.kit.phone_numbers import country_of
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 from tidings.sms.composed_sms import OutboundSms
 
 HOUR: Final = 3600
@@ -99,6 +98,7 @@ class SmsLimits:
     number_per_hour: int
 
 
+@dataclass(eq=False, repr=False)
 class SmsGuard:
     """Decides whether another text message may be sent to a number.
 
@@ -106,16 +106,12 @@ class SmsGuard:
     `turned_away` is called for each message that is suppressed because of its country.
     """
 
-    def __init__(
-        self,
-        redis: Redis,
-        limits: SmsLimits,
-        turned_away: Callable[[str | None, Priority], None] = lambda *_: None,
-    ) -> None:
-        self._redis = redis
-        self._script = redis.register_script(_ADMIT)
-        self._limits = limits
-        self._turned_away = turned_away
+    redis: Redis
+    limits: SmsLimits
+    turned_away: Callable[[str | None, Priority], None] = lambda *_: None
+
+    def __post_init__(self) -> None:
+        self._script = self.redis.register_script(_ADMIT)
         self._sent: deque[tuple[float, UUID, str]] = deque()
 
     async def refusal(
@@ -128,13 +124,13 @@ class SmsGuard:
         country = country_of(outbound.target)
         refusal = await self._refusal(outbound, country, at=at, counts=counts)
         if counts and isinstance(refusal, Suppressed) and refusal.reason is not Reason.NUMBER_LIMIT:
-            self._turned_away(country, outbound.message.priority)
+            self.turned_away(country, outbound.message.priority)
         return refusal
 
     async def _refusal(
         self, outbound: OutboundSms, country: str | None, *, at: datetime, counts: bool
     ) -> Suppressed | Retry | None:
-        phone, limits = outbound.target, self._limits
+        phone, limits = outbound.target, self.limits
         is_listed = country in limits.countries
         if not is_listed and not limits.other_countries_per_day:
             return _not_allowed(country)
@@ -153,7 +149,7 @@ class SmsGuard:
                     phone[-BLOCK_DIGITS:] if watched else "",
                 ],
             )
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             log.warning("sms_limits_unchecked", error=redis_reason(error))
             return self._without_redis(outbound, at.timestamp(), is_listed=is_listed, counts=counts)
         reached, neighbours, seconds = cast("tuple[bytes, int, int]", answer)
@@ -169,14 +165,14 @@ class SmsGuard:
 
     async def forecast(self, wanted: NewForecast) -> Sequence[RequestWarning]:
         """A warning if the limit for other countries is too small for these recipients."""
-        others = {one: count for one, count in wanted.countries.items() if one not in self._limits.countries}
+        others = {one: count for one, count in wanted.countries.items() if one not in self.limits.countries}
         recipients, share = (
             sum(others.values()),
-            share_of(self._limits.other_countries_per_day, wanted.priority),
+            share_of(self.limits.other_countries_per_day, wanted.priority),
         )
         try:
-            used = await self._redis.zcount(_OTHER_COUNTRIES, f"({wanted.at.timestamp() - DAY}", "+inf")
-        except (RedisError, OSError, TimeoutError):
+            used = await self.redis.zcount(_OTHER_COUNTRIES, f"({wanted.at.timestamp() - DAY}", "+inf")
+        except UNREACHABLE:
             used = 0
         left = max(0, share - used)
         if recipients <= left:
@@ -201,11 +197,11 @@ class SmsGuard:
         notification_id = outbound.message.notification_id
         self._sent = deque(one for one in self._sent if one[1] != notification_id)
         try:
-            async with self._redis.pipeline(transaction=False) as pipe:
+            async with self.redis.pipeline(transaction=False) as pipe:
                 for key in _counts_of(outbound.target):
                     pipe.zrem(key, str(notification_id))
                 await pipe.execute()
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             log.warning("sms_limits_unchecked", error=redis_reason(error))
 
     def _without_redis(
@@ -225,14 +221,14 @@ class SmsGuard:
             )
             return Retry(Reason.SERVICE_UNAVAILABLE, detail, after=WITHOUT_REDIS_SECONDS, counted=False)
         to_number = sum(phone == outbound.target for _, _, phone in sent)
-        if to_number >= share_of(self._limits.number_per_hour, priority):
+        if to_number >= share_of(self.limits.number_per_hour, priority):
             return self._number_limit(priority, SHORTEST_WAIT)
         if counts:
             sent.append((at, notification_id, outbound.target))
         return None
 
     def _country_limit(self, country: str | None, priority: Priority, seconds: float) -> Suppressed | Retry:
-        most = self._limits.other_countries_per_day
+        most = self.limits.other_countries_per_day
         detail = (
             f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their {most} text "
             f"messages within a day{reserve_note(most, share_of(most, priority))}. {_remedy(country)}"
@@ -240,7 +236,7 @@ class SmsGuard:
         return _at_limit(Reason.COUNTRY_LIMIT, detail, priority, seconds)
 
     def _number_limit(self, priority: Priority, seconds: float) -> Suppressed | Retry:
-        most = self._limits.number_per_hour
+        most = self.limits.number_per_hour
         detail = (
             f"The number has used up its {most} text messages within an hour"
             f"{reserve_note(most, share_of(most, priority))}. TIDINGS_SMS_NUMBER_PER_HOUR changes the limit"

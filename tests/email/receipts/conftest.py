@@ -39,7 +39,7 @@ from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.publisher import PublishReceipts, receipts_publisher
 from tidings.delivery.receipts.webhook import Webhook
-from tidings.delivery.receipts.worker import consuming_receipts
+from tidings.delivery.receipts.worker import ReceiptsConsumer
 from tidings.delivery.reporter import Reporter
 from tidings.email.providers.mailgun.provider import MailgunConfig
 from tidings.email.providers.postmark.provider import PostmarkConfig
@@ -256,18 +256,9 @@ async def consumer(
     broker: Broker, redis: Redis, users: UsersClient, ledger: Ledger, reports: Reports
 ) -> AsyncIterator[Reports]:
     """Applies receipts while the suite runs. Returns the reports about them."""
-    reporter = Reporter(broker)
-    async with consuming_receipts(
-        EMAIL_RECEIPTS,
-        broker,
-        providers=["smtp"],
-        redis=redis,
-        users=users,
-        ledger=ledger,
-        reporter=reporter,
-        quotes=QuotedSecrets(redis, [SERVICE_SECRET]),
-        limit=5,
-    ):
+    quotes = QuotedSecrets(redis, [SERVICE_SECRET])
+    handler = ReceiptsConsumer(EMAIL_RECEIPTS, ReceiptMemory(redis), users, ledger, Reporter(broker), quotes)
+    async with handler.running(broker, ["smtp"], limit=5):
         yield reports
 
 

@@ -16,7 +16,7 @@ from tidings.delivery.outcome import ProviderAccepted, Refused
 from tidings.kit.outbound import open_outbound
 from tidings.push.providers.expo.provider import ExpoConfig, ExpoProvider
 from tidings.push.providers.resources import PushResources
-from tidings.push.receipts.client import NoReceipts, ReceiptsClient
+from tidings.push.receipts.worker import NoReceipts, ReceiptsClient
 
 
 @asynccontextmanager

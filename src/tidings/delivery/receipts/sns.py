@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.hashes import SHA1, SHA256
 from msgspec import Meta
 
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.delivery.receipts.webhook import OLDEST, Forged
+from tidings.delivery.receipts.webhook import OLDEST, Forged, decoded
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 from tidings.kit.outbound import ForbiddenAddress, Outbound, TooLarge, Unreachable
@@ -83,13 +83,15 @@ class SnsVerifier:
         self._url_prefix = url_prefix
         self._keys: TTLCache[str, RSAPublicKey] = TTLCache(CERTIFICATES_KEPT, CERTIFICATE_SECONDS)
 
-    async def check(self, message: SnsMessage) -> None:
-        """Accept a message if it belongs to the topic and Amazon signed it.
+    async def read(self, body: bytes) -> SnsMessage:
+        """The verified message. If Amazon asks, this confirms that the endpoint wants the topic's messages.
 
         Raises:
-            Forged: the message is not from Amazon, or is too old.
-            Unavailable: the certificate cannot be fetched now.
+            Malformed: the body is not a message of SNS.
+            Forged: the message is of another topic or too old, or it or an address in it is not Amazon's.
+            Unavailable: the certificate cannot be fetched now, or the confirmation gets no response.
         """
+        message = decoded(body, SnsMessage)
         if message.topic_arn != self._topic_arn:
             raise Forged("The message is of another SNS topic than the provider's `topic_arn`")
         algorithm = _HASHES.get(message.signature_version)
@@ -103,15 +105,9 @@ class SnsVerifier:
         except (ValueError, InvalidSignature) as error:
             raise Forged("The signature is not that of Amazon SNS for this message") from error
         _check_age(message.timestamp)
-
-    async def confirm(self, message: SnsMessage) -> None:
-        """Confirm to Amazon that this endpoint wants the topic's messages.
-
-        Raises:
-            Forged: the confirmation's address is not Amazon's.
-            Unavailable: the address is not responding.
-        """
-        await self._get(message.subscribe_url or "")
+        if message.type == "SubscriptionConfirmation":
+            await self._get(message.subscribe_url or "")
+        return message
 
     async def _key_at(self, url: str) -> RSAPublicKey:
         known = self._keys.get(url)

@@ -11,7 +11,6 @@ from uuid import UUID
 import structlog
 from msgspec import structs
 from prometheus_client import Counter, Histogram
-from redis.asyncio import Redis
 
 from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.users import UsersClient
@@ -93,6 +92,15 @@ class ReceiptsConsumer:
     def __post_init__(self) -> None:
         self._addresses = AddressNotes(self.users, self.memory, self.rules.suppressions)
 
+    def running(
+        self, broker: Broker, providers: Iterable[str], *, limit: float
+    ) -> AbstractAsyncContextManager[None]:
+        """Apply receipts for as long as the block runs. At its end, the last ones have `limit` seconds."""
+        for provider, kind in product(providers, (*ReceiptKind, *self.rules.further_kinds)):
+            RECEIPTS.labels(provider, kind)  # so that the first receipts of a process count as an increase
+        queue = RECEIPTS_QUEUES[self.rules.channel]
+        return consuming(broker, queue, self, concurrency=CONCURRENCY, limit=limit)
+
     async def __call__(self, delivery: Delivery) -> Settlement:
         """Apply one report. It is acknowledged after all its effects."""
         report = read_message(delivery, ReceiptReport)
@@ -169,25 +177,6 @@ class ReceiptsConsumer:
         if receipt.kind is ReceiptKind.DELIVERED and not receipt.copy:
             seconds = (receipt.at - known.at).total_seconds()
             SENT_TO_DELIVERED.labels(known.provider).observe(max(0.0, seconds))
-
-
-def consuming_receipts(
-    rules: ReceiptRules,
-    broker: Broker,
-    *,
-    providers: Iterable[str],
-    redis: Redis,
-    users: UsersClient,
-    ledger: Ledger,
-    reporter: Reporter,
-    quotes: QuotedSecrets,
-    limit: float,
-) -> AbstractAsyncContextManager[None]:
-    """Apply receipts for as long as the block runs. At its end, the last ones have `limit` seconds."""
-    for provider, kind in product(providers, (*ReceiptKind, *rules.further_kinds)):
-        RECEIPTS.labels(provider, kind)  # so that the first receipts of a process count as an increase
-    handler = ReceiptsConsumer(rules, ReceiptMemory(redis), users, ledger, reporter, quotes=quotes)
-    return consuming(broker, RECEIPTS_QUEUES[rules.channel], handler, concurrency=CONCURRENCY, limit=limit)
 
 
 def _is_the_persons(receipt: Receipt) -> bool:

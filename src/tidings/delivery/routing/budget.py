@@ -10,7 +10,6 @@ import msgspec
 import structlog
 from prometheus_client import Counter, Histogram
 from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.contracts.allowances import RANKED, reserve_note, share_of
 from tidings.contracts.codes import Channel, Priority
@@ -18,7 +17,7 @@ from tidings.contracts.providers import BudgetLeft
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.delivery.routing.gathering import Gathering
 from tidings.kit.batching import Batcher
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 LONGEST_PATIENCE = 30.0
 """Seconds that a message waits in its worker for a place in the budget, which holds back the queue."""
@@ -234,7 +233,7 @@ class Budget:
     async def _ask(self, wanted: _Wanted) -> _Place:
         try:
             return await self._calls.submit(wanted)
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             self._unchecked(error)
             return _FREE
 
@@ -252,7 +251,7 @@ class Budget:
                 pipe.time()
                 pipe.hmget(self._key, "free", "day", "count")
                 (seconds, microseconds), (free, day, count) = await pipe.execute()
-        except (RedisError, OSError, TimeoutError):
+        except UNREACHABLE:
             return None
         moment = seconds + microseconds / 1e6
         taken = min(1.0, max(0.0, float(free or 0) - moment))

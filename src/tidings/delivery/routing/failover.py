@@ -134,7 +134,7 @@ class FailoverRouter(Generic[Content, Target]):
             return await self._in_order(order, routed)
         answer = await self.channel.pacer.send(outbound, partial(self._in_order, order, routed))
         if isinstance(answer, Held) and answer.is_turn:
-            _note_turn(trace, answer)
+            trace.note(Step.LIMITS, Verdict.WAITS, answer.reason)
         return answer
 
     async def _in_order(
@@ -174,7 +174,7 @@ class FailoverRouter(Generic[Content, Target]):
             return None
         order = self._order(outbound, WhenAmbiguous.RETRY, None, trace)
         if order and self.channel.pacer and (held := await self.channel.pacer.dry_run(outbound)):
-            _note_turn(trace, held)
+            trace.note(Step.LIMITS, Verdict.WAITS, held.reason)
             return held
         for index, route in enumerate(order):
             if await route.would_admit(_patience(order, index)):
@@ -338,10 +338,6 @@ def _answer_to(send: OpenSend, result: Answer | Outcome | None, trace: Trace) ->
     if isinstance(result, (ProviderAccepted, Refused)) or result is None:
         return result
     raise Stopped(result)
-
-
-def _note_turn(trace: Trace, held: Held) -> None:
-    trace.note(Step.LIMITS, Verdict.WAITS, held.reason)
 
 
 def drawn(lane: Lane) -> list[str]:

@@ -91,7 +91,8 @@ def _judge_node(node: _Node) -> Finding:
     if node.partitions:
         message = f"A network partition separates the node from {', '.join(node.partitions)}"
         return subject.error(message, "Fix the network, then restart the nodes of the smaller side")
-    free = f", {node.disk_free / _GIBIBYTE:,.1f} GiB are free" if _is_number(node.disk_free) else ""
+    is_known = isinstance(node.disk_free, int | float)
+    free = f", {node.disk_free / _GIBIBYTE:,.1f} GiB are free" if is_known else ""
     if node.disk_free_alarm:
         message = f"The node's disk is nearly full{free}: RabbitMQ accepts no messages"
         remedy = "Free space on its disk, or enlarge it. Accepted notifications wait in PostgreSQL until then"
@@ -123,10 +124,6 @@ def _judge_policies(queues: Iterable[_Queue]) -> Iterable[Finding]:
             yield subject.warning(f"{message}: these queues accept fewer messages", remedy)
 
 
-def _is_number(value: object) -> bool:
-    return isinstance(value, int | float)
-
-
 def judge_copies(
     running: Sequence[str], members: Mapping[str, Sequence[str]], *, vhost: str
 ) -> Iterable[Finding]:
@@ -145,11 +142,8 @@ def judge_copies(
         for node in others[: max(0, missing)] if nodes else ():
             lacking[node].append(queue)
     for node, queues in lacking.items():
-        message = f"This node has no copy of {_counted(queues)}. If another node fails, these queues may stop"
+        named = f"{min(queues)} and {len(queues) - 1} more queues" if len(queues) > 1 else queues[0]
+        message = f"This node has no copy of {named}. If another node fails, these queues may stop"
         grow = f"rabbitmq-queues grow {node} all --vhost-pattern '^{re.escape(vhost)}$'"
         remedy = f"Run `{grow}`, then `rabbitmq-queues rebalance quorum`"
         yield Subject(Area.BROKER, f"copies on {node}").error(message, remedy)
-
-
-def _counted(queues: Sequence[str]) -> str:
-    return f"{min(queues)} and {len(queues) - 1} more queues" if len(queues) > 1 else queues[0]

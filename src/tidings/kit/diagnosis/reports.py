@@ -77,12 +77,14 @@ async def reporting(
         yield
         return
     async with open_redis(url) as redis:
-        reporter = _Reporter(redis, service, release, settings, examination)
+        uses = places_in(settings)
+        report = ProcessReport(service=service, process=_process(), release=release, at=now(), uses=uses)
+        reporter = _Reporter(redis, report, examination)
         job = Job("report", reporter.write, every=WRITTEN_EVERY, waits="process_not_reported")
         async with Jobs(service, [job]).running():
             yield
         with suppress(*UNREACHABLE):
-            await reporter.withdraw()
+            await process_reports(redis).withdraw(report.name)
 
 
 async def report_failed_start(service: str, settings: Settings, error: Exception) -> None:
@@ -99,20 +101,11 @@ async def report_failed_start(service: str, settings: Settings, error: Exception
 
 
 class _Reporter:
-    def __init__(
-        self,
-        redis: Redis,
-        service: str,
-        release: str,
-        settings: Settings,
-        examination: Examination | None,
-    ) -> None:
+    def __init__(self, redis: Redis, report: ProcessReport, examination: Examination | None) -> None:
         self._redis = redis
         self._exchange = process_reports(redis)
         self._examination = examination
-        self._report = ProcessReport(
-            service=service, process=_process(), release=release, at=now(), uses=places_in(settings)
-        )
+        self._report = report
         self._failed = False
 
     async def write(self) -> None:
@@ -124,9 +117,6 @@ class _Reporter:
             if not self._failed:
                 log.warning("process_not_reported", error=redis_reason(error))
             self._failed = True
-
-    async def withdraw(self) -> None:
-        await self._exchange.withdraw(self._report.name)
 
     async def _write(self) -> None:
         asked_at = now()

@@ -13,11 +13,9 @@ import msgspec
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.push import PushTicket, TakenPush
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.outcome import DETAIL_CHARS, Answer, Refused
 from tidings.delivery.verdicts import REASONS
 from tidings.kit.ids import now
-
-DETAIL_CHARS = 1_000
 
 
 def events_of(push: TakenPush, receipts: Mapping[str, Answer]) -> list[StatusEvent]:
@@ -39,10 +37,6 @@ def still_open(push: TakenPush, receipts: Mapping[str, Answer]) -> TakenPush | N
         return None
     refused = sum(isinstance(receipts.get(ticket.id), Refused) for ticket in push.tickets)
     return msgspec.structs.replace(push, tickets=left, bounced=push.bounced + refused)
-
-
-def outcome_label(receipt: Answer) -> str:
-    return "taken" if isinstance(receipt, ProviderAccepted) else receipt.owner
 
 
 def _event(notification_id: UUID, ticket: PushTicket, receipt: Answer) -> StatusEvent:

@@ -16,11 +16,10 @@ from tidings.contracts.codes import ErrorOwner, Reason, Status
 from tidings.contracts.decoding import decode
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.push import PushTicket, TakenPush
-from tidings.delivery.outcome import Answer, Failed, Refused, Retry, Sent, Suppressed
+from tidings.delivery.outcome import DETAIL_CHARS, Answer, Failed, Refused, Retry, Sent, Suppressed
 from tidings.delivery.pipeline import Pipeline
 from tidings.delivery.reporter import Reporter
 from tidings.kit.ids import now
-from tidings.push.receipts.events import DETAIL_CHARS
 from tidings.push.receipts.tickets import Tickets
 
 MOST_RETRIES: Final = 4

@@ -16,6 +16,7 @@ from tidings.contracts.queues import TICKETS_QUEUE
 from tidings.delivery.messages import read_message
 from tidings.delivery.outcome import Answer, Refused
 from tidings.delivery.worker import ChannelRuntime
+from tidings.kit.batching import Batcher
 from tidings.kit.broker.port import (
     Acknowledge,
     BrokerUnavailable,
@@ -27,8 +28,7 @@ from tidings.kit.broker.port import (
 )
 from tidings.kit.ids import now
 from tidings.push.providers.expo.provider import ExpoProvider
-from tidings.push.receipts.client import NoReceipts, ReceiptsClient
-from tidings.push.receipts.events import events_of, outcome_label, still_open
+from tidings.push.receipts.events import events_of, still_open
 from tidings.push.receipts.retries import ThrottledPushes
 from tidings.push.receipts.tickets import Tickets
 
@@ -47,6 +47,37 @@ RECEIPTS = Counter(
 )
 
 log = structlog.get_logger(__name__)
+
+
+class NoReceipts(Exception):
+    """The provider did not return receipts. The message contains the reason."""
+
+    def __init__(self, refused: Refused) -> None:
+        super().__init__(f"{refused.provider}: {refused.detail}")
+        self.refused = refused
+
+
+class ReceiptsClient:
+    """Requests receipts from one provider. During a request, tickets of any report gather for the next."""
+
+    def __init__(self, provider: ExpoProvider) -> None:
+        self._provider = provider
+        self._batches: Batcher[str, Answer | None] = Batcher(self._ask, max_size=provider.most)
+
+    async def receipts(self, tickets: Sequence[str]) -> dict[str, Answer]:
+        """The available receipts, by ticket.
+
+        Raises:
+            NoReceipts: the provider did not return any.
+        """
+        answers = await asyncio.gather(*map(self._batches.submit, tickets))
+        return {ticket: answer for ticket, answer in zip(tickets, answers, strict=True) if answer}
+
+    async def _ask(self, tickets: list[str]) -> Sequence[Answer | None]:
+        found = await self._provider.receipts(tickets)
+        if isinstance(found, Refused):
+            raise NoReceipts(found)
+        return [found.get(ticket) for ticket in tickets]
 
 
 class TicketsConsumer:
@@ -106,7 +137,7 @@ class TicketsConsumer:
         else:
             _give_up(left)
         for _, ticket, receipt in known:
-            RECEIPTS.labels(ticket.provider, outcome_label(receipt)).inc()
+            RECEIPTS.labels(ticket.provider, receipt.owner if isinstance(receipt, Refused) else "taken").inc()
 
     async def _remove_if_dead(self, user_id: UUID, ticket: PushTicket, refused: Refused) -> None:
         """Remove a device that no longer exists, unless it was registered again after the push."""

@@ -20,31 +20,22 @@ from tidings.delivery.receipts.webhook import (
     moment,
     words,
 )
+from tidings.email.providers import verdicts
 from tidings.email.providers.mailgun.provider import MailgunConfig
 from tidings.email.providers.references import read_reference
 from tidings.email.providers.resources import EmailResources
-from tidings.email.providers.verdicts import (
-    ACCEPTED,
-    AILING,
-    BLAMELESS,
-    COMPLAINT,
-    DEAD,
-    DEFERRED,
-    DELIVERED,
-    MailboxVerdict,
-    verdict_of,
-)
+from tidings.email.providers.verdicts import MailboxVerdict, verdict_of
 from tidings.email.return_path import ReturnPath
 
 _OLDEST = timedelta(days=1)
 """Mailgun retries an event for 8 hours."""
 _PLAIN = {
-    "accepted": ACCEPTED,
-    "delivered": DELIVERED,
-    "complained": COMPLAINT,
-    "rejected": BLAMELESS,
+    "accepted": verdicts.ACCEPTED,
+    "delivered": verdicts.DELIVERED,
+    "complained": verdicts.COMPLAINT,
+    "rejected": verdicts.BLAMELESS,
 }
-_PERMANENT = {"suppress-bounce": DEAD, "old": AILING}
+_PERMANENT = {"suppress-bounce": verdicts.DEAD, "old": verdicts.AILING}
 """Permanent failures, by `reason`. `old`: Mailgun gave up after several attempts."""
 
 
@@ -160,11 +151,11 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
     if event.event != "failed":
         return _PLAIN.get(event.event)
     if event.severity != "permanent":
-        return DEFERRED
+        return verdicts.DEFERRED
     status = event.delivery_status
     if event.reason != "bounce":
-        return _PERMANENT.get(event.reason or "", BLAMELESS)
-    default = AILING if status.bounce_type == "soft" else DEAD
+        return _PERMANENT.get(event.reason or "", verdicts.BLAMELESS)
+    default = verdicts.AILING if status.bounce_type == "soft" else verdicts.DEAD
     return verdict_of(
         status.message or "", default, status=status.enhanced_code or "", address=event.recipient
     )

@@ -15,36 +15,28 @@ from msgspec import Meta
 
 from tidings.contracts.messages import Receipt, SubscriptionChange
 from tidings.delivery.receipts.webhook import Forged, WebhookEvent, WebhookRequest, decoded, past, words
+from tidings.email.providers import verdicts
 from tidings.email.providers.postmark.provider import PostmarkConfig
 from tidings.email.providers.references import read_reference
 from tidings.email.providers.resources import EmailResources
-from tidings.email.providers.verdicts import (
-    AILING,
-    BLAMELESS,
-    COMPLAINT,
-    DEAD,
-    DEFERRED,
-    DELIVERED,
-    MailboxVerdict,
-    eased,
-)
+from tidings.email.providers.verdicts import MailboxVerdict, eased
 from tidings.email.return_path import ReturnPath
 
 _BOUNCES = {
-    "HardBounce": DEAD,
-    "BadEmailAddress": DEAD,
-    "SoftBounce": AILING,
-    "Transient": DEFERRED,
-    "Blocked": BLAMELESS,
-    "DMARCPolicy": BLAMELESS,
-    "DnsError": BLAMELESS,
-    "ManuallyDeactivated": BLAMELESS,
-    "SMTPApiError": BLAMELESS,
-    "SpamNotification": BLAMELESS,
-    "Unconfirmed": BLAMELESS,
-    "Unknown": BLAMELESS,
-    "VirusNotification": BLAMELESS,
-    "SpamComplaint": COMPLAINT,
+    "HardBounce": verdicts.DEAD,
+    "BadEmailAddress": verdicts.DEAD,
+    "SoftBounce": verdicts.AILING,
+    "Transient": verdicts.DEFERRED,
+    "Blocked": verdicts.BLAMELESS,
+    "DMARCPolicy": verdicts.BLAMELESS,
+    "DnsError": verdicts.BLAMELESS,
+    "ManuallyDeactivated": verdicts.BLAMELESS,
+    "SMTPApiError": verdicts.BLAMELESS,
+    "SpamNotification": verdicts.BLAMELESS,
+    "Unconfirmed": verdicts.BLAMELESS,
+    "Unknown": verdicts.BLAMELESS,
+    "VirusNotification": verdicts.BLAMELESS,
+    "SpamComplaint": verdicts.COMPLAINT,
 }
 """Bounces by `Type`. Other types (AutoResponder, ChallengeVerification, Subscribe …) are not bounces."""
 
@@ -145,9 +137,9 @@ def open_postmark_webhook(
 def _verdict(event: _Event) -> MailboxVerdict | None:
     match event.record_type:
         case "Delivery":
-            return DELIVERED
+            return verdicts.DELIVERED
         case "SpamComplaint":
-            return COMPLAINT
+            return verdicts.COMPLAINT
         case "Bounce":
             verdict = _BOUNCES.get(event.type or "")
             return verdict and eased(verdict, event.details or "", address=event.email)

@@ -16,34 +16,25 @@ from msgspec import Meta
 
 from tidings.contracts.messages import Receipt
 from tidings.delivery.receipts.webhook import Forged, WebhookRequest, check_age, decoded, past, words
+from tidings.email.providers import verdicts
 from tidings.email.providers.references import read_reference
 from tidings.email.providers.resend.provider import ResendConfig
 from tidings.email.providers.resources import EmailResources
-from tidings.email.providers.verdicts import (
-    ACCEPTED,
-    AILING,
-    BLAMELESS,
-    COMPLAINT,
-    DEAD,
-    DEFERRED,
-    DELIVERED,
-    MailboxVerdict,
-    verdict_of,
-)
+from tidings.email.providers.verdicts import MailboxVerdict, verdict_of
 from tidings.email.return_path import ReturnPath
 
 _OLDEST = timedelta(minutes=5)
 """Svix signs each retry again, and recommends this tolerance."""
 _PREFIX = "whsec_"
 _PLAIN = {
-    "email.sent": ACCEPTED,
-    "email.delivered": DELIVERED,
-    "email.delivery_delayed": DEFERRED,
-    "email.complained": COMPLAINT,
-    "email.failed": BLAMELESS,
-    "email.suppressed": BLAMELESS,
+    "email.sent": verdicts.ACCEPTED,
+    "email.delivered": verdicts.DELIVERED,
+    "email.delivery_delayed": verdicts.DEFERRED,
+    "email.complained": verdicts.COMPLAINT,
+    "email.failed": verdicts.BLAMELESS,
+    "email.suppressed": verdicts.BLAMELESS,
 }
-_BOUNCES = {"Permanent": DEAD, "Transient": AILING}
+_BOUNCES = {"Permanent": verdicts.DEAD, "Transient": verdicts.AILING}
 _KNOWN_AS_DEAD = {"NoEmail", "Suppressed", "OnAccountSuppressionList"}
 _ABOUT_THE_EMAIL = {"MessageTooLarge", "ContentRejected", "AttachmentRejected"}
 """Subtypes of transient bounces that need not affect other emails to the same mailbox."""
@@ -151,8 +142,8 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
         return _PLAIN.get(event.type)
     bounce = event.data.bounce
     if bounce.sub_type in _ABOUT_THE_EMAIL:
-        return BLAMELESS
+        return verdicts.BLAMELESS
     if bounce.sub_type in _KNOWN_AS_DEAD:
-        return DEAD
+        return verdicts.DEAD
     address = event.data.to[0] if len(event.data.to) == 1 else None
-    return verdict_of(bounce.reply, _BOUNCES.get(bounce.type or "", BLAMELESS), address=address)
+    return verdict_of(bounce.reply, _BOUNCES.get(bounce.type or "", verdicts.BLAMELESS), address=address)

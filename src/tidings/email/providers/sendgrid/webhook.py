@@ -23,38 +23,29 @@ from tidings.delivery.receipts.webhook import (
     moment,
     words,
 )
+from tidings.email.providers import verdicts
 from tidings.email.providers.references import read_reference
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.sendgrid.provider import SendGridConfig
-from tidings.email.providers.verdicts import (
-    ACCEPTED,
-    AILING,
-    BLAMELESS,
-    COMPLAINT,
-    DEAD,
-    DEFERRED,
-    DELIVERED,
-    MailboxVerdict,
-    verdict_of,
-)
+from tidings.email.providers.verdicts import MailboxVerdict, verdict_of
 from tidings.email.return_path import ReturnPath
 
 SIGNATURE_HEADER = "x-twilio-email-event-webhook-signature"
 TIMESTAMP_HEADER = "x-twilio-email-event-webhook-timestamp"
 
 _PLAIN = {
-    "processed": ACCEPTED,
-    "delivered": DELIVERED,
-    "deferred": DEFERRED,
-    "spamreport": COMPLAINT,
+    "processed": verdicts.ACCEPTED,
+    "delivered": verdicts.DELIVERED,
+    "deferred": verdicts.DEFERRED,
+    "spamreport": verdicts.COMPLAINT,
 }
 _CLASSES = {
-    "Invalid Address": DEAD,
-    "Mailbox Unavailable": AILING,
-    "Content": BLAMELESS,
-    "Reputation": BLAMELESS,
-    "Technical": BLAMELESS,
-    "Frequency or Volume Too High": BLAMELESS,
+    "Invalid Address": verdicts.DEAD,
+    "Mailbox Unavailable": verdicts.AILING,
+    "Content": verdicts.BLAMELESS,
+    "Reputation": verdicts.BLAMELESS,
+    "Technical": verdicts.BLAMELESS,
+    "Frequency or Volume Too High": verdicts.BLAMELESS,
 }
 """Bounces without a clear status code, by their `bounce_classification`."""
 _WANTED = {"unsubscribe": False, "group_unsubscribe": False, "group_resubscribe": True}
@@ -164,12 +155,14 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
         case "bounce", "blocked":
             # The server rejected us, this message, or all current mail. So the address is never dead.
             verdict = verdict_of(
-                event.reason or "", BLAMELESS, status=event.status or "", address=event.email
+                event.reason or "", verdicts.BLAMELESS, status=event.status or "", address=event.email
             )
-            return AILING if verdict is AILING else BLAMELESS
+            return verdicts.AILING if verdict is verdicts.AILING else verdicts.BLAMELESS
         case "bounce", _:
-            default = _CLASSES.get(event.bounce_classification or "", DEAD)
+            default = _CLASSES.get(event.bounce_classification or "", verdicts.DEAD)
             return verdict_of(event.reason or "", default, status=event.status or "", address=event.email)
         case "dropped", _:
-            return DEAD if (event.reason or "").casefold() in _DROPPED_AS_DEAD else BLAMELESS
+            return (
+                verdicts.DEAD if (event.reason or "").casefold() in _DROPPED_AS_DEAD else verdicts.BLAMELESS
+            )
     return _PLAIN.get(event.event)

@@ -13,31 +13,22 @@ import msgspec
 from msgspec import Meta
 
 from tidings.contracts.messages import Receipt, SubscriptionChange
-from tidings.delivery.receipts.sns import SnsMessage, SnsVerifier
+from tidings.delivery.receipts.sns import SnsVerifier
 from tidings.delivery.receipts.webhook import WebhookEvent, WebhookRequest, decoded, past, words
+from tidings.email.providers import verdicts
 from tidings.email.providers.references import read_reference
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.ses.provider import SesConfig
-from tidings.email.providers.verdicts import (
-    ACCEPTED,
-    AILING,
-    BLAMELESS,
-    COMPLAINT,
-    DEAD,
-    DEFERRED,
-    DELIVERED,
-    MailboxVerdict,
-    eased,
-)
+from tidings.email.providers.verdicts import MailboxVerdict, eased
 from tidings.email.return_path import ReturnPath
 
 _BOUNCES = {
-    ("Permanent", "General"): DEAD,
-    ("Permanent", "NoEmail"): DEAD,
-    ("Permanent", "Suppressed"): DEAD,
-    ("Permanent", "OnAccountSuppressionList"): DEAD,
-    ("Transient", "General"): AILING,
-    ("Transient", "MailboxFull"): AILING,
+    ("Permanent", "General"): verdicts.DEAD,
+    ("Permanent", "NoEmail"): verdicts.DEAD,
+    ("Permanent", "Suppressed"): verdicts.DEAD,
+    ("Permanent", "OnAccountSuppressionList"): verdicts.DEAD,
+    ("Transient", "General"): verdicts.AILING,
+    ("Transient", "MailboxFull"): verdicts.AILING,
 }
 """Bounces by type and subtype. Others are about the message (MessageTooLarge, ContentRejected …) or
 unknown."""
@@ -151,10 +142,7 @@ class SesWebhook:
 
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
         """Verify the SNS message, then read its event. There is a receipt for each recipient."""
-        message = decoded(request.body, SnsMessage)
-        await self._verifier.check(message)
-        if message.type == "SubscriptionConfirmation":
-            await self._verifier.confirm(message)
+        message = await self._verifier.read(request.body)
         if message.type != "Notification" or message.message.startswith(_SET_UP_NOTICE):
             return [None]
         event = decoded(message.message, _Event)
@@ -207,21 +195,21 @@ def open_ses_webhook(name: str, config: SesConfig, resources: EmailResources) ->
 def _findings(event: _Event) -> Iterator[_Finding]:
     match event:
         case _Event(event_type="Send"):
-            yield _Finding(ACCEPTED, event.mail.timestamp, None, None)
+            yield _Finding(verdicts.ACCEPTED, event.mail.timestamp, None, None)
         case _Event(event_type="Bounce", bounce=_Bounce() as bounce):
             yield from _bounced(bounce)
         case _Event(event_type="Complaint", complaint=_Complaint() as complaint):
             yield from _complained(complaint)
         case _Event(event_type="Delivery", delivery=_Delivery() as delivery):
             for address in delivery.recipients:
-                yield _Finding(DELIVERED, delivery.timestamp, address, words(delivery.smtp_response))
+                yield _Finding(verdicts.DELIVERED, delivery.timestamp, address, words(delivery.smtp_response))
         case _Event(event_type="DeliveryDelay", delivery_delay=_Delay() as delay):
             for one in delay.delayed_recipients:
                 detail = words(delay.delay_type, one.diagnostic_code)
-                yield _Finding(DEFERRED, delay.timestamp, one.email_address, detail)
+                yield _Finding(verdicts.DEFERRED, delay.timestamp, one.email_address, detail)
         case _Event(event_type="Reject", reject=_Reject() as reject):
             detail = words("Rejected by SES:", reject.reason)
-            yield _Finding(BLAMELESS, event.mail.timestamp, None, detail)
+            yield _Finding(verdicts.BLAMELESS, event.mail.timestamp, None, detail)
 
 
 def _bounced(bounce: _Bounce) -> Iterator[_Finding]:
@@ -230,7 +218,9 @@ def _bounced(bounce: _Bounce) -> Iterator[_Finding]:
         if kind == ("Transient", "General") and not one.is_reported:
             continue  # an automatic reply: the email arrived
         reply, status = one.diagnostic_code or "", one.status or ""
-        verdict = eased(_BOUNCES.get(kind, BLAMELESS), reply, status=status, address=one.email_address)
+        verdict = eased(
+            _BOUNCES.get(kind, verdicts.BLAMELESS), reply, status=status, address=one.email_address
+        )
         yield _Finding(verdict, bounce.timestamp, one.email_address, words(*kind, one.diagnostic_code))
 
 
@@ -238,7 +228,7 @@ def _complained(complaint: _Complaint) -> Iterator[_Finding]:
     if complaint.complaint_feedback_type in _NO_COMPLAINTS:
         return
     # OnAccountSuppressionList: SES did not send the email because of an earlier complaint.
-    verdict = BLAMELESS if complaint.complaint_sub_type else COMPLAINT
+    verdict = verdicts.BLAMELESS if complaint.complaint_sub_type else verdicts.COMPLAINT
     recipients = complaint.complained_recipients
     # If there are several recipients, any of them may have complained.
     sure = len(recipients) == 1

@@ -27,7 +27,8 @@ def looks_like_token(text: str) -> bool:
 
 def payload(outbound: OutboundPush) -> bytes:
     """The JSON. Apple reserves `aps`, so a field with this name in the template's data is left out."""
-    return msgspec.json.encode({**app_data(outbound), **_image(outbound), "aps": _aps(outbound)})
+    image = {"image": outbound.content.image} if outbound.content.image else {}
+    return msgspec.json.encode({**app_data(outbound), **image, "aps": _aps(outbound)})
 
 
 def headers(outbound: OutboundPush, topic: str) -> Mapping[str, str]:
@@ -62,7 +63,3 @@ def _aps(outbound: OutboundPush) -> dict[str, Any]:
             "mutable-content": 1 if content.image else None,
         }
     )
-
-
-def _image(outbound: OutboundPush) -> dict[str, str]:
-    return {"image": outbound.content.image} if outbound.content.image else {}

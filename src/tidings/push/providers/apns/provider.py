@@ -13,9 +13,7 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.users import PushToken
 from tidings.delivery.channel import BeforeBody, Proven
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
-from tidings.delivery.providers.http import (
-    ApiReply,
-)
+from tidings.delivery.providers.http import ApiReply
 from tidings.delivery.providers.statuses import wait_of
 from tidings.delivery.providers_file import ProviderConfig, Url
 from tidings.kit.diagnosis.clocks import clock_in
@@ -87,7 +85,7 @@ class ApnsProvider(PushProvider):
         sent = headers(outbound, self._topic)
         await before_body()
         reply = await self._post(device, body, sent, token)
-        if _calls_expired(reply):
+        if isinstance(reply, ApiReply) and errors.read(reply).reason == errors.EXPIRED_TOKEN:
             # keep this response; the next push reports the problem with the key
             with suppress(SigningProblem):
                 if another := self._tokens.another(token):
@@ -162,7 +160,3 @@ class ApnsProvider(PushProvider):
         # Apple's times are in milliseconds, and ours are more precise.
         dead = error_body.last_known is None or error_body.last_known + timedelta(milliseconds=1) > seen
         return Refused(self.name, ErrorOwner.RECIPIENT, reply.summary, dead=dead)
-
-
-def _calls_expired(reply: ApiReply | Refused) -> bool:
-    return isinstance(reply, ApiReply) and errors.read(reply).reason == errors.EXPIRED_TOKEN

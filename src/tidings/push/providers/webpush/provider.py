@@ -110,7 +110,8 @@ class WebPushProvider(PushProvider):
             await before_body()
             reply = await self._post(outbound.target.token, headers, body)
             is_cuttable = outbound.content.manner.shorten and len(plaintext) > MAX_BRIDGED_PLAINTEXT_BYTES
-            if _is_too_large(reply) and is_cuttable:
+            is_too_large = isinstance(reply, Fetched) and reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE
+            if is_too_large and is_cuttable:
                 # The endpoint does not show which browser it belongs to. Only the error does.
                 plaintext = push.fitted(outbound, self._payload, MAX_BRIDGED_PLAINTEXT_BYTES)
                 reply = await self._post(outbound.target.token, headers, encrypt(plaintext, receiver))
@@ -162,10 +163,6 @@ class WebPushProvider(PushProvider):
                 provider=self.name, provider_ref=ref, detail=f"HTTP {reply.status}", at=now()
             )
         return refusal(self.name, reply)
-
-
-def _is_too_large(reply: Fetched | Refused) -> bool:
-    return isinstance(reply, Fetched) and reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE
 
 
 def private_key(name: str, config: WebPushConfig) -> EllipticCurvePrivateKey:

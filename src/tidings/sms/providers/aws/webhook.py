@@ -10,7 +10,7 @@ from typing import Final
 import msgspec
 
 from tidings.contracts.messages import Receipt, ReceiptKind
-from tidings.delivery.receipts.sns import SnsMessage, SnsVerifier
+from tidings.delivery.receipts.sns import SnsVerifier
 from tidings.delivery.receipts.webhook import WebhookEvent, WebhookRequest, decoded, moment, words
 from tidings.kit.ids import uuid_of
 from tidings.sms.answers import ReplyReader
@@ -62,10 +62,7 @@ class AwsSmsWebhook:
 
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
         """Verify the SNS message, then read its event."""
-        message = decoded(request.body, SnsMessage)
-        await self._verifier.check(message)
-        if message.type == "SubscriptionConfirmation":
-            await self._verifier.confirm(message)
+        message = await self._verifier.read(request.body)
         if message.type != "Notification":
             return [None]
         event = decoded(message.message, _Event)

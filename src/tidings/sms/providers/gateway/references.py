@@ -6,16 +6,14 @@ from uuid import UUID
 
 import structlog
 from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.kit.errors import Unavailable
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 KEPT_SECONDS: Final = 4 * 24 * 3600
 """Longer than networks try to deliver a text message."""
 PAUSES: Final = (0.1, 0.4, 1.5)
 """A report can overtake the response to our request."""
-_UNREACHABLE: Final = (RedisError, OSError, TimeoutError)
 
 log = structlog.get_logger(__name__)
 
@@ -31,7 +29,7 @@ class References:
         """Remember an id. Without Redis, the text message stays `sent`."""
         try:
             await self._redis.set(self._prefix + reference, str(notification_id), ex=KEPT_SECONDS)
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             log.warning("sms_reference_not_kept", error=redis_reason(error))
 
     async def find(self, references: list[str]) -> dict[str, UUID]:
@@ -47,7 +45,7 @@ class References:
     async def _read(self, references: list[str]) -> dict[str, UUID]:
         try:
             values = await self._redis.mget([self._prefix + one for one in references])
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             detail = "Redis is not responding. Send the webhook again"
             raise Unavailable(detail, code="cache_unavailable", retry_after=5) from error
         pairs = zip(references, values, strict=True)

@@ -1,0 +1,67 @@
+"""The routes that every channel's service has for the gateway."""
+
+import msgspec
+from litestar import get, post
+from litestar.di import NamedDependency
+from litestar.params import JSONBody
+
+from tidings.contracts.allowances import Forecast, NewForecast
+from tidings.contracts.contents import NotificationContent
+from tidings.contracts.email import ContentFile
+from tidings.contracts.explaining import ChannelDryRun, NewChannelDryRun
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.providers import ChannelStates
+from tidings.delivery.allowances import Forecasts
+from tidings.delivery.dry_runs import ChannelDryRuns
+from tidings.delivery.outcome import Failed, Retry
+from tidings.delivery.preparation import Preparation
+from tidings.delivery.provider_states.worker import ChannelProviders
+from tidings.kit.auth import only_services, requires
+from tidings.kit.errors import Conflict, Unavailable
+
+
+@post("/contents", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
+async def show_content(
+    data: JSONBody[DeliveryMessage], preparation: NamedDependency[Preparation[object, object]]
+) -> NotificationContent:
+    """A past notification, composed again. Nothing is sent, and files are named, but not downloaded."""
+    parts = data.email
+    if parts is not None:
+        data = msgspec.structs.replace(data, email=msgspec.structs.replace(parts, attachments=[]))
+    found = await preparation.show(data)
+    match found:
+        case Failed():
+            raise Conflict(f"The content cannot be rendered again: {found.detail}", code="content_lost")
+        case Retry():
+            raise Unavailable(str(found.detail), code="channel_unavailable")
+    files = [
+        ContentFile(
+            filename=one.filename,
+            content_type=one.content_type,
+            content_id=one.content_id,
+            url=one.url,
+            size=one.size,
+        )
+        for one in (parts.attachments if parts else ())
+    ]
+    return msgspec.structs.replace(found, files=files)
+
+
+@post("/rehearsals", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
+async def dry_run(
+    data: JSONBody[NewChannelDryRun], dry_runs: NamedDependency[ChannelDryRuns[object, object]]
+) -> ChannelDryRun:
+    """For the gateway's dry runs."""
+    return await dry_runs.predict(data.message, data.at, data.contact)
+
+
+@post("/forecasts", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
+async def forecast(data: JSONBody[NewForecast], forecasts: NamedDependency[Forecasts]) -> Forecast:
+    """For the gateway's dry runs of broadcasts."""
+    return await forecasts.of(data)
+
+
+@get("/providers", guards=[requires("metrics:read"), only_services], include_in_schema=False)
+async def read_channel_providers(channel_providers: NamedDependency[ChannelProviders]) -> ChannelStates:
+    """For the gateway, which shows this at `GET /v1/providers`."""
+    return await channel_providers.read()
