@@ -16,7 +16,6 @@ from tidings.console.audit import api as audit
 from tidings.console.broadcasts import api as broadcasts
 from tidings.console.broadcasts import edit as edit_broadcast
 from tidings.console.broadcasts import new as new_broadcast
-from tidings.console.callbacks import adding as new_callback
 from tidings.console.callbacks import api as callbacks
 from tidings.console.categories import api as categories
 from tidings.console.dead_letters import api as dead_letters
@@ -43,7 +42,6 @@ from tidings.console.replies import api as replies
 from tidings.console.results import api as results
 from tidings.console.schedules import api as schedules
 from tidings.console.search import api as search
-from tidings.console.search import subjects as search_subjects
 from tidings.console.search.destinations import DestinationFinder
 from tidings.console.senders import api as senders
 from tidings.console.sending import api as sending
@@ -56,7 +54,7 @@ from tidings.console.templates import api as templates
 from tidings.console.templates import beginning as new_template
 from tidings.console.templates import editor, partial_publishing, partials, publishing
 from tidings.console.templates import previews as template_previews
-from tidings.console.variables import api as variables
+from tidings.console.variables import previews as variables
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.kit.http.service import HttpApi, build_app
@@ -68,7 +66,6 @@ PAGES = [
     *broadcasts.routes,
     *new_broadcast.routes,
     *edit_broadcast.routes,
-    *new_callback.routes,
     *callbacks.routes,
     *categories.routes,
     *dead_letters.routes,
@@ -89,7 +86,6 @@ PAGES = [
     *results.routes,
     *schedules.routes,
     *search.routes,
-    *search_subjects.routes,
     *senders.routes,
     *sending.routes,
     *suppressions.routes,

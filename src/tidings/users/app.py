@@ -20,26 +20,20 @@ from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Job, Jobs
-from tidings.users.audiences.emptying import empty_deleted_lists
 from tidings.users.audiences.members import AudienceMembers
-from tidings.users.audiences.receivers import ReceiverStore
 from tidings.users.audiences.slices import AudienceSlices
-from tidings.users.audiences.store import AudienceStore
+from tidings.users.audiences.store import AudienceStore, empty_deleted_lists
 from tidings.users.categories.store import CategoryStore
 from tidings.users.changes.store import ChangeStore
 from tidings.users.contacts.cache import CategoriesAndSenders, ContactCache, ContactFinder
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
-from tidings.users.devices.retention import delete_old_removals
-from tidings.users.devices.store import DeviceStore
+from tidings.users.devices.store import DeviceStore, delete_old_removals
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.workbooks import open_workbooks
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.people.erasures import ErasureStore
-from tidings.users.people.search import UserFinder
 from tidings.users.people.store import UserStore
 from tidings.users.people.takeovers import CLOSING_SECONDS, Takeovers
-from tidings.users.people.time_zone_changes import TimeZoneStore
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients.store import RecipientStore
@@ -142,7 +136,6 @@ def _collaborators(
     *,
     store: UserStore,
 ) -> list[object]:
-    phone_numbers = PhoneNumbers(settings.phone_country)
     preferences_store = PreferencesStore(database, contact_cache.forget, opt_outs)
     category_store, sender_store = CategoryStore(database), SenderStore(database)
     contact_store = ContactStore(database, opt_outs)
@@ -151,18 +144,17 @@ def _collaborators(
     device_store = DeviceStore(database, contact_cache.forget, most=settings.max_devices)
     mute_store = MuteStore(database, contact_cache.forget)
     return [
+        database,
         store,
         mute_store,
         FollowerStore(database),
         contact_store,
-        phone_numbers,
-        UserFinder(database, phone_numbers),
+        PhoneNumbers(settings.phone_country),
         preferences_store,
         category_store,
         sender_store,
         audience_store,
         AudienceMembers(database, audience_store, store),
-        ReceiverStore(database),
         AudienceSlices(
             database,
             audiences=audience_store,
@@ -171,9 +163,7 @@ def _collaborators(
         ),
         suppression_store,
         device_store,
-        ErasureStore(database),
         ChangeStore(database),
-        TimeZoneStore(database),
         AuditLog(database),
         ImportStore(database, contact_cache.forget, opt_outs, suppression_store),
         ContactFinder(contact_cache, contact_store),
@@ -190,7 +180,7 @@ def _collaborators(
             settings.service_secrets,
             people=store,
             preferences=preferences_store,
-            mutes=mute_store,
+            mute_store=mute_store,
             categories=category_store,
             senders=sender_store,
             channels=settings.channels,

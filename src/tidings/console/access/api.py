@@ -18,7 +18,7 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.rights import ROLES, SCOPES
 from tidings.console.layout.submitting import Rejection, submit
 from tidings.contracts.codes import Priority
-from tidings.contracts.keys import ApiKey, KeyRotation, NewApiKey
+from tidings.contracts.keys import KeyRotation, NewApiKey
 from tidings.contracts.scopes import ROLE_SCOPES, Scope
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
@@ -161,14 +161,10 @@ async def _key(
         "access/key.html",
         status=422 if fault else 200,
         key=key,
-        over=_is_over(key),
+        over=key.revoked_at is not None or (key.expires_at is not None and key.expires_at <= now()),
         role=key.role and ROLES[key.role],
         scopes={scope: SCOPES.get(scope, "") for scope in key.scopes},  # type: ignore[call-overload] # those of later releases are texts
         overlaps=OVERLAPS,
         fault=fault,
         last=last,
     )
-
-
-def _is_over(key: ApiKey) -> bool:
-    return key.revoked_at is not None or (key.expires_at is not None and key.expires_at <= now())

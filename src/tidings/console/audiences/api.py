@@ -9,8 +9,7 @@ import msgspec
 from litestar import Response
 from litestar.params import FromPath, FromQuery
 
-from tidings.console.audiences.broadcasts import broadcast_names
-from tidings.console.audiences.conditions import ATTRIBUTES, KINDS, in_words
+from tidings.console.audiences.conditions import ATTRIBUTES, BROADCAST, KINDS, in_words
 from tidings.console.audiences.draft import Draft, draft_of, typed_draft
 from tidings.console.layout.forms import Form, without_id
 from tidings.console.layout.pages import address_of, redirect
@@ -32,6 +31,8 @@ from tidings.kit.http.routes import Routes
 INVALID: Final = {HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
 AT_ONCE: Final = 10
 """How many addresses are looked up at the same time."""
+
+MOST_BROADCASTS: Final = 50
 
 routes = Routes()
 
@@ -284,3 +285,23 @@ async def _people_at(context: RequestContext, addresses: Iterable[str]) -> dict[
         return address, [str(user.id) for user in page.users] if page else []  # none for an invalid address
 
     return dict(await asyncio.gather(*map(find, addresses)))
+
+
+async def broadcast_names(context: RequestContext, filters: object) -> dict[str, str]:
+    """The names of the newest broadcasts, by id. Empty unless a condition in the `filters` is about one."""
+    if not _names_broadcast(filters) or not context.may(Scope.NOTIFICATIONS_READ):
+        return {}
+    page = await context.tidings.broadcasts.find().page(limit=MOST_BROADCASTS)
+    return {
+        str(
+            one.id
+        ): f"{one.name or f'To {one.audience}'}, {one.created_at.astimezone(context.zone):%-d %b %H:%M}"
+        for one in page.broadcasts
+        if not one.sandbox
+    }
+
+
+def _names_broadcast(part: object) -> bool:
+    if isinstance(part, dict):
+        return part.get("field") == BROADCAST or any(map(_names_broadcast, part.values()))
+    return isinstance(part, list) and any(map(_names_broadcast, part))

@@ -1,6 +1,7 @@
 """The list of broadcasts, and the pages of one."""
 
 import asyncio
+import dataclasses
 from collections.abc import Sequence
 from http import HTTPStatus
 from operator import attrgetter
@@ -12,8 +13,8 @@ from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath, FromQuery
 from litestar.response import Redirect, Stream
+from msgspec.structs import replace
 
-from tidings.console.broadcasts.figures import LISTED, all_figures, listed_figures
 from tidings.console.broadcasts.preview import saved_preview
 from tidings.console.broadcasts.words import OUTCOMES, STATES, counts_of, shown, why
 from tidings.console.layout.choices import categories_of
@@ -23,16 +24,19 @@ from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.spreadsheets import download
 from tidings.console.layout.submitting import Rejection, submit
-from tidings.console.results.measures import Counted
+from tidings.console.layout.words import plural
+from tidings.console.results.measures import MEASURES, SKIPPED, TOTAL, Counted, Measure, Reading
 from tidings.contracts.broadcast_changes import BroadcastRetry
 from tidings.contracts.broadcasts import (
     EXPORTED,
     Broadcast,
     BroadcastOutcome,
+    BroadcastProgress,
     BroadcastRevision,
     BroadcastStatus,
 )
-from tidings.contracts.results import ResultSplit
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.results import COMPLAINT_LIMITS, ResultCounts, ResultGroup, ResultShares, ResultSplit
 from tidings.contracts.scopes import Scope
 from tidings.kit.http.routes import Routes
 
@@ -40,6 +44,12 @@ BROADCASTS: Final = 20
 RECIPIENTS: Final = 25
 ENDED: Final = "broadcast_ended"
 CONFLICT: Final = {HTTPStatus.CONFLICT}
+
+LISTED: Final = [
+    MEASURES[name] for name in ("sent", "bounced", "failed", "skipped", "complained", "unsubscribed")
+]
+"""The columns of the list of broadcasts."""
+_BOUNCES: Final = {Reason.RECIPIENT_REFUSED, Reason.HARD_BOUNCE, Reason.SOFT_BOUNCE, Status.BOUNCED}
 
 routes = Routes("/broadcasts")
 
@@ -193,3 +203,45 @@ async def _results_of(context: RequestContext, found: Sequence[Broadcast]) -> di
 
 def _outcome(name: str) -> BroadcastOutcome | None:
     return BroadcastOutcome(name) if name in OUTCOMES else None
+
+
+def listed_figures(progress: BroadcastProgress, results: Counted | None) -> list[Reading | None]:
+    """The figure for each column of the list; None if it does not apply."""
+    counted = _by_person(progress, results)
+    return [one.read(counted, COMPLAINT_LIMITS) if one.applies(counted) else None for one in LISTED]
+
+
+def all_figures(progress: BroadcastProgress, results: Counted | None) -> list[Reading]:
+    """The figures that apply to a broadcast."""
+    counted = _by_person(progress, results)
+    return [
+        _with_people(one, counted)
+        for one in MEASURES.values()
+        if one not in {TOTAL, SKIPPED} and one.applies(counted)
+    ]
+
+
+def _with_people(measure: Measure, counted: Counted) -> Reading:
+    reading = measure.read(counted, COMPLAINT_LIMITS)
+    return dataclasses.replace(reading, note=reading.note and plural(measure.count(counted), "user"))
+
+
+def _by_person(progress: BroadcastProgress, results: Counted | None) -> ResultGroup:
+    """The results, with the outcomes from the progress, which counts a person once even after a retry."""
+    failures = (one for one in progress.reasons if one.outcome is BroadcastOutcome.FAILED)
+    bounced = sum(one.count for one in failures if one.reason in _BOUNCES)
+    outcomes = {
+        "sent": progress.sent + progress.delivered,
+        "delivered": progress.delivered,
+        "bounced": bounced,
+        "failed": progress.failed - bounced,
+    }
+    attempted = outcomes["sent"] + progress.failed
+    shares = {name: count / attempted if attempted else None for name, count in outcomes.items()}
+    return ResultGroup(
+        name="",
+        counts=replace(
+            results.counts if results else ResultCounts(), waiting=0, skipped=progress.skipped, **outcomes
+        ),
+        shares=replace(results.shares if results else ResultShares(), **shares),
+    )

@@ -102,7 +102,7 @@ async def _saved(
                 f"There is no language {language}. Enter its name, or a tag such as pt-BR"
             )
         else:
-            translations[code] = {"name": name, "description": description}
+            translations[code] = CategoryWords(name=name, description=description)
     if faults:
         return await _form(context, form, category=category, faults=faults)
     typed: dict[str, Any] = {
@@ -115,15 +115,10 @@ async def _saved(
         **{channel: channel in form.texts("on") for channel in Channel},
     }
     # The API checks the values, so that a form that was not filled in gets the same messages.
-    saved = await submit(context.tidings.categories.put(category_id, _unchecked(typed)), only=INVALID)
+    saved = await submit(context.tidings.categories.put(category_id, NewCategory(**typed)), only=INVALID)
     if isinstance(saved, Rejection):
         return await _form(context, form, category=category, faults=saved.faults(_field))
     return redirect(f"/categories/{category_id}?saved=yes")
-
-
-def _unchecked(typed: dict[str, Any]) -> NewCategory:
-    words = {code: CategoryWords(**one) for code, one in typed["translations"].items()}
-    return NewCategory(**{**typed, "translations": words})
 
 
 def _digest(form: Form) -> Digest | None:

@@ -15,9 +15,10 @@ from tidings.console.dead_letters.correction import (
     differences,
     opened,
     patch_of,
+    rewritten,
     typed_into,
+    written,
 )
-from tidings.console.dead_letters.inline import rewritten, written
 from tidings.console.dead_letters.words import cause_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import redirect
@@ -36,7 +37,6 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 
 CHANGED: Final = "dead_letter_changed"
-REPLAYED: Final = "already_replayed"
 
 routes = Routes("/dead-letters/{letter_id:uuid}")
 

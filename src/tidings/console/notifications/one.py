@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import Final
+from typing import Final, NamedTuple
 from uuid import UUID
 
 import msgspec
@@ -17,7 +17,6 @@ from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.layout.words import WITH_DESTINATIONS
-from tidings.console.notifications.remedies import remedy
 from tidings.console.notifications.secrets import DeletedSecrets, deleted_secrets
 from tidings.console.notifications.timeline import (
     REMARKS,
@@ -28,7 +27,8 @@ from tidings.console.notifications.timeline import (
 )
 from tidings.console.variables.fields import fields_of
 from tidings.contracts.base import RenderedMessage
-from tidings.contracts.codes import Channel, Status, Step
+from tidings.contracts.channels import SINGLE_KINDS
+from tidings.contracts.codes import Channel, Reason, Status, Step
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.explaining import Explanation
 from tidings.contracts.notifications import Notification, Notifications
@@ -48,6 +48,51 @@ BESIDE_SECONDS: Final = 1.0
 """How long the page waits for the content beside the timeline."""
 RECEIPTS_WITHIN: Final = timedelta(minutes=10)
 """How long after sending the page waits for a delivery report."""
+
+
+class Remedy(NamedTuple):
+    """A page on which the problem of a notification can be fixed, and what to do on it."""
+
+    path: str
+    words: str
+
+
+_BLOCKED: Final = Remedy("/suppressions/of/{person}", "See why the address is suppressed")
+_ADDRESS: Final = Remedy("/people/{person}/details", "Change the address")
+_WISHES: Final = Remedy("/people/{person}/preferences", "Check their preferences")
+_PROVIDERS: Final = Remedy("/providers", "Check the providers")
+_BY_REASON: Final[Mapping[Reason, Remedy]] = {
+    Reason.ADDRESS_SUPPRESSED: _BLOCKED,
+    Reason.HARD_BOUNCE: _BLOCKED,
+    Reason.RECIPIENT_REFUSED: _ADDRESS,
+    Reason.CHANNEL_SWITCHED_OFF: _WISHES,
+    Reason.CATEGORY_SWITCHED_OFF: _WISHES,
+    Reason.FREQUENCY_CAPPED: _WISHES,
+    Reason.QUIET_HOURS: _WISHES,
+    **{kind.missing: Remedy(_ADDRESS.path, f"Add their {kind.noun}") for kind in SINGLE_KINDS},
+    Reason.NO_EMAIL_ADDRESS: _ADDRESS,
+    Reason.NO_PUSH_TOKEN: Remedy("/people/{person}/devices", "Check their devices"),
+    Reason.NO_DESTINATION: Remedy("/people/{person}/destinations", "Add a destination"),
+    Reason.TOPIC_MUTED: Remedy("/people/{person}/topics", "See what they have muted"),
+    Reason.NO_PUSH_PROVIDER: _PROVIDERS,
+    Reason.CREDENTIAL_REFUSED: _PROVIDERS,
+    Reason.PROVIDER_THROTTLED: _PROVIDERS,
+    Reason.PROVIDER_UNAVAILABLE: _PROVIDERS,
+    Reason.BUDGET_SPENT: _PROVIDERS,
+}
+
+
+def remedy(one: Notification, explained: Explanation, recipient: User | None) -> Remedy | None:
+    """The best page to start with; None if there is none."""
+    if one.redacted_at is not None:
+        return None
+    reason = explained.reason or one.reason
+    known = _BY_REASON.get(reason) if reason else None
+    if known is not None and (recipient is not None or known is _PROVIDERS):
+        return Remedy(known.path.format(person=recipient.id if recipient else ""), known.words)
+    if explained.dead_letter_id is not None:
+        return Remedy(f"/dead-letters/{explained.dead_letter_id}", "Fix and replay it")
+    return None
 
 
 @dataclass(frozen=True, slots=True)

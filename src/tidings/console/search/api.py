@@ -1,4 +1,4 @@
-"""The search box at the top of every page.
+"""The search box at the top of every page, and the search for subjects.
 
 Texts are sent in bodies, so that names and addresses get neither into the browser's history nor into the logs
 of proxies. Links can use the query, for ids.
@@ -10,20 +10,27 @@ from typing import Any, Final
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromQuery
+from msgspec.structs import replace
 
 from tidings.console.layout.optional import optional
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.search.destinations import Destination, DestinationFinder
 from tidings.console.search.lookups import Found, address_in, ids_in, is_correlation_id, look_up
 from tidings.contracts.scopes import Scope
+from tidings.contracts.subjects import SubjectMatches, SubjectSearch
 from tidings.contracts.users import User
 from tidings.kit.http.routes import Routes
 
 MOST_CHARACTERS: Final = 254
 MOST_PEOPLE: Final = 6
 MOST_DESTINATIONS: Final = 5
+
+MOST_SUBJECTS: Final = 50
+OLDER_SECONDS: Final = 3.0
+"""How long one click on "Search older notifications" continues while nothing matches."""
 
 routes = Routes("/search")
 
@@ -92,3 +99,35 @@ async def _people(context: RequestContext, text: str) -> list[User]:
     if not text or not context.may(Scope.USERS_READ):
         return []
     return await optional(context.tidings.users.search(text, limit=MOST_PEOPLE), [])
+
+
+@routes.get("/subjects")
+async def ask_for_subject(context: SignedIn) -> Response[str]:
+    """The empty form of the page that searches subjects, further and further back."""
+    return context.render("search/subjects.html", text="")
+
+
+@routes.post("/subjects")
+async def search_subjects(context: SignedIn) -> Response[str]:
+    """The newest matches, or the next ones after a cursor."""
+    text, cursor = context.form.text("text").strip()[:MOST_CHARACTERS], context.form.text("cursor")
+    if not text:
+        return context.render("search/subjects.html", text="")
+    found = await submit(
+        _next_matches(context, SubjectSearch(text=text, cursor=cursor or None, limit=MOST_SUBJECTS))
+    )
+    if isinstance(found, Rejection):
+        return context.render("search/subjects.html", text=text, fault=found.first_error)
+    recipients = await people_with(context, (one.user_id for one in found.notifications))
+    return context.render(
+        "search/subjects.html", text=text, matches=found, recipients=recipients, continued=bool(cursor)
+    )
+
+
+async def _next_matches(context: RequestContext, search: SubjectSearch) -> SubjectMatches:
+    clock = asyncio.get_running_loop().time
+    until = clock() + OLDER_SECONDS
+    found = await context.tidings.notifications.search(search)
+    while search.cursor and found.next_cursor and not found.notifications and clock() < until:
+        found = await context.tidings.notifications.search(replace(search, cursor=found.next_cursor))
+    return found

@@ -17,7 +17,7 @@ from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
 from tidings.console.templates.beginning import words_of
 from tidings.console.templates.changes import FieldChange, changes_in
 from tidings.contracts.base import is_slug
-from tidings.contracts.templates import BreakingChange, TemplateContent, TemplateDifference, TemplateSummary
+from tidings.contracts.templates import TemplateContent, TemplateDifference
 from tidings.kit.http.routes import Routes
 
 MOST: Final = 50
@@ -94,7 +94,7 @@ async def _page(
         raise NotFoundException
     found = await context.tidings.authoring.find(partial=name).page(cursor=cursor or None, limit=MOST)
     live = [one for one in found.templates if one.version and not one.draft]
-    differences = await gather(*(_difference(context, one) for one in live))
+    differences = await gather(*(context.tidings.authoring.compare(one.id) for one in live))
     changed = [one for one in differences if one.fields]
     return context.render(
         "templates/publish_all.html",
@@ -104,15 +104,11 @@ async def _page(
         cursor=cursor,
         more=found.next_cursor and address_of(f"/partials/{name}/publish", cursor=found.next_cursor),
         changes=_shared(changed),
-        breaking=_breaking(changed),
+        breaking=[(one.id, change) for one in changed for change in one.breaking],
         drafts=[one.id for one in found.templates if one.version and one.draft],
         published=published,
         failed=failed or {},
     )
-
-
-async def _difference(context: RequestContext, template: TemplateSummary) -> TemplateDifference:
-    return await context.tidings.authoring.compare(template.id)
 
 
 def _shared(differences: Sequence[TemplateDifference]) -> list[SharedChange]:
@@ -122,7 +118,3 @@ def _shared(differences: Sequence[TemplateDifference]) -> list[SharedChange]:
         for field, change in zip(one.fields, changes_in(one.fields), strict=True):
             found.setdefault((field.field, field.diff), (change, []))[1].append(one.id)
     return [SharedChange(change, templates) for change, templates in found.values()]
-
-
-def _breaking(differences: Sequence[TemplateDifference]) -> list[tuple[str, BreakingChange]]:
-    return [(one.id, change) for one in differences for change in one.breaking]

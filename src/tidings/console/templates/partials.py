@@ -7,7 +7,6 @@ from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath, FromQuery
 
-from tidings.client.api.authoring import WithEtag
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
@@ -16,7 +15,6 @@ from tidings.console.templates.changes import changes_between
 from tidings.console.templates.fields import faults_in
 from tidings.console.templates.previews import listed
 from tidings.contracts.base import is_slug, slug_of
-from tidings.contracts.templates import Partial
 from tidings.kit.http.routes import Routes
 
 routes = Routes("/partials")
@@ -88,6 +86,7 @@ async def _page(
     authoring = context.tidings.authoring
     stored, users = await gather(authoring.partial(name), authoring.find(partial=name).page())
     source = stored.value.source if stored else ""
+    stored_tag = (stored.etag if stored else None) or ""
     changes = changes_between([name], {name: source}, {name: typed or ""}) if met else []
     return context.render(
         "templates/partial.html",
@@ -95,14 +94,10 @@ async def _page(
         partial_name=name,
         partial=stored.value if stored else None,
         source=source if typed is None else typed,
-        tag=_tag(stored) if typed is None or met else tag,
+        tag=stored_tag if typed is None or met else tag,
         users=users.templates,
         more_users=users.next_cursor,
         changes=changes,
         met=met,
         faults=faults or [],
     )
-
-
-def _tag(stored: WithEtag[Partial] | None) -> str:
-    return (stored.etag if stored else None) or ""

@@ -1,17 +1,23 @@
 """Previews of a template with typed variables."""
 
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from litestar import Response
+
 from tidings.client.sdk import Tidings
+from tidings.console.layout.letters import letter
+from tidings.console.layout.request_context import SignedIn
 from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
 from tidings.console.variables.typed import as_json
 from tidings.contracts.base import RenderedMessage
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import INLINE_ID, INLINE_VERSION, InlineContent, Rendered
 from tidings.contracts.templates import RenderRequest
-from tidings.kit.errors import FieldFault
+from tidings.kit.errors import FieldFault, Malformed
+from tidings.kit.http.routes import Routes
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,3 +69,23 @@ async def preview_of(
     if isinstance(rendered, Rejection):
         return Preview(channel, fields, problem=rendered.detail, faults=tuple(rendered.errors))
     return Preview(channel, fields, rendered)
+
+
+routes = Routes("/previews")
+
+
+@routes.post()
+async def show_email(context: SignedIn) -> Response[str]:
+    """The email of a template. It is a POST, because addresses are logged and variables are personal data."""
+    form = context.form
+    if html := form.text("html"):  # content without a template
+        return letter(html)
+    try:
+        variables = json.loads(form.text("variables"))
+    except ValueError as error:
+        raise Malformed("These variables are not valid JSON", code="malformed_request") from error
+    asked = RenderRequest(
+        version=form.number("version") or None, locale=form.text("locale") or None, variables=variables
+    )
+    rendered = await context.tidings.authoring.render(form.text("template"), asked)
+    return letter(rendered.email.html if rendered.email else None)

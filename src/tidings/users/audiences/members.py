@@ -11,7 +11,7 @@ from tidings.contracts.audiences import (
     MemberChanges,
     Membership,
 )
-from tidings.contracts.users import User, Users
+from tidings.contracts.users import Users
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
@@ -100,7 +100,8 @@ class AudienceMembers:
             reached = found[-1]
         users = await self._users.page(PageQuery(ids=tuple(found), limit=limit)) if found else []
         return Users(
-            users=sorted(users, key=_id, reverse=True), next_cursor=None if reached is None else str(reached)
+            users=sorted(users, key=lambda user: user.id, reverse=True),
+            next_cursor=None if reached is None else str(reached),
         )
 
     async def count(self, selection: Selection) -> AudienceCount:
@@ -188,7 +189,3 @@ async def add_members(connection: Connection, audience_id: str, user_ids: Collec
     """
     number = await lock_list(connection, audience_id)
     await connection.execute(_ADD, number, list(user_ids))
-
-
-def _id(user: User) -> UUID:
-    return user.id

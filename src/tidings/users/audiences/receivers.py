@@ -34,34 +34,22 @@ _DELETE_UNUSED = """
     insert into deleted_audiences select number from unused
 """
 
-
-class ReceiverStore:
-    """A list for each broadcast that a filter names."""
-
-    def __init__(self, database: Database) -> None:
-        self._database = database
-
-    async def change(self, broadcast_id: UUID, changes: ReceiverChanges) -> int:
-        """Change the list of a broadcast, which is created if necessary; returns its number."""
-        async with self._database.transaction(limit=TIMEOUT) as connection:
-            await connection.execute(BY_KEY)
-            number: int = await connection.fetchval(_LIST, broadcast_id)
-            await hold_erasures(connection)
-            await change_list(connection, number, add=changes.add, remove=changes.remove)
-            if len(changes.add) + len(changes.remove) < MAX_RECEIVERS:  # probably the last part
-                await connection.execute(_DELETE_UNUSED)
-        return number
-
-
 routes = Routes(guards=[requires("audiences:read"), only_services], include_in_schema=False)
 
 
 @routes.post("/broadcast-receivers/{broadcast_id:uuid}", status_code=200)
 async def change_receivers(
-    broadcast_id: FromPath[UUID], data: JSONBody[ReceiverChanges], receivers: NamedDependency[ReceiverStore]
+    broadcast_id: FromPath[UUID], data: JSONBody[ReceiverChanges], database: NamedDependency[Database]
 ) -> int:
-    """Stores who got a broadcast and who did not, and returns the number of its list."""
-    return await receivers.change(broadcast_id, data)
+    """Stores who got a broadcast and who did not, and returns the number of its list, which may be new."""
+    async with database.transaction(limit=TIMEOUT) as connection:
+        await connection.execute(BY_KEY)
+        number: int = await connection.fetchval(_LIST, broadcast_id)
+        await hold_erasures(connection)
+        await change_list(connection, number, add=data.add, remove=data.remove)
+        if len(data.add) + len(data.remove) < MAX_RECEIVERS:  # probably the last part
+            await connection.execute(_DELETE_UNUSED)
+    return number
 
 
 @routes.get("/audience-broadcasts/{audience_id:str}")

@@ -1,6 +1,7 @@
 """Audiences for broadcasts. The gateway reads them in slices, and counts the users it can reach."""
 
 from collections import Counter
+from dataclasses import dataclass
 from time import monotonic
 from typing import Any, Literal
 from uuid import UUID
@@ -64,21 +65,14 @@ _DIGEST = """
 _KEYS_OF = "select address, {key} from unnest($1::text[]) as address"
 
 
+@dataclass(frozen=True, slots=True, eq=False)
 class AudienceSlices:
     """Reads the users of audiences in the order of their ids."""
 
-    def __init__(
-        self,
-        database: Database,
-        *,
-        audiences: AudienceStore,
-        categories: CategoryStore,
-        contacts: ContactStore,
-    ) -> None:
-        self._database = database
-        self._audiences = audiences
-        self._categories = categories
-        self._contacts = contacts
+    database: Database
+    audiences: AudienceStore
+    categories: CategoryStore
+    contacts: ContactStore
 
     async def slice(self, audience_id: str, query: AudienceSliceQuery) -> AudienceSlice:
         """The next users of an audience.
@@ -86,8 +80,8 @@ class AudienceSlices:
         Raises:
             NotFound: there is no such audience.
         """
-        snapshot = query.definitions or await self._audiences.snapshot(audience_id)
-        selection = await self._audiences.selection_in(audience_id, snapshot)
+        snapshot = query.definitions or await self.audiences.snapshot(audience_id)
+        selection = await self.audiences.selection_in(audience_id, snapshot)
         span = Span(start=query.after or FIRST, end=query.up_to or await self._greatest())
         found = await self._read(selection, span, query)
         if found.next is None or query.definitions:
@@ -102,7 +96,7 @@ class AudienceSlices:
         Raises:
             NotFound: there is no such category, or no such sender.
         """
-        category = CATEGORY.found(await self._categories.find(query.category), query.category)
+        category = CATEGORY.found(await self.categories.find(query.category), query.category)
         sender = choose_sender(query.sender, category.sender, query.key_senders).id
         if sender != DEFAULT_SENDER:
             SENDER.found(await senders.find(sender), sender)
@@ -113,7 +107,7 @@ class AudienceSlices:
             if _fate_of(contact, category, sender, query.channel) == "reachable"
         ]
         statement = _KEYS.format(key=_key(query.channel), has_address=has_address(query.channel))
-        async with self._database.transaction(limit=KEYS_TIMEOUT) as connection:
+        async with self.database.transaction(limit=KEYS_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
             rows = await connection.fetch(statement, ids)
         return Reachable(address_keys={UUID(bytes=user_id.bytes): key for user_id, key in rows})
@@ -123,7 +117,7 @@ class AudienceSlices:
         statement = _KEYS_OF.format(key=_DIGEST.format(address="address"))
         return {
             row[0]: row[1]
-            for row in await self._database.fetch(statement, query.addresses, limit=KEYS_TIMEOUT)
+            for row in await self.database.fetch(statement, query.addresses, limit=KEYS_TIMEOUT)
         }
 
     async def reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
@@ -132,8 +126,8 @@ class AudienceSlices:
         Raises:
             NotFound: there is no such audience, or no such category.
         """
-        selection = await self._audiences.selection(audience_id)
-        category = CATEGORY.found(await self._categories.find(query.category), query.category)
+        selection = await self.audiences.selection(audience_id)
+        category = CATEGORY.found(await self.categories.find(query.category), query.category)
         sender = query.sender or category.sender or DEFAULT_SENDER
         end, after, until = query.up_to or await self._greatest(), query.after, monotonic() + REACH_SECONDS
         everyone = AudienceSliceQuery(channel=query.channel, details=bool(query.details))
@@ -141,7 +135,7 @@ class AudienceSlices:
         countries, by_phone = Counter[str](), CHANNELS[query.channel].address is PHONE_NUMBER
         while True:
             part = await self._read(selection, Span(start=after or FIRST, end=end), everyone)
-            contacts = await self._contacts.contacts([person.user_id for person in part.people])
+            contacts = await self.contacts.contacts([person.user_id for person in part.people])
             details = {person.user_id: person.details or {} for person in part.people}
             for user_id, contact in contacts.items():
                 fate = _fate_of(contact, category, sender, query.channel, query.topic)
@@ -172,7 +166,7 @@ class AudienceSlices:
         found: list[Any] = []
         reached = None
         async for step in steps(
-            self._database,
+            self.database,
             selection,
             span,
             result=lambda _: members,
@@ -186,7 +180,7 @@ class AudienceSlices:
         )
 
     async def _greatest(self) -> UUID:
-        return await self._database.fetchval(_GREATEST) or FIRST
+        return await self.database.fetchval(_GREATEST) or FIRST
 
 
 def _key(channel: Channel) -> str:

@@ -1,10 +1,11 @@
 """SQL for audiences and their filters."""
 
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import Any, Final
 
 import asyncpg
 import msgspec
+import structlog
 
 from tidings.contracts.audiences import MAX_AUDIENCES, Audience, AudienceDefinition, NewAudience
 from tidings.contracts.broadcasts import EVERYONE
@@ -35,6 +36,20 @@ _PUT = """
 """
 _REMOVE = "delete from audiences where id = $1 returning number, filter"
 _EMPTY_LATER = "insert into deleted_audiences (number) values ($1)"
+
+BATCH: Final = 5_000
+
+# Several processes can do this at the same time, because each locks a different list.
+_TAKE_DELETED: Final = "select number from deleted_audiences limit 1 for update skip locked"
+_DELETE_MEMBERS: Final = """
+    delete from audience_members using (
+        select user_id from audience_members where audience = $1 order by user_id limit $2
+    ) as gone
+    where audience = $1 and audience_members.user_id = gone.user_id returning gone.user_id
+"""
+_EMPTIED: Final = "delete from deleted_audiences where number = $1"
+
+log = structlog.get_logger(__name__)
 
 
 class AudienceStore:
@@ -220,3 +235,16 @@ def _refuse_other_kind(audience_id: str, *, was_list: bool, is_list: bool) -> No
         else f"The audience {audience_id} has a filter, so it cannot become a list. Send the `filter` too"
     )
     raise Conflict(f"{message}, or use another id", code="other_kind_of_audience")
+
+
+async def empty_deleted_lists(database: Database) -> bool:
+    """Delete some members of a deleted list, which can have millions; returns whether there may be more."""
+    async with database.transaction() as connection:
+        number = await connection.fetchval(_TAKE_DELETED)
+        if number is None:
+            return False
+        gone = await connection.fetch(_DELETE_MEMBERS, number, BATCH)
+        if len(gone) < BATCH:
+            await connection.execute(_EMPTIED, number)
+            log.info("deleted_audience_emptied", number=number)
+    return True

@@ -1,8 +1,11 @@
 """SQL for devices: registering, moving and removing push tokens."""
 
+from datetime import timedelta
+from typing import Final
 from uuid import UUID
 
 import msgspec
+import structlog
 
 from tidings.contracts.users import PushToken
 from tidings.kit.audit.entries import AuditedAction
@@ -52,6 +55,21 @@ DROP_STALEST = f"""
     ),
     gone as (delete from push_tokens where id = any(array(select id from stale)) returning *) {_KEEP_REMOVED}
 """
+
+BATCH: Final = 5_000
+_REMOVED_TABLES: Final = ("removed_push_tokens", "removed_destinations")
+"""Their rows are kept for the same time as notifications."""
+
+# Several processes can do this at the same time: each takes other rows.
+_DELETE_OLD: Final = """
+    with old as (
+        select id from {table} where removed_at < now() - $1::interval
+        order by removed_at limit $2 for update skip locked
+    )
+    delete from {table} using old where {table}.id = old.id returning old.id
+"""
+
+log = structlog.get_logger(__name__)
 
 
 class DeviceStore:
@@ -121,3 +139,13 @@ def _removed(user_id: UUID, token_id: UUID, why: str | None = None) -> AuditedAc
     return AuditedAction(
         action="device.removed", subject=str(token_id), detail={"user_id": user_id, "why": why}
     )
+
+
+async def delete_old_removals(database: Database, days: int) -> bool:
+    """Delete some devices and destinations removed over `days` ago; returns whether there may be more."""
+    gone = 0
+    for table in _REMOVED_TABLES if days else ():
+        gone += len(await database.fetch(_DELETE_OLD.format(table=table), timedelta(days=days), BATCH))
+    if gone:
+        log.info("removed_devices_deleted", count=gone)
+    return gone >= BATCH

@@ -25,18 +25,6 @@ ADD_ERASURE = "insert into erasures (user_id, erased_at) values ($1, now())"
 SELECT_ERASURES = "select number, user_id, erased_at from erasures where number > $1 order by number limit $2"
 
 
-class ErasureStore:
-    """Erased users, in the order of their erasure."""
-
-    def __init__(self, database: Database) -> None:
-        self._database = database
-
-    async def after(self, number: int, *, limit: int) -> list[Erasure]:
-        """Erasures with greater numbers, oldest first."""
-        rows = await self._database.fetch(SELECT_ERASURES, number, limit)
-        return [msgspec.convert(dict(row), Erasure) for row in rows]
-
-
 async def add_erasure(connection: Connection, user_id: UUID) -> None:
     """Add an erasure in its own transaction, as the last step before the commit."""
     await connection.execute(IN_ORDER)
@@ -52,9 +40,10 @@ routes = Routes("/erasures", guards=[requires("erasures:read"), only_services], 
 
 
 @routes.get()
-async def list_erasures(erasure_store: NamedDependency[ErasureStore], after: After = 0) -> Erasures:
+async def list_erasures(database: NamedDependency[Database], after: After = 0) -> Erasures:
     """For Tidings' own services: erased users, oldest first, up to 200.
 
     An empty page means that there are no more.
     """
-    return Erasures(erasures=await erasure_store.after(after, limit=PAGE))
+    rows = await database.fetch(SELECT_ERASURES, after, PAGE)
+    return Erasures(erasures=[msgspec.convert(dict(row), Erasure) for row in rows])

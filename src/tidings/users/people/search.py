@@ -17,23 +17,12 @@ from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.phone_numbers import PhoneNumbers, endings
 from tidings.users.validation import NO_NUL
 
-Store = NamedDependency[UserStore]
 
-
-class UserFinder:
-    """Searches the indexes on names, addresses and phone numbers."""
-
-    def __init__(self, database: Database, phones: PhoneNumbers) -> None:
-        self._database = database
-        self._phones = phones
-
-    async def find(self, text: str, *, limit: int) -> list[UUID]:
-        """The ids of matching users: first by external id, then by phone number, address and name."""
-        backwards = [one[::-1] for one in endings(text)]
-        rows = await self._database.fetch(
-            _FIND, " ".join(text.split()), limit, self._phones.beginnings(text), backwards
-        )
-        return [*dict.fromkeys(row["id"] for row in rows)][:limit]
+async def _find(database: Database, phones: PhoneNumbers, text: str, *, limit: int) -> list[UUID]:
+    """The ids of matching users: first by external id, then by phone number, address and name."""
+    backwards = [one[::-1] for one in endings(text)]
+    rows = await database.fetch(_FIND, " ".join(text.split()), limit, phones.beginnings(text), backwards)
+    return [*dict.fromkeys(row["id"] for row in rows)][:limit]
 
 
 routes = Routes("/users/search", guards=[requires("users:read")], tags=["users"])
@@ -46,7 +35,10 @@ routes = Routes("/users/search", guards=[requires("users:read")], tags=["users"]
     errors={422: "`invalid_request`: `errors` lists each invalid field"},
 )
 async def search_users(
-    data: JSONBody[UserSearch], store: Store, user_finder: NamedDependency[UserFinder]
+    data: JSONBody[UserSearch],
+    store: NamedDependency[UserStore],
+    database: NamedDependency[Database],
+    phones: NamedDependency[PhoneNumbers],
 ) -> Users:
     """Finds users by the beginning of an address, a phone number or any of the first four words of a name.
 
@@ -57,7 +49,7 @@ async def search_users(
     """
     if "\0" in data.text:
         raise invalid_field("$.text", NO_NUL)
-    ids = await user_finder.find(data.text, limit=data.limit)
+    ids = await _find(database, phones, data.text, limit=data.limit)
     if not ids:
         return Users(users=[])
     found = {user.id: user for user in await store.page(PageQuery(ids=tuple(ids), limit=len(ids)))}

@@ -64,7 +64,8 @@ async def read_preferences(
     user_id: UserInPath, preferences_store: Store, store: People
 ) -> Response[Preferences]:
     """Returns the user's choices and opt-outs. Categories that are not listed have their defaults."""
-    return _tagged(await preferences_store.read(await store.id_of(user_id)))
+    preferences = await preferences_store.read(await store.id_of(user_id))
+    return Response(preferences, headers={"ETag": tag_of(preferences)})
 
 
 @routes.put(
@@ -128,7 +129,3 @@ def _changed(stored: Preferences, sent: NewPreferences, caller: Principal) -> Re
     """The preferences as they are now; without `users:read`, only what the caller has just sent."""
     shown = stored if caller.may(Scope.USERS_READ) else convert(to_builtins(sent), Preferences)
     return Response(shown, headers={"ETag": tag_of(stored)})
-
-
-def _tagged(preferences: Preferences) -> Response[Preferences]:
-    return Response(preferences, headers={"ETag": tag_of(preferences)})

@@ -157,17 +157,13 @@ class PreferencesStore:
 async def _checked(connection: Connection, new: NewPreferences, held: Preferences) -> Preferences:
     known = await categories_by_id(connection) | await _senders(connection)
     refuse(faults_of(new, held=held, categories=known))
-    return _read_back(new)
+    return msgspec.convert(msgspec.to_builtins(new), Preferences)
 
 
 async def _senders(connection: Connection) -> dict[str, Category]:
     """The senders as categories, which users can turn off in the same way."""
     rows = await connection.fetch(_SENDERS, DEFAULT_SENDER)
     return {(key := sender_key(row["id"])): Category(id=key, name=row["id"]) for row in rows}
-
-
-def _read_back(new: NewPreferences) -> Preferences:
-    return msgspec.convert(msgspec.to_builtins(new), Preferences)
 
 
 def _preferences(row: asyncpg.Record) -> Preferences:

@@ -15,9 +15,8 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES
 from tidings.users.phone_numbers import PhoneNumbers
-from tidings.users.recipients.destinations import Refused
 from tidings.users.recipients.rules import Found, Named, read_recipient
-from tidings.users.recipients.store import AttributesTooLarge, RecipientStore
+from tidings.users.recipients.store import AttributesTooLarge, RecipientStore, Refused
 
 routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
 

@@ -1,7 +1,7 @@
 """SQL for recipients. Many are found with one statement, and stored or updated with a few."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any
 from uuid import UUID
@@ -13,6 +13,7 @@ from tidings.contracts.users import Contact
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
 from tidings.kit.database import Connection, Database
+from tidings.kit.errors import Conflict, FieldFault, Gone
 from tidings.kit.ids import new_id
 from tidings.users.addresses import (
     FIELD_COLUMNS,
@@ -30,7 +31,6 @@ from tidings.users.people.placeholders import add_placeholders, placeholders_amo
 from tidings.users.people.rules import outgrows_limit
 from tidings.users.people.set_times import note_set_times
 from tidings.users.people.store import Forget, fields_given
-from tidings.users.recipients.destinations import Refused, add_destinations
 from tidings.users.recipients.rules import (
     Found,
     Key,
@@ -66,6 +66,8 @@ FIND_MISSING = """
 
 Row = dict[str, Any]
 
+Refused = dict[Key, list[FieldFault]]
+
 
 class AttributesTooLarge(Exception):
     """Nothing was stored, because the attributes of these recipients would grow beyond their limit."""
@@ -74,39 +76,30 @@ class AttributesTooLarge(Exception):
         self.keys = keys
 
 
+@dataclass(frozen=True, slots=True, eq=False)
 class RecipientStore:
     """Finds the users that requests name.
 
     Like all code that changes a contact, this calls `forget` just before the commit.
     """
 
-    def __init__(
-        self,
-        database: Database,
-        forget: Forget,
-        opt_outs: OptOuts,
-        *,
-        contacts: ContactStore,
-        devices: DeviceStore,
-        destinations: DestinationStore,
-    ) -> None:
-        self._database = database
-        self._forget = forget
-        self._opt_outs = opt_outs
-        self._contacts = contacts
-        self._devices = devices
-        self._destinations = destinations
+    database: Database
+    forget: Forget
+    opt_outs: OptOuts
+    contacts: ContactStore
+    devices: DeviceStore
+    destinations: DestinationStore
 
     async def find(self, named: Sequence[Named]) -> Found:
         """Find the ids of recipients by their keys. New users are stored, and changed ones updated.
 
         A new recipient without an address or a device is not stored, and gets None.
         """
-        async with self._database.connection() as connection:
+        async with self.database.connection() as connection:
             await settle_placeholders(connection, (one.person for one in each_once(named).values()))
             found, left = await _known(connection, named)
         if left:
-            async with self._database.transaction() as connection:
+            async with self.database.transaction() as connection:
                 found |= await self._store(connection, left)
         return found
 
@@ -114,12 +107,12 @@ class RecipientStore:
         """Give users who were found their destinations; returns the errors of recipients."""
         if not any(one.destinations for one in named):
             return {}
-        async with self._database.connection() as connection:
-            return (await add_destinations(connection, self._destinations, named, found))[1]
+        async with self.database.connection() as connection:
+            return (await _add_destinations(connection, self.destinations, named, found))[1]
 
     async def find_for_tokens(self, named: Sequence[Named]) -> tuple[Found, set[UUID]]:
         """The same for tokens of inboxes, with the users who are placeholders."""
-        async with self._database.transaction() as connection:
+        async with self.database.transaction() as connection:
             found, left = await _known(connection, named)
             found |= (
                 await self._store(connection, [replace(one, for_token=True) for one in left]) if left else {}
@@ -128,7 +121,7 @@ class RecipientStore:
 
     async def dry_run(self, named: Sequence[Named]) -> tuple[Found, dict[UUID, Contact], Refused]:
         """The result that `find` would have, with the contacts of users that it would store or update."""
-        async with self._database.connection() as connection:
+        async with self.database.connection() as connection:
             transaction = connection.transaction()
             await transaction.start()
             try:
@@ -136,8 +129,8 @@ class RecipientStore:
                 found, left = await _known(connection, named)
                 stored = await self._store(connection, left) if left else {}
                 found |= stored
-                changed, refused = await add_destinations(connection, self._destinations, named, found)
-                contacts = await self._contacts.read(connection, changed.union(filter(None, stored.values())))
+                changed, refused = await _add_destinations(connection, self.destinations, named, found)
+                contacts = await self.contacts.read(connection, changed.union(filter(None, stored.values())))
             finally:
                 await transaction.rollback()
         return found, contacts, refused
@@ -154,7 +147,7 @@ class RecipientStore:
                 # Users that another transaction has stored meanwhile are found in the next look.
                 found |= await self._settle(connection, left)
                 left = {key: one for key, one in left.items() if key not in found}
-        await _register_missing(connection, self._devices, named, found)
+        await _register_missing(connection, self.devices, named, found)
         return found
 
     async def _settle(self, connection: Connection, wanted: Mapping[Key, Named]) -> Found:
@@ -192,7 +185,7 @@ class RecipientStore:
             (one.actor, _audited("user.changed", user_id, ["external_id"])) for user_id, one in named.items()
         ]
         await _record(connection, actions)
-        await self._forget(named)
+        await self.forget(named)
 
     async def _add(
         self, connection: Connection, new: Mapping[UUID, Key], wanted: Mapping[Key, Named]
@@ -233,17 +226,17 @@ class RecipientStore:
             raise AttributesTooLarge(too_large)
         moving = [user_id for user_id, one in differences.items() if one.keys() & SINGLE_FIELDS]
         if moving:
-            await self._opt_outs.take_over(connection, moving)
+            await self.opt_outs.take_over(connection, moving)
         fields = [_row({**rows[user_id], **one}) for user_id, one in differences.items()]
         await connection.execute(CHANGE, list(differences), *_columns(fields))
         if moving:
-            await self._opt_outs.spread(connection, moving)
+            await self.opt_outs.spread(connection, moving)
         actions = [
             (wanted[changed[user_id]].actor, _audited("user.changed", user_id, list(one)))
             for user_id, one in differences.items()
         ]
         await _record(connection, actions)
-        await self._forget(differences)
+        await self.forget(differences)
 
 
 async def _known(connection: Connection, named: Sequence[Named]) -> tuple[Found, list[Named]]:
@@ -312,3 +305,28 @@ async def _register_missing(
     for user_id, one in await _missing_devices(connection, named, found):
         if one.device:
             await store.register(connection, user_id, one.device, actor=one.actor)
+
+
+async def _add_destinations(
+    connection: Connection, store: DestinationStore, named: Sequence[Named], found: Found
+) -> tuple[set[UUID], Refused]:
+    """Add or update destinations; returns the users who have changed, and the errors of recipients.
+
+    An error is not raised, because the other recipients belong to other requests.
+    """
+    asked = [
+        (user_id, new, one) for one in named for new in one.destinations if (user_id := found.get(one.key))
+    ]
+    stored = await store.stored_among(connection, [(user_id, new) for user_id, new, _ in asked])
+    changed: set[UUID] = set()
+    refused: Refused = {}
+    for user_id, new, one in asked:
+        if (user_id, new) not in stored:
+            try:
+                # Each has a transaction of its own, so that only one user is locked at a time.
+                async with connection.transaction():
+                    await store.register(connection, user_id, new, actor=one.actor)
+                changed.add(user_id)
+            except (Conflict, Gone) as error:
+                refused[one.key] = [FieldFault(field="$.destinations", message=error.detail)]
+    return changed, refused

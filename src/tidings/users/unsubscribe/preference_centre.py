@@ -1,6 +1,7 @@
 """Actions for the holder of a signed link: unsubscribe, mute, and change preferences."""
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from uuid import UUID
 
 import msgspec
@@ -84,32 +85,21 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
         return not (self.gets_them or self.user.erased_at) and (self.category is None or allowed)
 
 
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
 class PreferenceCentre:
     """Serves recipients. `secrets`: the secret that signs links, and earlier ones.
 
     `default_name`: the name of the installation's own sender for the pages, if it is set.
     """
 
-    def __init__(
-        self,
-        secrets: Sequence[str],
-        *,
-        people: UserStore,
-        preferences: PreferencesStore,
-        mutes: MuteStore,
-        categories: CategoryStore,
-        senders: SenderStore,
-        channels: Sequence[Channel],
-        default_name: str | None = None,
-    ) -> None:
-        self._secrets = secrets
-        self._people = people
-        self._preferences = preferences
-        self._mutes = mutes
-        self._categories = categories
-        self._senders = senders
-        self._channels = channels
-        self._default_name = default_name
+    secrets: Sequence[str]
+    people: UserStore
+    preferences: PreferencesStore
+    mute_store: MuteStore
+    categories: CategoryStore
+    senders: SenderStore
+    channels: Sequence[Channel]
+    default_name: str | None = None
 
     async def open(self, purpose: str, token: str) -> RecipientVisit:
         """The user that `token` names, for one purpose of `tidings.client.internal.links`.
@@ -119,18 +109,18 @@ class PreferenceCentre:
             NotFound: there is no such user.
             Gone: the user has been erased, and the link has no address.
         """
-        if purpose == UNSUBSCRIBE and is_mute_link(self._secrets, token):
+        if purpose == UNSUBSCRIBE and is_mute_link(self.secrets, token):
             purpose = MUTE
-        link = read_link(self._secrets, purpose, token)
-        user, known = await self._people.user(link.user_id), await self._known()
-        preferences, channels = user.preferences, self._channels
+        link = read_link(self.secrets, purpose, token)
+        user, known = await self.people.user(link.user_id), await self._known()
+        preferences, channels = user.preferences, self.channels
         if user.erased_at is not None:
             if link.address is None or (kind := kind_of(link.address)) is None:
                 raise erased_user(user.id)
             channels = [one for one in channels if staying_with(kind, [Choice(channel=one)])]
             # Another user with the address may have opted in to a category that is off by default.
             opt_ins = [Choice(channel=link.channel, category=one.id, wanted=True) for one in known]
-            preferences = await self._preferences.of_address(link.address, chosen(preferences, opt_ins))
+            preferences = await self.preferences.of_address(link.address, chosen(preferences, opt_ins))
         category = next((category for category in known if category.id == link.category), None)
         sender = await self._sender(link.sender or (category and category.sender) or DEFAULT_SENDER)
         return RecipientVisit(
@@ -151,7 +141,7 @@ class PreferenceCentre:
         self, user_id: UUID, locale: str, accept_language: str, senders: Sequence[str]
     ) -> Choices:
         """A user's preferences, with the categories of `senders`, or of all. Raises the errors of `open`."""
-        user = await self._people.user(user_id)
+        user = await self.people.user(user_id)
         if user.erased_at is not None:
             raise erased_user(user.id)
         wanted = locale or user.locale
@@ -159,19 +149,19 @@ class PreferenceCentre:
         known = [one for one in await self._known() if not senders or one.sender in {None, *senders}]
         return Choices(
             preferences=user.preferences,
-            channels={channel: language.channels[channel] for channel in self._channels},
+            channels={channel: language.channels[channel] for channel in self.channels},
             categories=[named(one, language, wanted) for one in known],
         )
 
     async def _known(self) -> list[Category]:
-        return sorted(await self._categories.translated(), key=lambda one: (one.required, one.id))
+        return sorted(await self.categories.translated(), key=lambda one: (one.required, one.id))
 
     async def _sender(self, sender_id: str) -> PageSender:
         """The sender as pages show it. A deleted one has no name and no look, and not those of another."""
-        known = await self._senders.all()
+        known = await self.senders.all()
         others = frozenset({DEFAULT_SENDER, *known} - {sender_id}) if known else frozenset()
         if sender_id == DEFAULT_SENDER:
-            return PageSender(name=self._default_name, others=others)
+            return PageSender(name=self.default_name, others=others)
         found = known.get(sender_id)
         if found is None:
             return PageSender(id=sender_id, others=others | {DEFAULT_SENDER})
@@ -226,11 +216,9 @@ class PreferenceCentre:
         """Store the visitor's choices. An erased user can only opt out: the address may be someone else's."""
         if visit.user.erased_at is not None and visit.address is not None:
             refused = [one for one in choices_for(visit.preferences) if not one.wanted]
-            await self._preferences.refuse_at(
-                visit.address, refused, erased_id=visit.user.id, actor=RECIPIENT
-            )
+            await self.preferences.refuse_at(visit.address, refused, erased_id=visit.user.id, actor=RECIPIENT)
             return chosen(visit.preferences, refused)
-        return await self._preferences.choose(
+        return await self.preferences.choose(
             visit.user.id, choices_for, frequencies=every, actor=RECIPIENT, address=visit.address
         )
 
@@ -251,8 +239,8 @@ class PreferenceCentre:
     async def mutes(self, visit: RecipientVisit) -> Sequence[Mute]:
         """The visitor's mutes, without those for the categories of other senders."""
         own = {one.id for one in visit.categories}
-        others = (await self._categories.all()).keys() - own
-        return [one for one in await self._people.mutes(visit.user.id) if one.category not in others]
+        others = (await self.categories.all()).keys() - own
+        return [one for one in await self.people.mutes(visit.user.id) if one.category not in others]
 
     async def change_mutes(self, visit: RecipientVisit, changes: MuteChanges) -> None:
         """Mute and unmute as the recipient.
@@ -261,19 +249,19 @@ class PreferenceCentre:
             Gone: the user has been erased.
             Conflict: `too_many_mutes`.
         """
-        await self._mutes.change(visit.user.id, changes, actor=RECIPIENT)
+        await self.mute_store.change(visit.user.id, changes, actor=RECIPIENT)
 
     def preferences_path(self, visit: RecipientVisit) -> str:
         """The path of the visitor's preference centre."""
         sender = None if visit.sender.id == DEFAULT_SENDER else visit.sender.id
         return preferences_path(
-            self._secrets[0], visit.user.id, sender, channel=visit.channel, address=visit.address
+            self.secrets[0], visit.user.id, sender, channel=visit.channel, address=visit.address
         )
 
     def mute_path(self, visit: RecipientVisit, prefix: str, category: Category) -> str:
         """The path for turning a category off on the visit's channel, but only below a prefix."""
         return mute_path(
-            self._secrets[0],
+            self.secrets[0],
             visit.user.id,
             prefix,
             visit.sender.id,

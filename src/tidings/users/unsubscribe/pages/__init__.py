@@ -1,21 +1,22 @@
 """The recipients' pages: HTML without scripts that only loads the sender's logo and cannot be framed."""
 
+from base64 import b64encode
 from collections.abc import Mapping
+from functools import lru_cache
+from hashlib import sha256
 from importlib.resources import files
+from typing import Final, NamedTuple
 
 from litestar import MediaType, Response
 from minijinja import Environment
 
-from tidings.users.unsubscribe.pages.look import look_of
+from tidings.contracts.codes import Channel
+from tidings.kit.colors import accents_of
+from tidings.kit.http.policies import image_source
 from tidings.users.unsubscribe.rules import PageSender
 from tidings.users.unsubscribe.words import Language
 
-
-def _source(name: str) -> str:
-    return files(__name__).joinpath(name).read_text("utf-8")
-
-
-_ENVIRONMENT = Environment(loader=_source)
+_ENVIRONMENT = Environment(loader=lambda name: files(__name__).joinpath(name).read_text("utf-8"))
 
 HEADERS = {
     # The address is the credential, so it must not be cached, sent to other sites or found by search engines.
@@ -24,6 +25,39 @@ HEADERS = {
     "X-Robots-Tag": "noindex, nofollow",
     "X-Content-Type-Options": "nosniff",
 }
+
+_OFF = 'form:has([name="channel"][value="{0}"]:not(:checked)) label.{0} {{ opacity: 0.55; }}'
+"""Shows the switches of a channel that is off in a paler colour."""
+_STYLE: Final = "\n".join(
+    [files(__package__).joinpath("style.css").read_text("utf-8"), *map(_OFF.format, Channel)]
+)
+
+_BRAND_STYLE = """:root {{ --accent: {light}; }}
+@media (prefers-color-scheme: dark) {{ :root {{ --accent: {dark}; }} }}
+main {{ border-top: 6px solid var(--accent); }}"""
+
+
+class Look(NamedTuple):
+    """The style sheet of a page, and a `Content-Security-Policy` that allows exactly what the page needs."""
+
+    style: str
+    policy: str
+
+
+@lru_cache(maxsize=256)
+def look_of(color: str | None, logo_url: str | None) -> Look:
+    """The look for a sender with this colour, made readable in both modes, and this logo."""
+    style = _STYLE
+    if color is not None:
+        accents = accents_of(color)
+        style = "\n".join([_STYLE, _BRAND_STYLE.format(light=accents.light, dark=accents.dark)])
+    digest = b64encode(sha256(style.encode()).digest()).decode()
+    images = " ".join(filter(None, ["data:", image_source(logo_url) if logo_url else None]))
+    return Look(
+        style,
+        f"default-src 'none'; style-src 'sha256-{digest}'; img-src {images}; form-action 'self'; "
+        "base-uri 'none'; frame-ancestors 'none'",
+    )
 
 
 def page(
