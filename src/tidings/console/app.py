@@ -35,8 +35,6 @@ from tidings.console.overview.findings import Findings
 from tidings.console.people import api as people
 from tidings.console.people import changes as person_changes
 from tidings.console.people import destinations as person_destinations
-from tidings.console.people import inbox as person_inbox
-from tidings.console.people import topics as person_topics
 from tidings.console.providers import api as providers
 from tidings.console.replies import api as replies
 from tidings.console.results import api as results
@@ -79,8 +77,6 @@ PAGES = [
     *people.routes,
     *person_changes.routes,
     *person_destinations.routes,
-    *person_inbox.routes,
-    *person_topics.routes,
     *providers.routes,
     *replies.routes,
     *results.routes,
@@ -125,21 +121,18 @@ async def _begin(request: Request[Any, Any, Any]) -> None:
     await read_form(request)
 
 
-def _pages() -> Router:
-    signed_in = Router(path="/", route_handlers=PAGES, dependencies={"context": Provide(context_of)})
-    return Router(
-        path="/",
-        route_handlers=[*layout.routes, *sessions.routes, *openid_api.routes, signed_in],
-        before_request=_begin,
-        exception_handlers={Exception: show_fault},
-        include_in_schema=False,
-    )
-
-
+_SIGNED_IN = Router(path="/", route_handlers=PAGES, dependencies={"context": Provide(context_of)})
+_ROUTER = Router(
+    path="/",
+    route_handlers=[*layout.routes, *sessions.routes, *openid_api.routes, _SIGNED_IN],
+    before_request=_begin,
+    exception_handlers={Exception: show_fault},
+    include_in_schema=False,
+)
 API = HttpApi(
     name="console",
     version=tidings.__version__,
-    routes=[_pages()],
+    routes=[_ROUTER],
     max_body_bytes=MAX_BODY_BYTES,
     # Without a route, nothing else turns the error into a page.
     exception_handlers={NotFoundException: show_fault, MethodNotAllowedException: name_the_gateway},

@@ -24,7 +24,6 @@ from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.slices import AudienceSlices
 from tidings.users.audiences.store import AudienceStore, empty_deleted_lists
 from tidings.users.categories.store import CategoryStore
-from tidings.users.changes.store import ChangeStore
 from tidings.users.contacts.cache import CategoriesAndSenders, ContactCache, ContactFinder
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
@@ -163,7 +162,6 @@ def _collaborators(
         ),
         suppression_store,
         device_store,
-        ChangeStore(database),
         AuditLog(database),
         ImportStore(database, contact_cache.forget, opt_outs, suppression_store),
         ContactFinder(contact_cache, contact_store),

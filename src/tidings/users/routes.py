@@ -21,7 +21,6 @@ from tidings.users.senders import api as senders
 from tidings.users.suppressions import api as suppressions
 from tidings.users.topics import api as topics
 from tidings.users.unsubscribe import api as unsubscribe
-from tidings.users.unsubscribe import choices
 
 API = HttpApi(
     name="users",
@@ -39,7 +38,6 @@ API = HttpApi(
         *contacts.internal_routes,
         *recipients.routes,
         *preferences.routes,
-        *choices.routes,
         *categories.routes,
         *senders.routes,
         *audiences.routes,

@@ -10,6 +10,7 @@ from tidings.console.layout.choices import categories_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.sending.draft import NotificationDraft, draft_of
+from tidings.console.variables.fields import is_below
 from tidings.console.variables.shapes import shape_of
 from tidings.console.variables.typed import JSON, ROOT, typed_of
 from tidings.contracts.broadcasts import PERSON, Broadcast, BroadcastNotification
@@ -50,7 +51,8 @@ class BroadcastContent:
     def missing(self) -> dict[str, str]:
         """The required variables that are still empty."""
         empty = (name.removesuffix(JSON) for name in self.draft.missing)
-        return {name: "Fill in this field" for name in empty if not _filled_in(name)}
+        own = (name for name in empty if name != FILLED_IN and not is_below(name, FILLED_IN))
+        return dict.fromkeys(own, "Fill in this field")
 
     @property
     def faults(self) -> dict[str, str]:
@@ -134,7 +136,3 @@ def content_field(path: str) -> str:
         channel, _, name = inner.removeprefix("$.content.").partition(".")
         return f"{OWN}.{name}" if channel in CHANNELS and name in CHANNELS[Channel(channel)].fields else ""
     return inner if inner.startswith(ROOT) else _NAMES.get(inner, "")
-
-
-def _filled_in(name: str) -> bool:
-    return name == FILLED_IN or name.startswith((f"{FILLED_IN}.", f"{FILLED_IN}["))

@@ -30,7 +30,6 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
 from tidings.contracts.callbacks import (
     CallbackDelivery,
-    CallbackEndpoint,
     CallbackTest,
     DeliveryStatus,
     EventType,
@@ -158,7 +157,8 @@ async def _endpoint_page(
         endpoint=found,
         mark=mark_of_endpoint(found)._asdict(),
         deliveries=[_row(one) for one in deliveries.deliveries],
-        older=deliveries.next_cursor and _older(found, chosen, deliveries.next_cursor),
+        older=deliveries.next_cursor
+        and f"/callbacks/{found.id}?status={chosen or ''}&cursor={deliveries.next_cursor}",
         backlog=backlog,
         not_taken=not_taken(backlog),
         undone=undone(backlog),
@@ -178,10 +178,6 @@ def _row(delivery: CallbackDelivery) -> dict[str, object]:
         "mark": mark_of_delivery(delivery)._asdict(),
         "next_at": next_attempt(delivery),
     }
-
-
-def _older(endpoint: CallbackEndpoint, chosen: DeliveryStatus | None, cursor: str) -> str:
-    return f"/callbacks/{endpoint.id}?status={chosen or ''}&cursor={cursor}"
 
 
 def _since(typed: str, context: RequestContext) -> datetime | str | None:
@@ -212,8 +208,16 @@ async def ask_for_endpoint(context: SignedIn) -> Response[str]:
 async def add_endpoint(context: SignedIn) -> Response[str]:
     """Add the endpoint, and show its secret. No other page shows the secret."""
     form = context.form
+    typed: dict[str, object] = {
+        "url": form.text("url").strip(),
+        "description": form.text("description").strip() or None,
+        "events": form.texts("events") or [EventType.EVERY],
+        "channels": form.texts("channels"),
+    }
+    if owner := form.text("owner"):
+        typed["owner"] = owner
     try:
-        asked = msgspec.convert(_asked(form), NewCallbackEndpoint)
+        asked = msgspec.convert(typed, NewCallbackEndpoint)
     except msgspec.ValidationError:
         fault = "This is not a URL, such as https://shop.example.com/tidings."
         return await _form(context, form, fault=fault)
@@ -222,16 +226,6 @@ async def add_endpoint(context: SignedIn) -> Response[str]:
         fault = " ".join(one.message for one in added.errors) or added.detail
         return await _form(context, form, fault=fault)
     return context.render("callbacks/added.html", endpoint=added)
-
-
-def _asked(form: Form) -> dict[str, object]:
-    asked: dict[str, object] = {
-        "url": form.text("url").strip(),
-        "description": form.text("description").strip() or None,
-        "events": form.texts("events") or [EventType.EVERY],
-        "channels": form.texts("channels"),
-    }
-    return asked | ({"owner": owner} if (owner := form.text("owner")) else {})
 
 
 async def _form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:

@@ -7,6 +7,7 @@ from typing import Final
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.variables.fields import is_below
 from tidings.console.variables.shapes import FieldKind, Shape, shape_of
 from tidings.console.variables.typed import ROOT, ROWS
 from tidings.contracts.notifications import Notification
@@ -61,11 +62,7 @@ def _only(shape: Shape, name: str, wanted: Collection[str]) -> Shape:
     members = {
         key: _only(member, f"{name}.{key}", wanted)
         for key, member in shape.members.items()
-        if any(_leads_to(f"{name}.{key}", one) for one in wanted)
+        if any(one == f"{name}.{key}" or is_below(one, f"{name}.{key}") for one in wanted)
     }
     item = None if shape.item is None else _only(shape.item, f"{name}[]", wanted)
     return replace(shape, members=members, item=item)
-
-
-def _leads_to(name: str, path: str) -> bool:
-    return path == name or path.startswith((f"{name}.", f"{name}["))

@@ -1,12 +1,15 @@
-"""The list of people, and the page of one."""
+"""The list of people, and the pages of one with their notifications, topics and inbox."""
 
 import asyncio
-from typing import Any, Final
+from dataclasses import dataclass
+from typing import Any, Final, cast
 from uuid import UUID
 
 from litestar import Response
 from litestar.params import FromPath, FromQuery
+from litestar.response import Redirect
 
+from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.broadcasts.words import OUTCOMES, shown, why
 from tidings.console.layout.optional import optional
 from tidings.console.layout.pages import address_of, redirect
@@ -16,8 +19,8 @@ from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.layout.words import MARKS, asked_for
 from tidings.console.people.person import read_person
 from tidings.console.people.preference_rows import digests_of
-from tidings.console.people.topics import topics_of
 from tidings.contracts.codes import Channel
+from tidings.contracts.inboxes import InboxPage, Selection
 from tidings.contracts.notifications import Notifications
 from tidings.contracts.users import Users
 from tidings.kit.http.routes import Routes
@@ -25,6 +28,10 @@ from tidings.kit.http.routes import Routes
 MOST_FOUND: Final = 100
 MOST_CHARACTERS: Final = 254
 BROADCASTS: Final = 5
+
+MOST_TOPICS: Final = 3
+
+SELECTIONS: Final = ("unread", "read", "archived")
 
 routes = Routes("/people")
 
@@ -82,7 +89,7 @@ async def person(
         asking = asyncio.gather(
             read_person(context, UUID(user_id), all_categories=True),
             _sent(context, user_id, wanted, cursor=cursor),
-            topics_of(context, UUID(user_id)),
+            _topics_of(context, UUID(user_id)),
             optional(context.tidings.broadcasts.find(user_id=UUID(user_id)).page(limit=BROADCASTS), None),
         )
         found = await or_none(asking, only={"unknown_user"})
@@ -127,3 +134,88 @@ async def _sent(
     """The notifications sent to a person. If no template can have the typed name, there are none."""
     page = context.tidings.notifications.find(user_id=user_id, **wanted).page(cursor=cursor or None)
     return await or_none(page, only={"invalid_request"}) or Notifications(notifications=[])
+
+
+@dataclass(frozen=True, slots=True)
+class SomeTopics:
+    """The first topics of a list, and whether it has more."""
+
+    names: list[str]
+    more: bool
+
+
+@routes.get("/{user_id:uuid}/topics")
+async def show_topics(
+    user_id: FromPath[UUID], context: SignedIn, *, cursor: FromQuery[str] = "", mutes: FromQuery[str] = ""
+) -> Response[str]:
+    """A page of the followed topics, and one of the muted ones. `mutes` is the cursor of the second."""
+    topics = context.tidings.topics
+    known, followed, muted = await asyncio.gather(
+        read_person(context, user_id, all_categories=True),
+        topics.followed(user_id).page(cursor=cursor or None),
+        topics.mutes(user_id).page(cursor=mutes or None),
+    )
+    path = f"{known.path}/topics"
+    return context.render(
+        "people/topics.html",
+        known=known,
+        followed=followed.topics,
+        mutes=muted.mutes,
+        categories={one.id: one.name for one in known.categories},
+        more_followed=followed.next_cursor and address_of(path, cursor=followed.next_cursor, mutes=mutes),
+        more_mutes=muted.next_cursor and address_of(path, cursor=cursor, mutes=muted.next_cursor),
+        tab="topics",
+    )
+
+
+async def _topics_of(context: RequestContext, user_id: UUID) -> dict[str, SomeTopics]:
+    """The followed and the muted topics by their label. Lists that are empty or unavailable are left out."""
+    topics = context.tidings.topics
+    followed, muted = await asyncio.gather(
+        optional(topics.followed(user_id).page(limit=MOST_TOPICS), None),
+        optional(topics.mutes(user_id).page(limit=MOST_TOPICS), None),
+    )
+    found = {}
+    if followed and followed.topics:
+        found["Follows"] = SomeTopics([one.topic for one in followed.topics], bool(followed.next_cursor))
+    if muted and muted.mutes:
+        names = [*dict.fromkeys(one.topic for one in muted.mutes)]
+        found["Has muted"] = SomeTopics(names, bool(muted.next_cursor))
+    return found
+
+
+@routes.get("/{user_id:uuid}/inbox")
+async def show_inbox(
+    user_id: FromPath[UUID], context: SignedIn, *, status: FromQuery[str] = "", before: FromQuery[str] = ""
+) -> Response[str]:
+    """The messages in a person's inbox, and whether they have been read."""
+    known = await read_person(context, user_id)
+    chosen = status if status in SELECTIONS else ""
+    found: InboxPage | None = None
+    fault = ""
+    try:
+        found = await context.tidings.inboxes.read(
+            user_id, status=cast("Selection", chosen or "all"), before=before or None
+        )
+    except (RemoteProblem, RemoteUnavailable) as error:
+        fault = error.problem.detail if isinstance(error, RemoteProblem) else "The inbox is not responding"
+    path = f"{known.path}/inbox"
+    return context.render(
+        "people/inbox.html",
+        status=503 if fault else 200,
+        known=known,
+        found=found,
+        fault=fault,
+        chosen=chosen,
+        selections=SELECTIONS,
+        older=found and found.next and address_of(path, status=chosen, before=found.next),
+        tab="inbox",
+    )
+
+
+@routes.post("/{user_id:uuid}/inbox/{item_id:uuid}/withdraw")
+async def withdraw(user_id: FromPath[UUID], item_id: FromPath[UUID], context: SignedIn) -> Redirect:
+    """Remove a message from a person's inbox."""
+    # A colleague may have withdrawn it already.
+    await submit(context.tidings.inboxes.withdraw(user_id, item_id), only={"unknown_message"})
+    return redirect(f"/people/{user_id}/inbox")

@@ -63,18 +63,11 @@ def _fits(wanted: Iterable[str], destination: Destination) -> bool:
 
 
 async def _read(context: RequestContext) -> list[Destination]:
+    # A service that is not responding is left out, so that the others can still be found.
     found = await asyncio.gather(
-        *(_readable(context, read) for read, scope in _KINDS.items() if context.may(scope))
+        *(optional(read(context), []) for read, scope in _KINDS.items() if context.may(scope))
     )
     return [destination for destinations in found for destination in destinations]
-
-
-ReadDestinations = Callable[[RequestContext], Awaitable[list[Destination]]]
-
-
-async def _readable(context: RequestContext, read: ReadDestinations) -> list[Destination]:
-    """Nothing if the service is not responding, so that the others can still be found."""
-    return await optional(read(context), [])
 
 
 async def _templates(context: RequestContext) -> list[Destination]:
@@ -114,7 +107,7 @@ async def _senders(context: RequestContext) -> list[Destination]:
     return [Destination("Sender", one.name, f"/senders/{quote(one.id)}", one.address) for one in page.senders]
 
 
-_KINDS: Final[Mapping[ReadDestinations, Scope]] = {
+_KINDS: Final[Mapping[Callable[[RequestContext], Awaitable[list[Destination]]], Scope]] = {
     _templates: Scope.TEMPLATES_READ,
     _partials: Scope.TEMPLATES_READ,
     _broadcasts: Scope.NOTIFICATIONS_READ,

@@ -17,7 +17,7 @@ from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.results.summary import ResultSummary, summary_of
 from tidings.console.templates.changes import changes_in
 from tidings.console.templates.languages import language_name
-from tidings.console.templates.previews import Appearance, listed, look, person_of
+from tidings.console.templates.previews import listed, look, person_of
 from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Channel
 from tidings.contracts.results import ResultSplit
@@ -171,7 +171,9 @@ async def _page(
         raise NotFoundException
     template = shown.value
     locale = locale if locale in template.content else template.default_locale
-    found = await _look(context, template, locale)
+    number = None if template.state == "draft" else template.version
+    request = RenderRequest(version=number, draft=number is None, locale=locale)
+    found = await look(context, template.id, request)
     return context.render(
         "templates/one.html",
         status=409 if fault else 200,
@@ -212,9 +214,3 @@ async def _template_use(context: RequestContext, template_id: str) -> TemplateUs
 
 async def _older(context: RequestContext, template_id: str, version: int | None) -> WithEtag[Template] | None:
     return await context.tidings.authoring.template(template_id, version=version) if version else None
-
-
-async def _look(context: RequestContext, template: Template, locale: str) -> Appearance:
-    version = None if template.state == "draft" else template.version
-    request = RenderRequest(version=version, draft=version is None, locale=locale)
-    return await look(context, template.id, request)

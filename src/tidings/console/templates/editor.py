@@ -120,12 +120,8 @@ async def _save(
         if saved.code != "changed_meanwhile":
             return {"faults": listed(faults_in(saved)), "tag": tag, "mark": mark}
         theirs = await _latest(context, template_id)
-        conflict = _conflict(mark, fields, theirs.value)
+        stored = fields_of(theirs.value)
+        merged = merge(mark, fields, stored)
+        conflict = EditConflict(theirs.value, merged, changes_between(merged.both, stored, fields))
         return {"conflict": conflict, "theirs": theirs.etag, "tag": tag, "mark": mark}
     return {"latest": saved, "saved": True, "tag": saved.etag, "mark": mark_of(fields)}
-
-
-def _conflict(mark: str, mine: Fields, theirs: Template) -> EditConflict:
-    saved = fields_of(theirs)
-    found = merge(mark, mine, saved)
-    return EditConflict(theirs, found, changes_between(found.both, saved, mine))

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Final, cast
 
 import msgspec
+from msgspec import UNSET
 
 from tidings.console.layout.submitting import Rejection
 from tidings.console.layout.words import OTHERS
@@ -18,11 +19,11 @@ from tidings.console.templates.buttons import (
     buttons_in,
     buttons_of,
 )
-from tidings.console.templates.channels import CHANNEL_FIELDS, WrongChannels, channel_fields, channels_in
 from tidings.contracts.base import LONGEST_HTML, Incoming, given
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import SOURCE, LocalContent
 from tidings.contracts.email import EmailContent
+from tidings.contracts.notifications import Fallback
 from tidings.contracts.templates import Template, TemplateContent
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.rendering.faults import without_place
@@ -30,6 +31,7 @@ from tidings.rendering.faults import without_place
 Fields = Mapping[str, str]
 """`sample`, `en.email.subject` and so on: a name has two dots where it is about a language."""
 
+CHANNEL_FIELDS: Final = ("channels", "fallback", "fallback_after", "fallback_unless")
 SETTINGS: Final = ("default_locale", "category", "when_ambiguous", "schema", "sample", *CHANNEL_FIELDS)
 EMAIL: Final = ("subject", "preheader", "form", "source", "text")
 FORMS: Final = ("mjml", "html")
@@ -43,6 +45,8 @@ _PAGE = re.compile(
 """The beginning of a source that is a whole page. It shows whether the source is HTML or MJML."""
 _IN_LANGUAGE = re.compile(r"\$(?:\.source)?\.content\.([\w-]+)(?:\.([a-z]+)(?:\.(\w+))?)?")
 _IN_BUTTON = re.compile(rf"\.{ACTIONS}\[(\d)\]\.(title|link)$")
+
+_USUAL_FALLBACK: Final = Fallback(channel=next(iter(Channel)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,8 +161,8 @@ def _settings(fields: Fields, faults: list[SourceFault]) -> dict[str, Any]:
             faults += found.faults
     try:
         settings |= channels_in(fields)
-    except WrongChannels as wrong:
-        faults.append(SourceFault(*wrong.args))
+    except UnreadableFields as found:
+        faults += found.faults
     return settings
 
 
@@ -283,3 +287,43 @@ def _refuse(word: str) -> None:
 def pretty(value: object) -> str:
     """A value as readable JSON."""
     return json.dumps(json.loads(msgspec.json.encode(value)), indent=2, sort_keys=True, ensure_ascii=False)
+
+
+def channel_fields(template: Template | TemplateContent) -> dict[str, str]:
+    """The text of each field for the channels. Without a fallback, its other fields have their defaults."""
+    if template.channels is UNSET:
+        return {}
+    fallback = template.fallback or _USUAL_FALLBACK
+    return {
+        "channels": ", ".join(template.channels),
+        "fallback": fallback.channel.value if template.fallback else "",
+        "fallback_after": str(fallback.after_seconds),
+        "fallback_unless": fallback.unless.value,
+    }
+
+
+def channels_in(fields: Mapping[str, str]) -> dict[str, Any]:
+    """`channels` and `fallback` for the API. A form without these fields leaves them as they are.
+
+    Raises:
+        UnreadableFields: a field cannot be read.
+    """
+    if "channels" not in fields:
+        return {}
+    try:
+        channels = [Channel(name) for name in fields["channels"].lower().replace(",", " ").split()]
+    except ValueError as error:
+        message = f"Enter some of these, with commas: {', '.join(Channel)}"
+        raise UnreadableFields(SourceFault("channels", message)) from error
+    if not fields.get("fallback"):
+        return {"channels": channels, "fallback": None}
+    typed = {
+        "channel": fields["fallback"],
+        "after_seconds": fields.get("fallback_after", "").strip() or _USUAL_FALLBACK.after_seconds,
+        "unless": fields.get("fallback_unless") or _USUAL_FALLBACK.unless,
+    }
+    try:
+        return {"channels": channels, "fallback": msgspec.convert(typed, Fallback, strict=False)}
+    except msgspec.ValidationError as error:
+        message = "Enter a whole number from 10 to 604800, which is a week"
+        raise UnreadableFields(SourceFault("fallback_after", message)) from error

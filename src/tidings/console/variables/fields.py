@@ -100,7 +100,7 @@ def _json_field(
     typed: Typed, faults: Mapping[str, str], path: str, label: str, hint: str, *, required: bool
 ) -> FormField:
     below = [
-        f"{name.removeprefix(path)}: {message}" for name, message in faults.items() if _is_below(name, path)
+        f"{name.removeprefix(path)}: {message}" for name, message in faults.items() if is_below(name, path)
     ]
     return FormField(
         kind="json",
@@ -114,7 +114,7 @@ def _json_field(
     )
 
 
-def _is_below(name: str, path: str) -> bool:
+def is_below(name: str, path: str) -> bool:
     return name.startswith((f"{path}.", f"{path}["))
 
 

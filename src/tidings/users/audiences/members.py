@@ -20,9 +20,9 @@ from tidings.users.audiences.filters.sql import Definition, Parameters, Selectio
 from tidings.users.audiences.store import AUDIENCE, AudienceStore, member_of
 from tidings.users.audiences.walk import FIRST, LAST, Span, steps
 from tidings.users.audiences.warnings import warnings_about
-from tidings.users.people.details import DETAILS
+from tidings.users.contacts.store import DETAILS
 from tidings.users.people.erasures import hold_erasures
-from tidings.users.people.names import find_users, ids_of
+from tidings.users.people.identities import find_users, ids_of
 from tidings.users.people.store import USER, PageQuery, UserStore
 from tidings.users.plans import by_key
 

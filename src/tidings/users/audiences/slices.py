@@ -35,8 +35,7 @@ from tidings.users.audiences.walk import FIRST, Span, steps
 from tidings.users.categories.api import CATEGORY
 from tidings.users.categories.store import CategoryStore
 from tidings.users.contacts.cache import ContactFinder
-from tidings.users.contacts.store import ContactStore
-from tidings.users.people.details import DETAILS, lacks
+from tidings.users.contacts.store import DETAILS, ContactStore, lacks
 from tidings.users.plans import BY_KEY
 from tidings.users.senders.api import SENDER
 from tidings.users.senders.store import SenderStore

@@ -93,8 +93,7 @@ async def steps(
     size, until = SMALLEST_STEP, monotonic() + seconds
     while True:
         began = monotonic()
-        statement = _Statement(selection, span, result, size=size, limit=limit)
-        step = await statement.run(database)
+        step = await _step(database, selection, span, result, size=size, limit=limit)
         yield step
         took = monotonic() - began
         limit = None if limit is None else limit - step.count
@@ -107,39 +106,34 @@ async def steps(
             size = max(size // GROWTH, SMALLEST_STEP)
 
 
-class _Statement:
-    """The statement of one step, which looks at `size` users and finds up to `limit`."""
-
-    def __init__(
-        self, selection: Selection, span: Span, result: Result, *, size: int, limit: int | None
-    ) -> None:
-        self._size, self._limit = size, limit
-        self._parameters = parameters = Parameters(selection.values)
-        order = {
-            "direction": "desc" if span.newest_first else "",
-            "opposite": "" if span.newest_first else "desc",
-            "step": parameters.add(size, "bigint"),
-        }
-        if selection.within is None:
-            source = f"users where {span.sql('users.id', parameters)}"
-        else:
-            number = parameters.add(selection.within, "bigint")
-            members = _LIST if selection.whole else _MEMBERS
-            source = members.format(number=number, span=span.sql("user_id", parameters), **order)
-        self._sql = _STEP.format(
-            condition=selection.condition,
-            source=source,
-            limit=parameters.add(limit, "bigint"),
-            result=result(parameters),
-            **order,
-        )
-
-    async def run(self, database: Database) -> Step:
-        async with database.transaction(limit=STEP_LIMIT) as connection:
-            await connection.execute(BY_KEY)
-            (row,) = await connection.fetch(self._sql, *self._parameters.values)
-        if row["fit"] == self._limit:
-            reached = row["last_fit"]
-        else:
-            reached = row["last_looked_at"] if row["looked_at"] == self._size else None
-        return Step(count=row["fit"], result=row["result"], reached=reached)
+async def _step(
+    database: Database, selection: Selection, span: Span, result: Result, *, size: int, limit: int | None
+) -> Step:
+    """Run one statement, which looks at `size` users and finds up to `limit`."""
+    parameters = Parameters(selection.values)
+    order = {
+        "direction": "desc" if span.newest_first else "",
+        "opposite": "" if span.newest_first else "desc",
+        "step": parameters.add(size, "bigint"),
+    }
+    if selection.within is None:
+        source = f"users where {span.sql('users.id', parameters)}"
+    else:
+        number = parameters.add(selection.within, "bigint")
+        members = _LIST if selection.whole else _MEMBERS
+        source = members.format(number=number, span=span.sql("user_id", parameters), **order)
+    sql = _STEP.format(
+        condition=selection.condition,
+        source=source,
+        limit=parameters.add(limit, "bigint"),
+        result=result(parameters),
+        **order,
+    )
+    async with database.transaction(limit=STEP_LIMIT) as connection:
+        await connection.execute(BY_KEY)
+        (row,) = await connection.fetch(sql, *parameters.values)
+    if row["fit"] == limit:
+        reached = row["last_fit"]
+    else:
+        reached = row["last_looked_at"] if row["looked_at"] == size else None
+    return Step(count=row["fit"], result=row["result"], reached=reached)

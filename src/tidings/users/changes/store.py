@@ -1,4 +1,7 @@
-"""SQL for the changes that callbacks announce. Each is stored in the transaction that makes it."""
+"""SQL for the changes that callbacks announce. Each is stored in the transaction that makes it.
+
+A change is listed until a gateway has applied it.
+"""
 
 from typing import Final
 from uuid import UUID
@@ -31,28 +34,23 @@ _REMOVALS_APPLIED = """
 """
 
 
-class ChangeStore:
-    """Lists each change until a gateway has applied it."""
+async def pending(database: Database) -> Changes:
+    """The oldest changes that no gateway has applied yet. Without any, this costs one statement."""
+    if not await database.fetchval(_ANY):
+        return Changes()
+    replies = await database.fetch(_REPLIES, PAGE)
+    removals = await database.fetch(_REMOVALS, PAGE)
+    return Changes(
+        replies=[msgspec.convert(dict(row), Reply) for row in replies if not row["deleted_at"]],
+        deleted_replies=[row["id"] for row in replies if row["deleted_at"]],
+        removed_destinations=[msgspec.convert(dict(row), DestinationNews) for row in removals],
+    )
 
-    def __init__(self, database: Database) -> None:
-        self._database = database
 
-    async def pending(self) -> Changes:
-        """The oldest changes that no gateway has applied yet. Without any, this costs one statement."""
-        if not await self._database.fetchval(_ANY):
-            return Changes()
-        replies = await self._database.fetch(_REPLIES, PAGE)
-        removals = await self._database.fetch(_REMOVALS, PAGE)
-        return Changes(
-            replies=[msgspec.convert(dict(row), Reply) for row in replies if not row["deleted_at"]],
-            deleted_replies=[row["id"] for row in replies if row["deleted_at"]],
-            removed_destinations=[msgspec.convert(dict(row), DestinationNews) for row in removals],
-        )
-
-    async def note_applied(self, applied: AppliedChanges) -> None:
-        async with self._database.transaction() as connection:
-            await connection.execute(_REPLIES_APPLIED, applied.replies, applied.deleted_replies)
-            await connection.execute(_REMOVALS_APPLIED, applied.removed_destinations)
+async def note_applied(database: Database, applied: AppliedChanges) -> None:
+    async with database.transaction() as connection:
+        await connection.execute(_REPLIES_APPLIED, applied.replies, applied.deleted_replies)
+        await connection.execute(_REMOVALS_APPLIED, applied.removed_destinations)
 
 
 async def note_removed(connection: Connection, user_id: UUID, destination: Destination, reason: str) -> None:

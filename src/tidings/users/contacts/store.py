@@ -1,7 +1,7 @@
 """SQL for contacts, many in one statement."""
 
-from collections.abc import Collection
-from typing import Any
+from collections.abc import Collection, Mapping
+from typing import Any, Final
 from uuid import UUID
 
 import asyncpg
@@ -9,6 +9,7 @@ import msgspec
 
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.decoding import convert
+from tidings.contracts.readings import READINGS
 from tidings.contracts.users import AddressedContactQuery, Contact, Preferences
 from tidings.kit.database import Connection, Database
 from tidings.users.addresses import is_address
@@ -16,7 +17,6 @@ from tidings.users.opt_outs.rules import chosen, off_at_addresses, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.pairs import PAIRED
 from tidings.users.people.destinations import SEALED_AS_JSON
-from tidings.users.people.details import DETAILS
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.store import DEVICE_AS_JSON
 from tidings.users.people.topics import mutes_as_json
@@ -76,6 +76,18 @@ SELECT_ADDRESSED = f"""
         from users where id = $1 and erased_at is null
     ) as users, {_PAIR}
 """
+
+# An attribute with the name `email` is not replaced. Readings of texts tell templates nothing.
+DETAILS: Final = f"""
+    jsonb_strip_nulls(jsonb_build_object('email', users.email)) || (users.attributes - '{READINGS}')
+    || jsonb_build_object('name', users.name, 'locale', users.locale, 'external_id', users.external_id)
+    || jsonb_strip_nulls(jsonb_build_object('{READINGS}', (
+        select jsonb_object_agg(key, value - 'cell')
+        from jsonb_each(users.readings - array['name', 'locale', 'external_id'])
+        where value ?| array['boolean', 'number', 'date', 'tags', 'nothing']
+    )))
+"""
+"""The details of a user that templates get as `person`."""
 _DETAILS = f"select id::text, {DETAILS} from users where id = any($1) and erased_at is null"
 
 
@@ -117,3 +129,8 @@ def _contact(row: asyncpg.Record) -> Contact:
     for paired, kinds in row["paired_preferences"] or ():
         preferences = chosen(preferences, off_at_addresses(convert(paired, Preferences), kinds))
     return msgspec.structs.replace(contact, preferences=preferences)
+
+
+def lacks(details: Mapping[str, Any], name: str) -> bool:
+    """Whether a detail is missing, null, or an imported cell that means nothing."""
+    return details.get(name) is None or "nothing" in details.get(READINGS, {}).get(name, ())

@@ -1,6 +1,6 @@
 """Decides which stored user an external id, an address or a device means, for every way to store users."""
 
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from hashlib import sha256
 from typing import Any, Protocol
 from uuid import UUID
@@ -10,7 +10,7 @@ from asyncpg import Record
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
 from tidings.kit.database import Connection
-from tidings.kit.ids import new_id, now
+from tidings.kit.ids import new_id, now, uuid_of
 from tidings.users.addresses import NAMING_TYPES, address_columns, given_rows, is_meant, naming_columns
 from tidings.users.people.set_times import note_set_times
 
@@ -59,6 +59,15 @@ _GIVE_BACK = "delete from users where id = any($1)"
 _ATTACH = """
     update users set external_id = given.external_id, updated_at = now()
     from unnest($1::uuid[], $2::text[]) as given (id, external_id) where users.id = given.id
+"""
+
+_FIND_NAMED = """
+    select given.name, case (select erased_at is null from users where id = given.id)
+        when true then given.id
+        when false then null
+        else (select id from users where external_id = given.name and erased_at is null)
+    end as user_id
+    from unnest($1::text[], $2::uuid[]) as given (name, id)
 """
 
 
@@ -157,3 +166,16 @@ def _identifiers(people: Sequence[NewUser], devices: Devices) -> list[list[objec
         [one and one.provider for one in devices],
         [one and one.digest for one in devices],
     ]
+
+
+async def find_users(connection: Connection, names: Collection[str]) -> dict[str, UUID | None]:
+    """The id for each name (`id` or `external_id`); None if no user has it, or the user is erased."""
+    distinct = dict.fromkeys(names)
+    storable = [name for name in distinct if "\0" not in name]
+    rows = await connection.fetch(_FIND_NAMED, storable, [uuid_of(name) for name in storable])
+    return distinct | {row["name"]: row["user_id"] for row in rows}
+
+
+def ids_of(found: Mapping[str, UUID | None], names: Collection[str]) -> list[UUID]:
+    """The distinct ids that were found for these names."""
+    return list(dict.fromkeys(user_id for name in names if (user_id := found[name]) is not None))

@@ -29,8 +29,7 @@ from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.pairs import PAIRED, paired_with, related_to
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.erasures import IN_ORDER, add_erasure
-from tidings.users.people.identities import LOCK, attach_ids, find_ids, taken_ids
-from tidings.users.people.names import find_users
+from tidings.users.people.identities import LOCK, attach_ids, find_ids, find_users, taken_ids
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, merged, outgrows_limit
 from tidings.users.people.set_times import details_in, note_set_times

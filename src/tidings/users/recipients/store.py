@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
+from operator import itemgetter
 from typing import Any
 from uuid import UUID
 
@@ -227,7 +228,7 @@ class RecipientStore:
         moving = [user_id for user_id, one in differences.items() if one.keys() & SINGLE_FIELDS]
         if moving:
             await self.opt_outs.take_over(connection, moving)
-        fields = [_row({**rows[user_id], **one}) for user_id, one in differences.items()]
+        fields = [itemgetter(*FIELDS)(rows[user_id] | one) for user_id, one in differences.items()]
         await connection.execute(CHANGE, list(differences), *_columns(fields))
         if moving:
             await self.opt_outs.spread(connection, moving)
@@ -271,10 +272,6 @@ async def _record(connection: Connection, actions: Sequence[tuple[str, AuditedAc
 
 def _audited(action: str, user_id: UUID, fields: Collection[str]) -> AuditedAction:
     return AuditedAction(action=action, subject=str(user_id), detail={"fields": fields})
-
-
-def _row(fields: Mapping[str, Any]) -> tuple[object, ...]:
-    return tuple(fields[name] for name in FIELDS)
 
 
 def _columns(rows: Iterable[tuple[object, ...]]) -> list[list[object]]:

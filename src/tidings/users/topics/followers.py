@@ -19,7 +19,7 @@ from tidings.kit.database import Database
 from tidings.kit.errors import Conflict
 from tidings.users.pairs import paired_with
 from tidings.users.people.erasures import hold_erasures
-from tidings.users.people.names import find_users, ids_of
+from tidings.users.people.identities import find_users, ids_of
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.topics import ALTOGETHER, MUTES, range_of, topics_of
 from tidings.users.plans import by_key

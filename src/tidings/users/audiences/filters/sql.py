@@ -1,13 +1,17 @@
 """Turns filters into SQL. Each value becomes a parameter."""
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
+from typing import Final
+
+from babel.core import get_global
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.kit.ids import now
 from tidings.users.audiences.filters.attributes import Attribute
-from tidings.users.audiences.filters.locales import locale_pattern
 from tidings.users.audiences.filters.nodes import Condition, Field, Group, Node, Not, Operator
 from tidings.users.validation import DOMAIN
 
@@ -16,6 +20,9 @@ _IN_TABLE = "exists (select from {} where user_id = users.id offset 0)"
 _TABLES = {"tokens": "push_tokens", "destinations": "destinations"}
 _MEMBER = "exists (select from audience_members where audience = {} and user_id = users.id offset 0)"
 _RECEIVERS = "any(array(select number from broadcast_lists where broadcast_id = any({})))"
+
+_SCRIPT: Final = "-[A-Z][a-z]{3}"
+_TAG: Final = re.compile(f"([^-]+)({_SCRIPT})?(.*)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,3 +169,26 @@ class _Compiler:
         if definition.number == self._within:
             return "true"
         return _MEMBER.format(self._value(definition.number, "bigint"))
+
+
+@lru_cache(1_024)
+def locale_pattern(tag: str) -> str:
+    """A regular expression for the start of a locale. A known tag only has letters, digits and hyphens.
+
+    Phones name the script, and browsers leave it out. So `zh-TW` finds `zh-Hant-TW`.
+    `zh-Hant` finds `zh-TW`, because that script is the usual one there.
+    """
+    language, script, rest = _TAG.findall(tag)[0]
+    if not script:
+        return f"{language}({_SCRIPT})?{rest}"
+    usual = {
+        name.removeprefix(language).replace("_", "-"): script[1:] in likely.split("_")
+        for name, likely in get_global("likely_subtags").items()
+        if name.partition("_")[0] == language
+    }
+    by_default = usual.get("", False)
+    exceptions = [region for region, is_usual in usual.items() if is_usual != by_default]
+    if by_default:
+        return f"{language}({script}|(?!{'|'.join([_SCRIPT, *exceptions])})){rest}"
+    regions = [f"(?={one})" for one in exceptions if not re.fullmatch(_SCRIPT, one)]
+    return f"{language}({'|'.join([script, *regions])}){rest}"
