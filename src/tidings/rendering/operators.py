@@ -47,6 +47,7 @@ _OF_ALL: Final = {"tojson", "pprint", "urlencode", "text"}
 """Filters that also read the values inside a list or an object."""
 _CONVERSION: Final = re.compile(r"%[-+ #.0-9]*+([a-zA-Z])")
 _DEEPEST: Final = 100
+_MOST_FILTERS: Final = 1_000
 _PLACE_OF_TEST: Final = {"select": 0, "reject": 0, "selectattr": 2, "rejectattr": 2}
 _OF_CELLS: Final = {"string", "number", "integer", "float", "true", "false", "lower", "upper"}
 _NO_NUMBERS: Final = {"text", "other"}
@@ -292,11 +293,13 @@ class TagParser:
 
     def _filtered(self, node: Node) -> Node:
         """The value with the filters and tests that follow it."""
-        while (sign := self._peek()) in {"|", "is"}:
+        for _ in range(_MOST_FILTERS + 1):  # each one copies the code before it
+            if (sign := self._peek()) not in {"|", "is"}:
+                return node
             before = self._take() + (self._take() if self._peek() == "not" else "")
             name, written = self._peek(), self._take()
             node = (self._test if sign == "is" else self._filter)(node, before, name, written)
-        return node
+        raise OverflowError
 
     def _test(self, node: Node, before: str, name: str, written: str) -> Node:
         arguments = self._brackets() if self._peek() == "(" else []
