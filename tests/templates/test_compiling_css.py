@@ -175,6 +175,37 @@ def test_rules_that_depend_on_values_stay_in_the_sheet(rule: str, source: str) -
     assert form(html=sheet + source).html == sheet + source.replace("<td>", '<td style="top: 0">')
 
 
+@pytest.mark.parametrize(
+    "sheet",
+    [
+        "{% if a %}<style>b, p { color: red }</style>{% endif %}",
+        "{% if a %}{% else %}<style>p { color: {{ c }} }</style>{% endif %}",
+        "{% for r in rows %}<style>p { color: red }</style>{% endfor %}",
+        "<style>{% if a %}p { color: red }{% endif %}</style>",
+        "<style>p { {% if a %}color: {{ c }};{% endif %} }</style>",
+    ],
+)
+def test_conditional_sheets_are_neither_inlined_nor_overridden(sheet: str) -> None:
+    """A property that only some renders set is left to the sheets."""
+    sheets = "<style>p { color: blue; top: 0 }</style>" + sheet
+    assert form(html=sheets + "<p>x</p>").html == sheets + '<p style="top: 0">x</p>'
+
+
+def test_conditional_sheet_is_inlined_in_its_own_branch() -> None:
+    """Elements that only appear together with a sheet get its rules."""
+    source = "{% if a %}<style>p { top: 0 }</style>{% if b %}<p>x</p>{% endif %}{% else %}<p>y</p>{% endif %}"
+    assert form(html=source).html == source.replace("<p>x", '<p style="top: 0">x')
+
+
+def test_conditional_rules_of_mjml_stay_in_a_sheet() -> None:
+    """An inline `mj-style` with a condition around rules loses none of them."""
+    rules = "{% if a %}b { top: 0 } p { color: red } {% endif %} p { top: 1px }"
+    head = f'<mj-head><mj-style inline="inline">{rules}</mj-style></mj-head>'
+    html = form(mjml=f"<mjml>{head}<mj-body><mj-raw><p>x</p></mj-raw></mj-body></mjml>").html or ""
+    assert f"<style>{rules}</style>" in html
+    assert "<p>x</p>" in html
+
+
 def test_positions_that_never_change_are_inlined() -> None:
     """A loop over rows does not move the cells of a row, and rules for some media do not count."""
     sheet = "<style>td:last-child { top: 0 } @media print { tr:last-child td { top: 1px } }</style>"

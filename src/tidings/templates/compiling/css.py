@@ -14,12 +14,14 @@ from html.parser import HTMLParser
 from css_inline import CSSInliner, InlineError
 
 from tidings.rendering.markup import Attribute, Piece, is_sheet, pieces, prints_markup
-from tidings.rendering.tags import TAGS
+from tidings.rendering.tags import TAGS, is_statement
 from tidings.templates.compiling.tags import Tokens
 from tidings.templates.compiling.varying_css import (
+    BRANCH,
     END_BY_THEMSELVES,
     MOVES,
     VARIES,
+    branches,
     certain,
     probes,
     unsettled,
@@ -49,15 +51,19 @@ def inline_css(source: str, sheet: str | None = None) -> str:
     Raises:
         NestedTooDeep: it has more than `MAX_DEPTH` elements inside one another.
     """
+    if sheet and "}{%" in "".join(sheet.split()):  # a statement after a rule decides which rules there are
+        return source.replace("</head>", f"<style>{sheet}</style></head>", 1)
     found = list(pieces(source))
-    own = [piece.text for piece in found if is_sheet(piece) and "{%" not in piece.text]
-    sheets = own if sheet is None else [sheet]
+    paths = list(branches(found, source))
+    own = [(piece.text, path) for piece, path in zip(found, paths, strict=True) if is_sheet(piece)]
+    sheets = [text for text, _ in own if "{%" not in text] if sheet is None else [sheet]
     if not any(sheets):
         return source
     tokens = Tokens(source + "".join(sheets))
-    hidden, elements = [tokens.hide_all(each) for each in sheets], "".join(_shadow(found, source))
-    if MOVES in elements or VARIES in elements:
-        hidden += [probes(each) for each in hidden]
+    hidden, elements = [tokens.hide_all(each) for each in sheets], "".join(_shadow(found, source, paths))
+    for text, path in own if sheet is None else [(hidden[0], "/")]:
+        rules = TAGS.sub(lambda tag: "" if is_statement(tag[0]) else "x", text)
+        hidden.append(probes(rules, "nowhere" if "{%" in text else path))
     styles = _Styles()
     try:
         styles.feed(_INLINER.inline("".join(f"<style>{each}</style>" for each in hidden) + elements))
@@ -88,7 +94,7 @@ class _Styles(HTMLParser):
             self.by_element[int(number)] = style
 
 
-def _shadow(found: list[Piece], source: str) -> Iterator[str]:
+def _shadow(found: list[Piece], source: str, paths: list[str]) -> Iterator[str]:
     """The elements without text. Those that are to be styled carry their position in `found`."""
     depth, (moving, optional) = 0, unsettled(found, source)
     for number, piece in enumerate(found):
@@ -98,7 +104,7 @@ def _shadow(found: list[Piece], source: str) -> Iterator[str]:
                 raise NestedTooDeep(f"its elements are nested more than {MAX_DEPTH:,} levels deep")
         if piece.kind == "start":
             head = _shadow_head(piece, number, optional=number in optional)
-            yield f"<{piece.name} {MOVES if number in moving else ''}{head}>"
+            yield f"<{piece.name} {BRANCH}='{paths[number]}' {MOVES if number in moving else ''}{head}>"
         elif piece.kind == "end":
             yield f"</{piece.name}>"
 

@@ -7,7 +7,7 @@ elements that the rule might select, and marks the rule's properties on them.
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
 from tidings.rendering.markup import VOID, Piece, names
@@ -17,6 +17,8 @@ MOVES = "data-tidings-moves"
 """The attribute of an element whose position among its siblings depends on the values."""
 VARIES = "data-tidings-varies"
 """The attribute that lists those of an element's attributes that depend on the values."""
+BRANCH = "data-tidings-branch"
+"""The attribute with an element's path from `branches`."""
 
 END_BY_THEMSELVES = VOID | names(
     "body colgroup dd dt head html li optgroup option p rp rt tbody td tfoot th thead tr"
@@ -66,9 +68,21 @@ def unsettled(found: Sequence[Piece], source: str) -> tuple[set[int], set[int]]:
     return {number for parent in parents for number in children[parent]}, optional
 
 
-def probes(sheet: str) -> str:
-    """A style sheet with a probe in place of each rule."""
-    return _RULE.sub(_probe, _COMMENT.sub("", sheet))
+def branches(found: Sequence[Piece], source: str) -> Iterator[str]:
+    """For each piece, the path of the conditions, loops and macros around it, such as `/3/8/`."""
+    paths = ["/"]
+    for number, piece in enumerate(found):
+        word = Statement(source[piece.begin : piece.end]).word
+        if word in {"elif", "else", "endif", "endfor", "endmacro"} and len(paths) > 1:
+            paths.pop()
+        if word in {"if", "elif", "else", "for", "macro"}:
+            paths.append(f"{paths[-1]}{number}/")
+        yield paths[-1]
+
+
+def probes(sheet: str, branch: str) -> str:
+    """A style sheet with a probe in place of each rule. The rules are only certain inside `branch`."""
+    return _RULE.sub(lambda rule: _probe(rule, branch), _COMMENT.sub("", sheet))
 
 
 def certain(style: str) -> str:
@@ -82,9 +96,11 @@ def certain(style: str) -> str:
     return ";".join(one for one in kept if marked.isdisjoint(_set_by(_name(one))))
 
 
-def _probe(rule: re.Match[str]) -> str:
+def _probe(rule: re.Match[str], branch: str) -> str:
     marks = "".join(f"{_PROBE}{_name(one)}:1;" for one in _DECLARATION.findall(rule[2]) if ":" in one)
     selectors = [wider for one in _SELECTOR.findall(rule[1]) for wider in _widened(one.strip())]
+    if branch != "/":
+        selectors += [f'{one.strip()}:not([{BRANCH}^="{branch}"])' for one in _SELECTOR.findall(rule[1])]
     return f"{','.join(selectors)}{{{marks}}}" if selectors else ""
 
 
