@@ -21,6 +21,7 @@ from tidings.users.senders import api as senders
 from tidings.users.suppressions import api as suppressions
 from tidings.users.topics import api as topics
 from tidings.users.unsubscribe import api as unsubscribe
+from tidings.users.unsubscribe import choices
 
 API = HttpApi(
     name="users",
@@ -38,6 +39,7 @@ API = HttpApi(
         *contacts.internal_routes,
         *recipients.routes,
         *preferences.routes,
+        *choices.routes,
         *categories.routes,
         *senders.routes,
         *audiences.routes,

@@ -8,7 +8,6 @@ from litestar.di import NamedDependency
 from litestar.params import JSONBody, QueryParameter
 from msgspec import convert, to_builtins
 
-from tidings.contracts.base import LONGEST_TAG
 from tidings.contracts.codes import Channel
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import (
@@ -20,18 +19,15 @@ from tidings.contracts.users import (
     StoredChoice,
     StoredQuietHours,
 )
-from tidings.contracts.users.choices import Choices
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.http.entity_tags import IfMatch, tag_of
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
-from tidings.users.categories.api import EXAMPLE as MARKETING
 from tidings.users.opt_outs.rules import choices_in, refuse_test_key
 from tidings.users.people.api import UserInPath
 from tidings.users.people.store import UserStore
 from tidings.users.preferences.rules import patched
 from tidings.users.preferences.store import PreferencesStore
-from tidings.users.unsubscribe.preference_centre import PreferenceCentre
 
 EXAMPLE = Preferences(
     categories={"marketing": StoredChoice(push=False)},
@@ -53,17 +49,9 @@ By = Annotated[
     QueryParameter(description="Set this to `recipient` if the recipients turned the switches themselves"),
 ]
 
-CHOICES = Choices(
-    preferences=Preferences(), channels={one: one.title() for one in Channel}, categories=[MARKETING]
-)
-Language = Annotated[
-    str,
-    QueryParameter(max_length=LONGEST_TAG, description="Language of the names, instead of the user's own"),
-]
-
 
 routes = Routes(
-    "/users/{user_id:str}",
+    "/users/{user_id:str}/preferences",
     guards=[requires("users:read")],
     write_guards=[requires("users:write")],
     tags=["preferences"],
@@ -71,7 +59,7 @@ routes = Routes(
 )
 
 
-@routes.get("/preferences", summary="Read a user's preferences", operation_class=example_of(answer=EXAMPLE))
+@routes.get(summary="Read a user's preferences", operation_class=example_of(answer=EXAMPLE))
 async def read_preferences(
     user_id: UserInPath, preferences_store: Store, store: People
 ) -> Response[Preferences]:
@@ -81,7 +69,6 @@ async def read_preferences(
 
 
 @routes.put(
-    "/preferences",
     summary="Replace a user's preferences",
     operation_class=example_of(request=EXAMPLE, answer=EXAMPLE),
     errors=CHANGE_REFUSED,
@@ -107,7 +94,6 @@ async def set_preferences(
 
 
 @routes.patch(
-    "/preferences",
     summary="Change a user's preferences",
     operation_class=example_of(request=PATCH, answer=EXAMPLE),
     errors={**CHANGE_REFUSED, 403: "`missing_scope` or `live_key_required`"},
@@ -143,24 +129,3 @@ def _changed(stored: Preferences, sent: NewPreferences, caller: Principal) -> Re
     """The preferences as they are now; without `users:read`, only what the caller has just sent."""
     shown = stored if caller.may(Scope.USERS_READ) else convert(to_builtins(sent), Preferences)
     return Response(shown, headers={"ETag": tag_of(stored)})
-
-
-# The content of the preference centre as JSON, for the bell and for your own settings page.
-@routes.get(
-    "/choices",
-    summary="Read a user's preferences with their names",
-    operation_class=example_of(answer=CHOICES),
-)
-async def read_choices(
-    user_id: UserInPath,
-    request: AuthenticatedRequest,
-    preference_centre: NamedDependency[PreferenceCentre],
-    store: People,
-    locale: Language = "",
-) -> Choices:
-    """Returns the preferences, and the channels and categories with names in the user's language.
-
-    If your API key is limited to some senders, the categories of other senders are left out.
-    """
-    accepted = request.headers.get("accept-language", "")
-    return await preference_centre.choices(await store.id_of(user_id), locale, accepted, request.user.senders)
