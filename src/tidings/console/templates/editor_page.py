@@ -8,11 +8,11 @@ from litestar import Response
 from tidings.console.layout.choices import categories_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.request_context import RequestContext
-from tidings.console.templates.buttons import buttons_of
 from tidings.console.templates.fields import (
     Fields,
     SourceFault,
     UnreadableFields,
+    buttons_of,
     content_of,
     in_json,
     is_of_language,

@@ -4,21 +4,14 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from typing import Any, Final, cast
 
 import msgspec
-from msgspec import UNSET
+from msgspec import UNSET, inspect
 
 from tidings.console.layout.submitting import Rejection
 from tidings.console.layout.words import OTHERS
-from tidings.console.templates.buttons import (
-    ACTIONS,
-    IncompleteButton,
-    button_field,
-    button_texts,
-    buttons_in,
-    buttons_of,
-)
 from tidings.contracts.base import LONGEST_HTML, Incoming, given
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import SOURCE, LocalContent
@@ -34,6 +27,7 @@ Fields = Mapping[str, str]
 CHANNEL_FIELDS: Final = ("channels", "fallback", "fallback_after", "fallback_unless")
 SETTINGS: Final = ("default_locale", "category", "when_ambiguous", "schema", "sample", *CHANNEL_FIELDS)
 EMAIL: Final = ("subject", "preheader", "form", "source", "text")
+ACTIONS: Final = "actions"
 FORMS: Final = ("mjml", "html")
 MORE: Final = "more"
 """The field for everything else, as JSON: buttons, and settings for developers."""
@@ -47,6 +41,9 @@ _IN_LANGUAGE = re.compile(r"\$(?:\.source)?\.content\.([\w-]+)(?:\.([a-z]+)(?:\.
 _IN_BUTTON = re.compile(rf"\.{ACTIONS}\[(\d)\]\.(title|link)$")
 
 _USUAL_FALLBACK: Final = Fallback(channel=next(iter(Channel)))
+
+BUTTON_PARTS: Final = ("title", "link")
+"""Buttons with only these parts have fields of their own. Other buttons are written as JSON."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -244,11 +241,8 @@ def _fields(channel: Channel, part: Incoming | None) -> dict[str, str]:
 def _written(channel: Channel, fields: Fields, prefix: str) -> Incoming | None:
     names, kind = OTHERS[channel].fields, SOURCE[channel]
     typed: dict[str, Any] = {name: text for name in names if (text := fields.get(prefix + name, "")).strip()}
-    try:
-        if buttons := buttons_in(channel, fields, prefix):
-            typed[ACTIONS] = buttons
-    except IncompleteButton as error:
-        raise UnreadableFields(SourceFault(*error.args)) from error
+    if buttons := buttons_in(channel, fields, prefix):
+        typed[ACTIONS] = buttons
     extra = _object(prefix + MORE, fields.get(prefix + MORE, "")) or {}
     if not typed and not extra:
         return None
@@ -327,3 +321,57 @@ def channels_in(fields: Mapping[str, str]) -> dict[str, Any]:
     except msgspec.ValidationError as error:
         message = "Enter a whole number from 10 to 604800, which is a week"
         raise UnreadableFields(SourceFault("fallback_after", message)) from error
+
+
+def button_field(index: int, part: str) -> str:
+    """The name of the field for `actions[index].part`."""
+    return f"button_{index + 1}_{part}"
+
+
+@cache
+def buttons_of(channel: str) -> Sequence[Mapping[str, str]]:
+    """For each button that the channel can have, the names of its fields."""
+    actions = _actions(channel)
+    most = actions[1] if actions else 0
+    return [{part: button_field(index, part) for part in BUTTON_PARTS} for index in range(most)]
+
+
+def button_texts(channel: str, actions: Sequence[Mapping[str, str]]) -> dict[str, str]:
+    """The text of each field, including empty ones."""
+    return {
+        name: actions[index][part] if index < len(actions) else ""
+        for index, names in enumerate(buttons_of(channel))
+        for part, name in names.items()
+    }
+
+
+def buttons_in(channel: str, fields: Mapping[str, str], prefix: str) -> list[Any]:
+    """The buttons that were typed.
+
+    Raises:
+        UnreadableFields: a button has only a title or only a link.
+    """
+    actions, buttons = _actions(channel), []
+    for names in buttons_of(channel):
+        typed = {
+            part: text for part, name in names.items() if (text := fields.get(prefix + name, "")).strip()
+        }
+        if actions and typed:
+            if missing := next((part for part in BUTTON_PARTS if part not in typed), None):
+                message = f"Enter the {missing} of this button"
+                raise UnreadableFields(SourceFault(prefix + names[missing], message))
+            buttons.append(actions[0](**typed))
+    return buttons
+
+
+@cache
+def _actions(channel: str) -> tuple[type[Any], int] | None:
+    """The type of the channel's buttons, and how many it can have; None if they are written as JSON."""
+    source = inspect.type_info(SOURCE[Channel(channel)])
+    for field in getattr(source, "fields", ()):
+        match field.type:
+            case inspect.ListType(item_type=inspect.StructType(cls=kind), max_length=int(most)) if (
+                field.name == ACTIONS and kind.__struct_fields__ == BUTTON_PARTS
+            ):
+                return kind, most
+    return None
