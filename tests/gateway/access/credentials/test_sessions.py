@@ -8,6 +8,7 @@ import httpx
 
 from gateway.access.credentials.conftest import NewKey, NewToken, bearer, status_and_code
 from gateway.conftest import API_KEY, TEST_API_KEY, NewBody, OpenGateway
+from support.polling import eventually
 
 SESSIONS = "/v1/sessions"
 CURRENT = f"{SESSIONS}/current"
@@ -147,3 +148,18 @@ async def test_session_of_test_key(gateway: httpx.AsyncClient, new_body: NewBody
         404,
         "unknown_notification",
     )
+
+
+async def test_busy_session_ends_at_every_gateway(
+    gateway: httpx.AsyncClient, open_gateway: OpenGateway
+) -> None:
+    """Using a session again and again does not keep it in the cache of another gateway."""
+    ada = await signed_in(gateway, API_KEY)
+    async with open_gateway(background=False) as other:
+
+        async def is_refused() -> bool:
+            return (await other.get("/v1/limits", headers=ada)).status_code == 401
+
+        assert (await other.get(CURRENT, headers=ada)).status_code == 200
+        assert (await gateway.delete(CURRENT, headers=ada)).status_code == 204
+        await eventually(is_refused)

@@ -128,8 +128,8 @@ class SessionChecks:
         if not token.startswith(SESSION_PREFIX):
             return None
         digest = digest_of(token)
-        signed_in = self._known.get(digest) or await self._store.holder(digest)
-        if signed_in is None or signed_in.ends_at <= now():
-            return None
-        self._known[digest] = signed_in
-        return signed_in
+        signed_in = self._known.get(digest)
+        # Storing a cached session again would renew its entry, and so hide its end for as long as it is used.
+        if signed_in is None and (signed_in := await self._store.holder(digest)):
+            self._known[digest] = signed_in
+        return signed_in if signed_in and signed_in.ends_at > now() else None
