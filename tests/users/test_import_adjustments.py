@@ -8,6 +8,8 @@ from zipfile import ZipFile
 import pytest
 from xlsxwriter import Workbook
 
+from tidings.client.imports import Imported
+from tidings.contracts.users.imports import Adjustment
 from tidings.kit.ids import now
 from tidings.users.imports.lines import XLSX
 from users.conftest import fresh_phone
@@ -249,3 +251,18 @@ async def test_suppression_of_a_phone_beside_an_invalid_address(users):
     content, _, phone = filled("email,phone\nada@,<PHONE>")
     result = await imported(users, content, "suppressions", reason="unsubscribe")
     assert (result["adjustments"], await expiries(users, phone=phone)) == ({"dropped_cells": 1}, [None])
+
+
+async def test_several_addresses_in_a_cell_of_a_suppression_list(users):
+    """Only the first address is suppressed, and a warning says so."""
+    content, address, _ = filled("email\n<ADA> ::: <BEA>")
+    result = await tried_and_imported(users, content, path="suppressions", reason="unsubscribe")
+    assert (result["adjustments"], await expiries(users, email=address)) == ({"shortened_cells": 1}, [None])
+    assert f"is read as {address!r}" in result["warnings"][0]
+
+
+def test_words_for_every_adjustment():
+    """The command and the console show a code only for a kind that this release does not know."""
+    counts = dict.fromkeys([*Adjustment, "newer"], 1)
+    result = Imported(lines=1, created=1, updated=0, failed=0, errors=[], warnings=[], adjustments=counts)
+    assert [words for _, _, words in result.adjusted if "counted as" in words] == ["counted as newer"]

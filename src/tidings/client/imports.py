@@ -27,12 +27,17 @@ _ADJUSTED: Mapping[str, tuple[str, str]] = {
     Adjustment.CONFLICTING_LINES: ("line", "with a second address for one id"),
     Adjustment.CHANGED_ADDRESSES: ("contact detail", "replaced"),
     Adjustment.SKIPPED_LINES: ("line", "above the header"),
+    Adjustment.JOINED_LINES: ("line", "read as part of a quoted cell"),
+    Adjustment.UNIDENTIFIED_LINES: ("line", "without an id or an address"),
+    Adjustment.SKIPPED_SHEETS: ("sheet", "left out"),
     Adjustment.HIDDEN_ROWS: ("hidden row", "included"),
+    Adjustment.HIDDEN_COLUMNS: ("hidden column", "included"),
     Adjustment.SHORTENED_CELLS: ("cell", "shortened"),
     Adjustment.DROPPED_CELLS: ("cell", "left out"),
     Adjustment.DROPPED_PHONES: ("phone number", "left out"),
     Adjustment.EMPTY_CHOICES: ("consent cell", "without a value"),
     Adjustment.KEPT_OPT_OUTS: ("opt-out", "kept from rejected lines"),
+    Adjustment.EXPIRING_SUPPRESSIONS: ("suppression", "with the default expiry"),
 }
 
 

@@ -207,7 +207,7 @@ def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, tabl
         consent, unclear = _consent_of(choices, has_phone="phone" in given, keeps_others=keeps_others)
     except ValueError as error:
         faults.append(FieldFault(field="$", message=str(error)))
-    notes = _shorten(line, given)
+    notes = shorten(line, given)
     if unclear and given.pop("phone", ""):
         notes.append(note(Adjustment.DROPPED_PHONES, line, f"{unclear}. {_DROPPED}", "$.phone"))
     elif unclear:
@@ -252,7 +252,7 @@ def _id_faults(cell: str) -> list[FieldFault]:
     return [FieldFault(field="$.external_id", message=message)]
 
 
-def _shorten(line: int, given: dict[str, str]) -> list[ImportFault]:
+def shorten(line: int, given: dict[str, str]) -> list[ImportFault]:
     """Replace a language's name by its tag, and warn about each cell of which only a part is read."""
     written = dict(given)
     read = {

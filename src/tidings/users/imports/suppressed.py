@@ -26,7 +26,7 @@ from tidings.users.imports.columns import (
     refuse_twice,
     with_one_phone,
 )
-from tidings.users.imports.formats import bare_address, kept_note
+from tidings.users.imports.formats import bare_address, kept_note, shorten
 from tidings.users.imports.lines import Line, chained
 from tidings.users.imports.names import FIELDS, PHONE_NAMES, plain
 from tidings.users.imports.phones import ImportedPhones
@@ -169,6 +169,7 @@ def _of_cells(
     line: int, cells: list[tuple[str, str]], *, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> SuppressionRow:
     given = dict(cells)
+    notes = shorten(line, {"email": given.get("email", "")})
     if "email" in given:
         address = bare_address(given.pop("email"))
         given["phone" if is_phone(address) else "email"] = address
@@ -188,8 +189,8 @@ def _of_cells(
             f"Bounces and invalid addresses leave the list after {PRESUMED_DEAD_LIFETIME.days} days. To keep "
             "them longer, add a column expires_at with a later date"
         )
-        return replace(row, notes=[*row.notes, note(Adjustment.EXPIRING_SUPPRESSIONS, line, message)])
-    return row
+        notes.append(note(Adjustment.EXPIRING_SUPPRESSIONS, line, message))
+    return replace(row, notes=[*row.notes, *notes]) if row.entries else row
 
 
 def _of_fields(
