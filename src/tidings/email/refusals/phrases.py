@@ -30,6 +30,7 @@ _WHICH = r"(?:(?:local|virtual|e ?mail|mail|recipient|destination|final|delivery
 
 _OUR_ADDRESS = (
     r"\b(?:return|from|reply to|originat(?:or|ing)|source|sending) (?:e ?mail )?address\b",
+    r"\b(?:from|reply to|sending) domain (?:does not|not found|(?:is )?(?:invalid|unknown))",
     r"\b(?:return|reverse) path\b|\benvelope (?:sender|from)\b|\bsending account",
     r"(?<!to )\bsender (?:s )?(?:is )?(?:mailbox|account|user|unknown|invalid|not found|does not exist)",
     r"absenderadresse|adresse de l expéditeur|(?:del|do) (?:remitente|remetente|mittente)|адрес отправителя",
