@@ -5,14 +5,7 @@ from http import HTTPStatus
 
 import msgspec
 
-from tidings.chat.providers.http import (
-    ChatProvider,
-    OutboundChat,
-    Verdict,
-    gone,
-    is_success,
-    rejection,
-)
+from tidings.chat.providers.http import ChatProvider, OutboundChat, Verdict, gone, is_success, rejection
 from tidings.chat.providers.texts import Draft
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.codes import ErrorOwner

@@ -9,14 +9,7 @@ import re
 from collections.abc import Callable
 from html import escape
 
-from tidings.chat.providers.http import (
-    ChatProvider,
-    OutboundChat,
-    Verdict,
-    gone,
-    is_success,
-    rejection,
-)
+from tidings.chat.providers.http import ChatProvider, OutboundChat, Verdict, gone, is_success, rejection
 from tidings.chat.providers.texts import BARE_URL, Draft, host_of, inert_link
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.codes import ErrorOwner

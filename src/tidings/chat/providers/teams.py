@@ -10,13 +10,7 @@ import re
 
 import msgspec
 
-from tidings.chat.providers.http import (
-    ChatProvider,
-    OutboundChat,
-    Verdict,
-    is_success,
-    rejection,
-)
+from tidings.chat.providers.http import ChatProvider, OutboundChat, Verdict, is_success, rejection
 from tidings.chat.providers.texts import Draft, host_of, utf16_units
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.codes import ErrorOwner

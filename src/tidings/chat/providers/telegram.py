@@ -11,14 +11,7 @@ from http import HTTPStatus
 import msgspec
 from msgspec import structs
 
-from tidings.chat.providers.http import (
-    ChatProvider,
-    OutboundChat,
-    Verdict,
-    gone,
-    is_success,
-    rejection,
-)
+from tidings.chat.providers.http import ChatProvider, OutboundChat, Verdict, gone, is_success, rejection
 from tidings.chat.providers.texts import BARE_URL, Draft, utf16_units
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.codes import ErrorOwner

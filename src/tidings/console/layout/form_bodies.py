@@ -7,11 +7,7 @@ from urllib.parse import unquote_to_bytes, urlsplit
 from litestar.enums import RequestEncodingType
 
 from tidings.console.layout.forms import Form
-from tidings.console.layout.request_context import (
-    AnyRequest,
-    NotSignedIn,
-    RequestContexts,
-)
+from tidings.console.layout.request_context import AnyRequest, NotSignedIn, RequestContexts
 from tidings.console.settings import ConsoleSettings
 from tidings.kit.errors import ContentTooLarge, Forbidden
 

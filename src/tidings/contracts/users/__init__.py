@@ -4,12 +4,7 @@ Callers and services import everything from here.
 """
 
 from tidings.contracts.channels import ChannelChoice, ChannelChoicePatch
-from tidings.contracts.users.categories import (
-    Categories,
-    Category,
-    CategoryWords,
-    NewCategory,
-)
+from tidings.contracts.users.categories import Categories, Category, CategoryWords, NewCategory
 from tidings.contracts.users.destinations import (
     AddedDestination,
     Destination,

@@ -14,14 +14,7 @@ from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict,
 from tidings.contracts.tracing import Trace
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
 from tidings.delivery.claims import ALLOW_DUPLICATES, SendClaim
-from tidings.delivery.outcome import (
-    Answer,
-    Held,
-    Outcome,
-    ProviderAccepted,
-    Refused,
-    more_certain_answer,
-)
+from tidings.delivery.outcome import Answer, Held, Outcome, ProviderAccepted, Refused, more_certain_answer
 from tidings.delivery.providers_file import Lane, Providers
 from tidings.delivery.routing.answers import short_result, summary, with_detours, with_hidden_secrets
 from tidings.delivery.routing.breaker import CallPermit

@@ -16,11 +16,7 @@ from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import Accepted
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import add_files
-from tidings.gateway.notifications.storage.business_keys import (
-    DedupeHolder,
-    find_holders,
-    fold,
-)
+from tidings.gateway.notifications.storage.business_keys import DedupeHolder, find_holders, fold
 from tidings.gateway.notifications.storage.resolved import (
     AcceptReceipt,
     NewRow,

@@ -3,16 +3,7 @@
 from litestar.di import NamedDependency
 
 from tidings.kit.audit.entries import AuditEntries
-from tidings.kit.audit.parameters import (
-    EXAMPLE,
-    REFUSALS,
-    Action,
-    Actor,
-    Correlation,
-    Since,
-    Subject,
-    asked,
-)
+from tidings.kit.audit.parameters import EXAMPLE, REFUSALS, Action, Actor, Correlation, Since, Subject, asked
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import only_services, requires
 from tidings.kit.http.examples import example_of

@@ -18,12 +18,7 @@ from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.gauges import GaugeReading
 from tidings.kit.http import monitoring
 from tidings.kit.http.collaborators import check_collaborators, link_collaborators, resolve_in_turn
-from tidings.kit.http.description import (
-    SCHEMA_PATH,
-    complete_descriptions,
-    document_of,
-    openapi_config,
-)
+from tidings.kit.http.description import SCHEMA_PATH, complete_descriptions, document_of, openapi_config
 from tidings.kit.http.json_bodies import JsonRequest
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.query_parameters import refuse_unknown_parameters

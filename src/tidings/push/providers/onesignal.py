@@ -11,13 +11,7 @@ import msgspec
 from msgspec import Meta
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.providers.http import (
-    JSON,
-    AcceptedMessage,
-    ApiReply,
-    ApiRequest,
-    RejectedMessage,
-)
+from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
 from tidings.push.outbound_message import (
     OutboundPush,

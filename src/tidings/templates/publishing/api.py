@@ -7,14 +7,7 @@ from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
-from tidings.contracts.templates import (
-    Duplicate,
-    NewTemplate,
-    NewVersion,
-    Publication,
-    Rollback,
-    Template,
-)
+from tidings.contracts.templates import Duplicate, NewTemplate, NewVersion, Publication, Rollback, Template
 from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.http.entity_tags import IfMatch
 from tidings.kit.http.routes import Routes

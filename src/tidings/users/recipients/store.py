@@ -16,13 +16,7 @@ from tidings.kit.audit.store import record_all
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, FieldFault, Gone
 from tidings.kit.ids import new_id
-from tidings.users.addresses import (
-    FIELD_COLUMNS,
-    FIELDS,
-    NAMING_TYPES,
-    USER_TYPES,
-    given_rows,
-)
+from tidings.users.addresses import FIELD_COLUMNS, FIELDS, NAMING_TYPES, USER_TYPES, given_rows
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
 from tidings.users.devices.store import DeviceStore

@@ -12,16 +12,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.gateway.access.credentials.sessions.people import PeopleStore
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.kit.audit.entries import AuditEntries, AuditFilter
-from tidings.kit.audit.parameters import (
-    EXAMPLE,
-    REFUSALS,
-    Action,
-    Actor,
-    Correlation,
-    Since,
-    Subject,
-    asked,
-)
+from tidings.kit.audit.parameters import EXAMPLE, REFUSALS, Action, Actor, Correlation, Since, Subject, asked
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import requires
 from tidings.kit.errors import Unavailable

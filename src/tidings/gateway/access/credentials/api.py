@@ -8,15 +8,7 @@ from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
 
-from tidings.contracts.keys import (
-    ApiKey,
-    ApiKeys,
-    IssuedApiKey,
-    KeyCheck,
-    KeyOwner,
-    KeyRotation,
-    NewApiKey,
-)
+from tidings.contracts.keys import ApiKey, ApiKeys, IssuedApiKey, KeyCheck, KeyOwner, KeyRotation, NewApiKey
 from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.management import KeyManagement, issued
 from tidings.gateway.access.credentials.sessions.checks import SessionChecks

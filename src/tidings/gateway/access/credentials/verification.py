@@ -8,12 +8,7 @@ import msgspec
 import structlog
 from cachetools import TTLCache
 
-from tidings.gateway.access.credentials.secrets import (
-    SECRET_CLAIM,
-    SESSION_PREFIX,
-    SecretSeal,
-    digest_of,
-)
+from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, SESSION_PREFIX, SecretSeal, digest_of
 from tidings.gateway.access.credentials.store import Holder, KeyStore
 from tidings.kit.access_tokens import AccessTokens, Claims, principal_of
 from tidings.kit.auth import KeyCheck, Principal

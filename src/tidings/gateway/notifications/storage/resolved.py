@@ -15,10 +15,7 @@ from tidings.contracts.notifications import MOST_IN_LIST, Accepted, AcceptedBesi
 from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.attachments import KeptFile
-from tidings.gateway.notifications.storage.business_keys import (
-    BusinessKeyClaim,
-    DedupeHolder,
-)
+from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim, DedupeHolder
 
 LeftOutReason = Literal["actor", "muted", "repeated", "deduplicated", "unknown_user", "rate_limited"]
 

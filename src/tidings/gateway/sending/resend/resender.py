@@ -12,14 +12,7 @@ from tidings.contracts.codes import Status
 from tidings.contracts.contents import InlineContent, NotificationContent
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewRepeat
-from tidings.contracts.secrets import (
-    HIDDEN,
-    hidden,
-    is_confidential,
-    value_at,
-    variable_paths,
-    with_value_at,
-)
+from tidings.contracts.secrets import HIDDEN, hidden, is_confidential, value_at, variable_paths, with_value_at
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher

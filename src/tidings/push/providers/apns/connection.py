@@ -19,10 +19,7 @@ import h2.settings
 from hpack import HeaderTuple, NeverIndexedHeaderTuple
 from multidict import CIMultiDict
 
-from tidings.delivery.providers.http import (
-    MAX_REPLY_BYTES,
-    ApiReply,
-)
+from tidings.delivery.providers.http import MAX_REPLY_BYTES, ApiReply
 
 FAREWELL_SECONDS = 2.0
 

@@ -10,9 +10,7 @@ from time import monotonic
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.providers.http import (
-    ApiReply,
-)
+from tidings.delivery.providers.http import ApiReply
 from tidings.delivery.providers.statuses import owner_of_status
 
 WINDOW_SECONDS = 300.0

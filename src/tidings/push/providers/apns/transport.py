@@ -7,10 +7,7 @@ from urllib.parse import urlsplit
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Refused
-from tidings.delivery.providers.http import (
-    MAX_CONNECT_TIMEOUT,
-    ApiReply,
-)
+from tidings.delivery.providers.http import MAX_CONNECT_TIMEOUT, ApiReply
 from tidings.push.providers.apns.connection import Http2Connection, Lost, Unprocessed
 
 TRIES = 2

@@ -9,10 +9,7 @@ from typing import Any
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.providers.http import (
-    ApiReply,
-    RejectedMessage,
-)
+from tidings.delivery.providers.http import ApiReply, RejectedMessage
 from tidings.delivery.providers.statuses import owner_of_status
 
 NO_KEY = "InvalidCredentials"

@@ -14,13 +14,7 @@ import msgspec
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
-from tidings.delivery.providers.http import (
-    JSON,
-    AcceptedMessage,
-    ApiReply,
-    ApiRequest,
-    RejectedMessage,
-)
+from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
 from tidings.kit.ids import now
 from tidings.kit.waiting import Waiting

@@ -14,9 +14,7 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-from tidings.delivery.providers.http import (
-    ApiReply,
-)
+from tidings.delivery.providers.http import ApiReply
 from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.ids import now
 from tidings.kit.text_files import decode_text

@@ -10,10 +10,7 @@ from http import HTTPStatus
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.providers.http import (
-    ApiReply,
-    RejectedMessage,
-)
+from tidings.delivery.providers.http import ApiReply, RejectedMessage
 from tidings.delivery.providers.statuses import owner_of_status, wait_of
 
 FCM_ERROR = "type.googleapis.com/google.firebase.fcm.v1.FcmError"

@@ -13,13 +13,7 @@ from msgspec import Meta
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Proven
 from tidings.delivery.outcome import Answer, Refused
-from tidings.delivery.providers.http import (
-    JSON,
-    AcceptedMessage,
-    ApiReply,
-    ApiRequest,
-    RejectedMessage,
-)
+from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Url
 from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.waiting import Waiting

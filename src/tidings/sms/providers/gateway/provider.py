@@ -15,13 +15,7 @@ from yarl import URL
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import BeforeBody, Proven
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
-from tidings.delivery.providers.http import (
-    JSON,
-    AcceptedMessage,
-    ApiReply,
-    ApiRequest,
-    RejectedMessage,
-)
+from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.kit.gsm import encoded, length_of
 from tidings.kit.ids import now
 from tidings.kit.outbound import exact_url

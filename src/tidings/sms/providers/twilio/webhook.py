@@ -12,13 +12,7 @@ from urllib.parse import parse_qs, parse_qsl, urlsplit
 from uuid import UUID
 
 from tidings.contracts.messages import Receipt, ReceiptKind
-from tidings.delivery.receipts.webhook import (
-    Forged,
-    WebhookEvent,
-    WebhookRequest,
-    WebhookResponse,
-    words,
-)
+from tidings.delivery.receipts.webhook import Forged, WebhookEvent, WebhookRequest, WebhookResponse, words
 from tidings.kit.ids import now, uuid_of
 from tidings.kit.phone_numbers import country_of, normal_phone
 from tidings.sms.answers import ReplyReader, confirmation_of, keyword_of
