@@ -214,3 +214,10 @@ def test_names_of_classes_and_fonts_may_have_any_letters() -> None:
     html = str(rendered(compiled(mjml=source)).html)
     assert "color:green" in html
     assert "https://fonts.example/a.css" in html
+
+
+def test_warning_about_a_condition_around_a_style() -> None:
+    """MJML collects its styles whatever stands around them, so publishing warns."""
+    head = "<mj-raw>{% if a %}</mj-raw><mj-style>p { color: red }</mj-style><mj-raw>{% endif %}</mj-raw>"
+    [warning] = compile_content(content(mjml=page(TEXT.format("Hi"), head)), {}).warnings
+    assert "a condition around <mj-style>" in warning.message

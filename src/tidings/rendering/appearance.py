@@ -15,21 +15,21 @@ _DEFAULTS = {
     **dict.fromkeys(names("del s strike"), "text-decoration:line-through"),
     **dict.fromkeys(names("head template"), "display:none"),
     "button": "padding:1px",
-    **dict.fromkeys(names("big font small"), "font-size:medium"),
+    **{name: f"font-size:{name}" for name in names("big font small")},
     "pre": "white-space:pre",
 }
 _BLOCKS = names("block flex flow-root grid list-item table table-caption table-row")
 _DECISIVE = "display|visibility|opacity|max-height|float|text-decoration|vertical-align|white-space"
 _DECLARATION = re.compile(
     rf"(?<![\w-])({_DECISIVE}|(?:margin|padding)(?:-left|-right)?|(?:min-|max-)?width|height|overflow"
-    r"|flex-direction|font-size|position)(?:-line)?\s*+:([^;!]*+)(!\s*+important)?"
+    r"|flex-direction|font-size|position|animation)(?:-line|-name)?\s*+:([^;!]*+)(!\s*+important)?"
 )
 _VARIES = re.compile(rf"(?:^|;|%\}})\s*+\{{\{{|(?:{_DECISIVE})(?:-line)?\s*+:[^;:{{}}]*+\{{")
 _ZERO = re.compile(r"0++(?:\.0++)?[a-z%]*+")
 _COMMENT = re.compile(r"/\*.*?(?:\*/|\Z)|<!--|-->", re.DOTALL)
 _UP_TO_BRACE = re.compile(r"([^{}]*+)([{}]|\Z)")
-_POSITION = re.compile(
-    r"(:not\()?:(?:first|last|only|nth)-(?:last-)?(?:child|of-type)(?:\([^()]*+\))?(?(1)\))"
+_NARROWING = re.compile(
+    r"(?<=\w)\[[^\[\]]*+\]|(:not\()?:(?:first|last|only|nth)-(?:last-)?(?:child|of-type)(?:\([^()]*+\))?(?(1)\))"
     r"|(?<![^\s>])([\w.*-]++)\s*+[+~]\s*+(?=\2)"
 )
 _SIMPLE = re.compile(r"[\w\s.#>*-]++")
@@ -52,12 +52,16 @@ class Gap(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """The appearance of an element. `between` is the gap between its children."""
+    """The appearance of an element. `between` is the gap between its children.
+
+    `lettering` is its own size and position of text. Digits with the same lettering read as one number.
+    """
 
     hidden: bool
     struck: bool
     align: str
     white_space: str
+    lettering: str
     before: Gap
     after: Gap
     between: Gap
@@ -79,6 +83,7 @@ def look_of(name: str, style: str) -> Look:
         # Emails often reset the alignment of these two elements, and move them by their position.
         align={"sup": "super", "sub": "sub"}.get(name) or css.get("vertical-align", ""),
         white_space=css.get("white-space", ""),
+        lettering="".join(css.get(key, "") for key in ("font-size", "position", "vertical-align")),
         before=_gap(css, "left"),
         after=_gap(css, "right"),
         between=between if css.get("display", "").endswith(("flex", "grid")) else Gap.NONE,
@@ -108,8 +113,8 @@ class Sheet:
         for selectors, style in _rules(source):
             look = look_of("", style)
             for selector in selectors.split(","):
-                wider = _POSITION.sub("*", selector.strip())
-                # A rule for some positions may separate all such elements, but must not hide or mark them.
+                wider = _NARROWING.sub("*", selector.strip())
+                # A rule by position or attribute may show or separate all such elements, but not hide them.
                 if wider == selector.strip() or not (look.hidden or look.struck or look.align):
                     self._add(wider, style)
         self._rules.sort()
@@ -169,6 +174,8 @@ def _bare(css: str) -> str:
 
 def _is_hidden(css: Mapping[str, str]) -> bool:
     clipped = ("height", "width", "max-width") if css.get("overflow") == "hidden" else ()
+    if css.get("animation", "none") != "none":  # it may fade in
+        return css.get("display") == "none"
     return (
         css.get("display") == "none"
         or css.get("visibility") in {"hidden", "collapse"}
@@ -183,8 +190,5 @@ def _gap(css: Mapping[str, str], side: str) -> Gap:
     if display in _BLOCKS:
         return Gap.LINE
     widths = ("width", "min-width") if display.startswith("inline-") else ()
-    if not all(
-        _ZERO.fullmatch(css.get(name, "0")) for name in (f"margin-{side}", f"padding-{side}", *widths)
-    ):
-        return Gap.MARGIN
-    return Gap.EDGE if css.keys() & {"font-size", "position", "vertical-align"} else Gap.NONE
+    spaces = (css.get(name, "0") for name in (f"margin-{side}", f"padding-{side}", *widths))
+    return Gap.NONE if all(map(_ZERO.fullmatch, spaces)) else Gap.MARGIN

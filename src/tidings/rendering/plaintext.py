@@ -81,6 +81,7 @@ class _Element:
     struck: bool = False
     script: str = ""
     white_space: str = ""
+    lettering: str = ""
 
 
 class _Reader:
@@ -92,6 +93,7 @@ class _Reader:
         self._look_of = cache(look_of)
         self._open = [_Element("", look_of("", ""))]
         self._open_names = Counter[str]()
+        self._lettering = ""
         self._loops = 0
         self._branches = 0
         self._lists: list[ItemList] = []
@@ -132,7 +134,13 @@ class _Reader:
 
     def _as_written(self, text: str) -> None:
         if text:
-            self._out.text(_plain(text))
+            self._write(_plain(text))
+
+    def _write(self, text: str) -> None:
+        if self._lettering != self._open[-1].lettering:
+            self._lettering = self._open[-1].lettering
+            self._out.separate(Gap.EDGE)
+        self._out.text(text)
 
     def tag(self, tag: str) -> None:
         inside = self._open[-1]
@@ -146,7 +154,7 @@ class _Reader:
             if inside.script:  # 19<sup>{{ cents }}</sup> is not 1999
                 self._out.text("^" if inside.script == "super" else "_")
                 self._out.exact = False
-            self._out.text(tag)
+            self._write(tag)
 
     def statements(self, source: str) -> None:
         for tag in TAGS.findall(source):
@@ -184,6 +192,7 @@ class _Reader:
             struck=parent.struck or (look.struck and name not in VOID),
             script=look.align if look.align in _SCRIPTS and look.before < Gap.SPACE else parent.script,
             white_space=look.white_space or parent.white_space,
+            lettering=look.lettering or parent.lettering,
         )
 
     def _seen(self, piece: Piece, given: Mapping[str, str]) -> None:

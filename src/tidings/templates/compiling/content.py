@@ -22,6 +22,7 @@ from tidings.rendering.tags import TAGS, readable
 from tidings.templates.compiling.css import NestedTooDeep, inline_css
 from tidings.templates.compiling.expansion import Expansion, ExpansionError
 from tidings.templates.compiling.mjml import MjmlError, translate_mjml
+from tidings.templates.compiling.varying_css import branches
 
 Place = tuple[str, Channel]
 """A locale and a channel."""
@@ -181,10 +182,14 @@ class _Compiler:
         if "text" not in sources:
             sources["text"], exact = text_from_html(html)
         sources["html"] = _with_preheader(html, preheader) if preheader else html
-        ignored = list(self._ignored(html, lost))
+        ignored = list(self._ignored(html, mjml or "", lost))
         return msgspec.structs.replace(source.compiled(sources), text_late=not exact, ignored=ignored)
 
-    def _ignored(self, html: str, lost: list[str]) -> Iterator[str]:
+    def _ignored(self, html: str, mjml: str, lost: list[str]) -> Iterator[str]:
+        found = list(pieces(mjml))
+        paths = zip(found, branches(found, mjml), strict=True)
+        if any(piece.name == "mj-style" and path != "/" for piece, path in paths):
+            yield "has a condition around <mj-style>, which MJML ignores. Put the condition inside it"
         if lost:
             yield (
                 f"has {lost[0]} where MJML ignores it. MJML calculates with widths and paddings before "
