@@ -221,3 +221,10 @@ def test_warning_about_a_condition_around_a_style() -> None:
     head = "<mj-raw>{% if a %}</mj-raw><mj-style>p { color: red }</mj-style><mj-raw>{% endif %}</mj-raw>"
     [warning] = compile_content(content(mjml=page(TEXT.format("Hi"), head)), {}).warnings
     assert "a condition around <mj-style>" in warning.message
+
+
+def test_condition_in_a_value_leaves_other_rules_inlined() -> None:
+    """Only a statement between rules keeps an inline style sheet from being inlined."""
+    sheet = "i { color: {% if a %}{{ c }}{% else %}red{% endif %} } b { top: 0 }"
+    mjml = page(TEXT.format("<b>Hi</b>"), f"<mj-style inline='inline'>{sheet}</mj-style>")
+    assert re.search(r'<b style="top: ?0', str(form(mjml=mjml).html))

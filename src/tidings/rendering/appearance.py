@@ -28,10 +28,11 @@ _VARIES = re.compile(rf"(?:^|;|%\}})\s*+\{{\{{|(?:{_DECISIVE})(?:-line)?\s*+:[^;
 _ZERO = re.compile(r"0++(?:\.0++)?[a-z%]*+")
 _COMMENT = re.compile(r"/\*.*?(?:\*/|\Z)|<!--|-->", re.DOTALL)
 _UP_TO_BRACE = re.compile(r"([^{}]*+)([{}]|\Z)")
-_NARROWING = re.compile(
-    r"(?<=\w)\[[^\[\]]*+\]|(:not\()?:(?:first|last|only|nth)-(?:last-)?(?:child|of-type)(?:\([^()]*+\))?(?(1)\))"
+_POSITION = re.compile(
+    r"(:not\()?:(?:first|last|only|nth)-(?:last-)?(?:child|of-type)(?:\([^()]*+\))?(?(1)\))"
     r"|(?<![^\s>])([\w.*-]++)\s*+[+~]\s*+(?=\2)"
 )
+_CLASS_WITH_ATTRIBUTE = re.compile(r"(\.[\w-]++)\[[^\[\]]*+\]")
 _SIMPLE = re.compile(r"[\w\s.#>*-]++")
 _PART = re.compile(r"(>?)\s*+([^\s>]++)")
 _KEY = re.compile(r"[.#]?[\w-]++")
@@ -113,7 +114,7 @@ class Sheet:
         for selectors, style in _rules(source):
             look = look_of("", style)
             for selector in selectors.split(","):
-                wider = _NARROWING.sub("*", selector.strip())
+                wider = _POSITION.sub("*", _CLASS_WITH_ATTRIBUTE.sub(r"\1", selector.strip()))
                 # A rule by position or attribute may show or separate all such elements, but not hide them.
                 if wider == selector.strip() or not (look.hidden or look.struck or look.align):
                     self._add(wider, style)

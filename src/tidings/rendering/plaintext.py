@@ -81,7 +81,7 @@ class _Element:
     struck: bool = False
     script: str = ""
     white_space: str = ""
-    lettering: str = ""
+    lettering: int = 0
 
 
 class _Reader:
@@ -93,7 +93,7 @@ class _Reader:
         self._look_of = cache(look_of)
         self._open = [_Element("", look_of("", ""))]
         self._open_names = Counter[str]()
-        self._lettering = ""
+        self._lettering = 0
         self._loops = 0
         self._branches = 0
         self._lists: list[ItemList] = []
@@ -184,6 +184,7 @@ class _Reader:
         parent = self._open[-1]
         style, selectors = self._sheet.style_of(name, given, parent.selectors)
         look = self._look_of(name, f"{style};{given.get('style', '')}")
+        outer = 0 if look.lettering.endswith(("px", "pt")) else parent.lettering  # other sizes are relative
         return _Element(
             name,
             look,
@@ -192,7 +193,7 @@ class _Reader:
             struck=parent.struck or (look.struck and name not in VOID),
             script=look.align if look.align in _SCRIPTS and look.before < Gap.SPACE else parent.script,
             white_space=look.white_space or parent.white_space,
-            lettering=look.lettering or parent.lettering,
+            lettering=hash((outer, look.lettering, given.get("size"))) if look.lettering else outer,
         )
 
     def _seen(self, piece: Piece, given: Mapping[str, str]) -> None:

@@ -51,7 +51,8 @@ def inline_css(source: str, sheet: str | None = None) -> str:
     Raises:
         NestedTooDeep: it has more than `MAX_DEPTH` elements inside one another.
     """
-    if sheet and "}{%" in "".join(sheet.split()):  # a statement after a rule decides which rules there are
+    outline = TAGS.sub(lambda tag: "{%" if is_statement(tag[0]) else "", sheet or "")
+    if "}{%" in "".join(outline.split()):  # a statement after a rule decides which rules there are
         return source.replace("</head>", f"<style>{sheet}</style></head>", 1)
     found = list(pieces(source))
     paths = list(branches(found, source))
@@ -62,7 +63,7 @@ def inline_css(source: str, sheet: str | None = None) -> str:
     tokens = Tokens(source + "".join(sheets))
     hidden, elements = [tokens.hide_all(each) for each in sheets], "".join(_shadow(found, source, paths))
     for text, path in own if sheet is None else [(hidden[0], "/")]:
-        rules = TAGS.sub(lambda tag: "" if is_statement(tag[0]) else "x", text)
+        rules = TAGS.sub(lambda tag: "x" if tag[0].startswith("{{") else "", text)
         hidden.append(probes(rules, "nowhere" if "{%" in text else path))
     styles = _Styles()
     try:
