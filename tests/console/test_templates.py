@@ -145,6 +145,7 @@ async def test_pasted_html_becomes_a_template(page, authoring, check):
     await page.get_by_role("button", name="Create template").click()
     await source_in(page).fill(MAILCHIMP)
     await page.get_by_role("button", name="Fill in sample values").click()
+    await page.get_by_text("Each variable has a sample value").wait_for()
     await page.get_by_role("button", name="Replace them with variables").click()
     shown = page.frame_locator("iframe[title='The email']")
     await shown.get_by_role("heading", name="Hello Ada").wait_for()
@@ -268,7 +269,8 @@ async def test_breaking_changes_are_named_before_publishing(page, stack, authori
     await page.get_by_role("button", name="Save").click()
     await page.get_by_role("link", name="Source, line 2").wait_for()
     await page.get_by_role("textbox", name="Source").fill("<p>Goodbye</p>")
-    await page.get_by_role("button", name="Save").click()
+    async with page.expect_navigation():
+        await page.get_by_role("button", name="Save").click()
     await eventually(lambda: says(authoring, partial, "<p>Goodbye</p>"))
     await page.get_by_role("link", name="review and publish").click()
     await page.get_by_text(f"Partial {partial}").wait_for()

@@ -47,7 +47,8 @@ async def test_publishing_a_changed_brand(tidings, page, visit):
         await tidings.authoring.create(NewTemplate(id=name, content=content(f'{{% include "{brand}" %}}')))
     await visit.search(brand)
     await page.get_by_role("textbox", name="Source").fill("<p>Black Tea Ltd</p>")
-    await page.get_by_role("button", name="Save").click()
+    async with page.expect_navigation():
+        await page.get_by_role("button", name="Save").click()
     await page.get_by_role("link", name="Publish them together").click()
     await page.get_by_role("button", name="Publish the selected templates").click()
     await page.get_by_role("status").first.get_by_text(f"Published: {', '.join(names)}").wait_for()
@@ -122,6 +123,7 @@ async def test_choosing_what_recipients_can_turn_off(tidings, page):
     await page.get_by_role("link", name="Settings").click()
     await page.get_by_label("Category").select_option(label="News and offers")
     await page.get_by_role("button", name="Review and publish").click()
+    await page.wait_for_url("/templates/*/publish")
     await page.locator(".subject").filter(has_text="Our tea").wait_for()
     await page.get_by_role("button", name="Publish version 2").click()
     await page.get_by_text("Version 2 is live").wait_for()
