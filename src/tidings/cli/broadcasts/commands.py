@@ -1,7 +1,9 @@
 """`tidings broadcasts …`."""
 
 import asyncio
-from typing import Final
+from functools import partial
+from operator import attrgetter
+from typing import BinaryIO, Final
 from uuid import UUID
 
 import click
@@ -9,17 +11,25 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
 from tidings.cli.broadcasts.corrections import edit, retry
-from tidings.cli.broadcasts.export import export
 from tidings.cli.broadcasts.options import broadcast_options
 from tidings.cli.broadcasts.tables import plan_words, show_broadcast, show_list, show_plan
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import json_option
-from tidings.cli.output import answer
+from tidings.cli.output import answer, warn
 from tidings.cli.target import Target, target_options, with_client
 from tidings.client.api.broadcasts import BroadcastsClient
+from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
 from tidings.contracts.broadcast_dry_runs import DryRunStatus
-from tidings.contracts.broadcasts import Broadcast, BroadcastPlan, BroadcastStatus, NewBroadcast
+from tidings.contracts.broadcasts import (
+    EXPORTED,
+    Broadcast,
+    BroadcastOutcome,
+    BroadcastPlan,
+    BroadcastStatus,
+    NewBroadcast,
+)
+from tidings.kit.spreadsheets import as_csv
 
 ASK_EVERY: Final = 1.0
 OVER: Final = {BroadcastStatus.STOPPED, BroadcastStatus.FINISHED}
@@ -34,7 +44,40 @@ def broadcasts() -> None:
 
 broadcasts.add_command(edit)
 broadcasts.add_command(retry)
-broadcasts.add_command(export)
+
+
+@broadcasts.command()
+@broadcast_argument
+@click.option(
+    "--outcome",
+    type=click.Choice([one.value for one in BroadcastOutcome]),
+    help="Only recipients with this outcome.",
+)
+@click.option("--reason", metavar="REASON", help="Only recipients with this reason, such as opted_out.")
+@click.option(
+    "--output", type=click.File("wb"), default="-", help="File to write. [default: standard output]"
+)
+@with_client(Tidings)
+async def export(
+    *, broadcast_id: UUID, outcome: str | None, reason: str | None, output: BinaryIO, client: Tidings
+) -> None:
+    """Write the recipients of a broadcast as CSV.
+
+    Each row has the address, the outcome and the reason. The API key needs the scope notifications:read.
+    Without users:read, the addresses are left out.
+    """
+    wanted = BroadcastOutcome(outcome) if outcome else None
+    recipients = partial(client.broadcasts.recipients, broadcast_id, outcome=wanted, reason=reason)
+    columns = {name: attrgetter(name) for name in EXPORTED}
+    try:
+        parts = await as_csv(recipients(addresses=True), columns)
+    except RemoteProblem as error:
+        if error.code != "missing_scope":
+            raise
+        parts = await as_csv(recipients(), columns)
+        warn("The columns address and external_id are empty, because the API key lacks the scope users:read")
+    async for lines in parts:
+        output.write(lines.encode())
 
 
 @broadcasts.command()

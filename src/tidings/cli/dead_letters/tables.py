@@ -12,7 +12,6 @@ from tidings.contracts.dead_letters import (
     DeadLetter,
     DeadLetterDetail,
     DeadLetterGroup,
-    ReplayedAs,
     ReplayJob,
     ReplayPlan,
 )
@@ -86,7 +85,9 @@ def show_letter(letter: DeadLetterDetail) -> None:
     table([_attempt(one) for one in letter.attempts])
     if letter.replays:
         out("replayed as")
-        table([_replay(one) for one in letter.replays])
+        table(
+            [(f"  {one.id}", moment(one.accepted_at), one.status, one.reason or "") for one in letter.replays]
+        )
 
 
 def show_plan(plan: ReplayPlan) -> None:
@@ -117,10 +118,6 @@ def _attempt(event: TimelineEvent) -> tuple[str, ...]:
     details = " ".join(str(part) for part in (event.provider, event.reason, event.detail) if part)
     attempt = f"attempt {event.attempt}" if event.attempt else ""
     return (f"  {moment(event.at)}", event.status, attempt, details)
-
-
-def _replay(one: ReplayedAs) -> tuple[str, ...]:
-    return (f"  {one.id}", moment(one.accepted_at), one.status, one.reason or "")
 
 
 def _text(value: object) -> str:

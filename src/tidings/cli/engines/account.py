@@ -43,7 +43,10 @@ def server_account(*, reads: Sequence[Path], works_in: Path) -> ServerAccount:
         return ServerAccount()
     entry = ensure_user(USER)
     for folder in {parent for path in (*reads, works_in) for parent in path.parents}:
-        _let_pass(folder)
+        # Only add the permission to pass through the folder. Its contents stay hidden.
+        mode = folder.stat().st_mode
+        if not mode & stat.S_IXOTH:
+            folder.chmod(mode | stat.S_IXOTH)
     for root in reads:
         for path in (root, *root.rglob("*")):
             _let_read(path)
@@ -86,13 +89,6 @@ def _make_user(name: str) -> pwd.struct_passwd:
     raise CannotContinue(
         f"PostgreSQL does not run as root, and the user {name} could not be created: {made.stderr.strip()}"
     )
-
-
-def _let_pass(folder: Path) -> None:
-    # Only add the permission to pass through the folder. Its contents stay hidden.
-    mode = folder.stat().st_mode
-    if not mode & stat.S_IXOTH:
-        folder.chmod(mode | stat.S_IXOTH)
 
 
 def _let_read(path: Path) -> None:

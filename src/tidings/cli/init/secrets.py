@@ -46,10 +46,6 @@ def _hex() -> str:
     return token_hex(32)
 
 
-def _api_key() -> str:
-    return f"tdg_live_{generate_secret(40)}"
-
-
 def _vapid_key() -> str:
     return make_vapid_keys().private
 
@@ -84,7 +80,9 @@ GENERATED = (
     GeneratedSecret("service_secret", "all services: signs their requests to each other", _hex),
     GeneratedSecret("metrics_token", "all services and Prometheus: opens /metrics", _hex),
     GeneratedSecret(
-        "gateway_bootstrap_api_key", "the gateway: the first API key, with every scope", _api_key
+        "gateway_bootstrap_api_key",
+        "the gateway: the first API key, with every scope",
+        lambda: f"tdg_live_{generate_secret(40)}",
     ),
     GeneratedSecret(
         "push_vapid_private_key", "push: signs Web Push to browsers", _vapid_key, _vapid_publication

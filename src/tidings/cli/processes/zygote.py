@@ -78,16 +78,12 @@ def preload() -> None:
     gc.disable()
     for name in _SHARED:
         import_module(name)
-    _make_an_application()
+    # The framework imports many of its modules only when the first application is created.
+    _ = import_module("tidings.kit.http.service").HttpApi(name="preload", version="0", routes=[]).built
     # These objects are never deleted, and garbage collection would copy every page that it visits.
     gc.freeze()
     gc.set_threshold(COLLECT_AT_START_EVERY)
     gc.enable()
-
-
-def _make_an_application() -> None:
-    # The framework imports many of its modules only when the first application is created.
-    _ = import_module("tidings.kit.http.service").HttpApi(name="preload", version="0", routes=[]).built
 
 
 class Zygote:

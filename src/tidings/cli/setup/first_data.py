@@ -1,7 +1,8 @@
-"""Data for a newcomer's first request: a user with an address, and templates."""
+"""Data for a newcomer's first request: a user with an address, templates, and the outbox relay's key."""
 
 import asyncio
 import secrets
+from contextlib import suppress
 from http import HTTPStatus
 from uuid import UUID
 
@@ -9,14 +10,19 @@ import aiohttp
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.repeating import CALL_SECONDS, open_repeating_session
-from tidings.cli.setup.jobs import Seeding
+from tidings.cli.setup.jobs import RelayKey, Seeding
 from tidings.cli.setup.templates import store_ready_made
 from tidings.client.api.authoring import AuthoringClient
+from tidings.client.api.credentials import ApiKeysClient
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.contracts.keys import NewApiKey
+from tidings.contracts.scopes import Scope
 from tidings.contracts.users import NewPushToken, NewUser, User, Users
 from tidings.kit.auth import ServiceTokens
 
 GONE = frozenset({HTTPStatus.NOT_FOUND, HTTPStatus.GONE})
+
+_RELAY_SCOPES = [Scope.NOTIFICATIONS_WRITE, Scope.NOTIFICATIONS_READ, Scope.USERS_WRITE]
 
 
 async def ensure_seeded(seeding: Seeding) -> str:
@@ -62,3 +68,21 @@ async def _create_user(users: ServiceHttp) -> User:
     external_id = f"demo-{secrets.token_hex(4)}" if taken else "demo"
     user = NewUser(name="Ada Lovelace", email="ada@example.com", phone="+447900900123")
     return (await users.call("PUT", f"/users/external/{external_id}", body=user)).read(User)
+
+
+async def ensure_relay_key(job: RelayKey) -> str:
+    """The outbox relay's API key: that of the last start if it works and has the scopes, or a new one."""
+    async with open_repeating_session() as session:
+
+        def keys(key: str) -> ApiKeysClient:
+            return ApiKeysClient(ServiceHttp(session, job.gateway_url, lambda: key, seconds=CALL_SECONDS))
+
+        try:
+            if job.last_key:
+                with suppress(RemoteProblem):
+                    if set(_RELAY_SCOPES) <= set((await keys(job.last_key).current()).scopes):
+                        return job.last_key
+            return (await keys(job.api_key).create(NewApiKey(name="outbox", scopes=_RELAY_SCOPES))).key
+        except (RemoteProblem, RemoteUnavailable) as error:
+            message = f"Cannot create an API key for the outbox: {error}. Set TIDINGS_OUTBOX_API_KEY instead."
+            raise CannotContinue(message) from error

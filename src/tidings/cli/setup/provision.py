@@ -5,7 +5,7 @@ new role becomes a member of its owner's role, and acts as that role. The databa
 if the home folder is lost.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 import asyncpg
@@ -101,18 +101,14 @@ async def provision(connection: asyncpg.Connection, logins: Mapping[str, tuple[s
         rows = await connection.fetch(_PLACES, list(logins), [role for role, _ in logins.values()])
         places = [place for row in rows if not (place := _Place(**dict(row))).is_settled]
         if not user.superuser:
-            _refuse_without_rights(user, places)
+            lacking = list(dict.fromkeys(right for place in places for right in _lacking_rights(user, place)))
+            if lacking:
+                raise CannotContinue(
+                    f"The user {user.name} of --database cannot set up the services' roles and schemas. "
+                    "Let an administrator of the server run:\n  " + "\n  ".join(lacking)
+                )
         for place in places:
             await _settle(connection, user, place, logins[place.schema][1])
-
-
-def _refuse_without_rights(user: _User, places: Sequence[_Place]) -> None:
-    lacking = list(dict.fromkeys(right for place in places for right in _lacking_rights(user, place)))
-    if lacking:
-        raise CannotContinue(
-            f"The user {user.name} of --database cannot set up the services' roles and schemas. "
-            "Let an administrator of the server run:\n  " + "\n  ".join(lacking)
-        )
 
 
 def _lacking_rights(user: _User, place: _Place) -> Iterator[str]:

@@ -105,7 +105,8 @@ class OutsideWorld:
     async def others_faults(self) -> list[Fault]:
         """The active faults that do not belong to the story."""
         reports = (await self._http.read(_Faults, FAULTS)).faults
-        return [left for one in reports if not _is_ours(one.fault) and (left := _left_of(one)) is not None]
+        theirs = (one for one in reports if not str(one.fault.get("match", "")).endswith(f"@{DOMAIN}"))
+        return [left for one in theirs if (left := _left_of(one)) is not None]
 
     async def _put(self, faults: list[Fault]) -> None:
         await self._http.call("PUT", FAULTS, body=faults, attempts=3)
@@ -118,10 +119,6 @@ def _notification_of(email: Email) -> UUID | None:
     with suppress(ValueError):
         return UUID((email.message_id or "").strip("<>").partition("@")[0])
     return None
-
-
-def _is_ours(fault: Fault) -> bool:
-    return str(fault.get("match", "")).endswith(f"@{DOMAIN}")
 
 
 def _left_of(reported: _Reported) -> Fault | None:

@@ -5,7 +5,7 @@ import os
 import secrets
 import shutil
 import tempfile
-from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -139,7 +139,8 @@ async def _plan(
     home: Home, state: HomeState, urls: EngineUrls, ports: Ports, to_end: AsyncExitStack
 ) -> EnginePlan:
     """Plan the backing services: new ones, or a separate area on existing ones."""
-    free = _numbers(ports.http["gateway"] + _ENGINES)
+    first = ports.http["gateway"] + _ENGINES
+    free = filter(is_free, range(first, first + BLOCK))
     database = broker = rabbitmq = None
     if urls.database:
         database = await to_end.enter_async_context(own_database(urls.database, state.installation))
@@ -160,10 +161,6 @@ async def _plan(
         home, state, database=database, cache=urls.cache, broker=broker, port=lambda: next(free)
     )
     return replace(plan, rabbitmq=rabbitmq)
-
-
-def _numbers(start: int) -> Iterator[int]:
-    return (port for port in range(start, start + BLOCK) if is_free(port))
 
 
 def _variables(home: Home, servers: Sequence[ReceivingServer]) -> dict[str, str]:

@@ -88,11 +88,8 @@ def _chart(report: Report) -> dict[str, object]:
         "accepted": f"M{_LEFT} {_BOTTOM}L{line(report.accepted_per_second)}L{_RIGHT} {_BOTTOM}Z",
         "arrived": f"M{line(report.arrived_per_second)}",
         "ticks": [
-            {"x": across(second), "label": _clock(second)} for second in range(0, int(seconds) + 1, step)
+            {"x": across(second), "label": f"{second // 60}:{second % 60:02}"}
+            for second in range(0, int(seconds) + 1, step)
         ],
         "rows": rows,
     }
-
-
-def _clock(second: int) -> str:
-    return f"{second // 60}:{second % 60:02}"

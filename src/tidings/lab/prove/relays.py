@@ -95,7 +95,11 @@ class Relay:
             return
         self.refuses = order.do == "refuse"
         if order.do == "stop":
-            self._stop()
+            if self._server is not None:
+                self._server.close()
+                self._server = None
+            for transport in tuple(self._open):
+                transport.abort()
         elif self._server is None:
             loop = asyncio.get_running_loop()
             self._server = await loop.create_server(
@@ -109,13 +113,6 @@ class Relay:
             count, events = _events_in(email)
             self._report(Arrival(id=notification, mailboxes=mailboxes, at=time(), count=count, events=events))
         return keeps is None
-
-    def _stop(self) -> None:
-        if self._server is not None:
-            self._server.close()
-            self._server = None
-        for transport in tuple(self._open):
-            transport.abort()
 
 
 class _Conversation(asyncio.Protocol, ABC):

@@ -18,24 +18,21 @@ from tidings.lab.simulator.faults import Faults
 from tidings.lab.simulator.pages.api import page_routes
 from tidings.lab.simulator.pages.render import InboxPages
 from tidings.lab.simulator.phones import api as phones
-from tidings.lab.simulator.phones.messages import SmsJournal
+from tidings.lab.simulator.phones.messages import ReplyJournal, SmsJournal
 from tidings.lab.simulator.phones.opt_outs import OptOuts
-from tidings.lab.simulator.phones.replies import ReplyJournal
 from tidings.lab.simulator.providers.apns.server import serve_apns
 from tidings.lab.simulator.providers.aws import sns
 from tidings.lab.simulator.providers.chat.responder import ChatResponder
 from tidings.lab.simulator.providers.fcm.service_account import open_service_account
-from tidings.lab.simulator.providers.http import ApiResponder
+from tidings.lab.simulator.providers.http import ApiResponder, HttpConnection
 from tidings.lab.simulator.providers.registry import provider_memories, provider_routes
 from tidings.lab.simulator.providers.sendgrid.webhook import SendGridKey
 from tidings.lab.simulator.providers.sms import SmsResponder
 from tidings.lab.simulator.providers.smtp.server import serve_smtp
 from tidings.lab.simulator.pushes import PushJournal
 from tidings.lab.simulator.settings import SimulatorSettings
-from tidings.lab.simulator.transport import HttpConnection
 from tidings.lab.simulator.webhooks import api as webhooks
-from tidings.lab.simulator.webhooks.sender import WebhookSender
-from tidings.lab.simulator.webhooks.sms import SmsReports
+from tidings.lab.simulator.webhooks.sender import SmsReports, WebhookSender
 from tidings.lab.simulator.webhooks.storms import Storms
 
 # FCM accepts 4 KiB per message, and the API only a little more. A larger body must be a mistake.
@@ -65,7 +62,9 @@ async def run(settings: SimulatorSettings) -> None:
     Raises:
         SettingsError: the SMTP port is in use, or the key file contains something else.
     """
-    most, most_bytes, url = settings.max_messages, settings.max_megabytes * 1024 * 1024, _own_url(settings)
+    anywhere = settings.host in {"0.0.0.0", "::"}
+    url = f"http://{'127.0.0.1' if anywhere else settings.host}:{settings.port}"
+    most, most_bytes = settings.max_messages, settings.max_megabytes * 1024 * 1024
     emails = EmailJournal(max_entries=most, max_bytes=most_bytes, size=lambda stored: len(stored.raw))
     # The body of a chat message is also kept decoded, and as it is shown.
     chats = ChatJournal(max_entries=most, max_bytes=most_bytes, size=lambda stored: 3 * len(stored.body))
@@ -115,8 +114,3 @@ SERVICE = Service("simulator", SimulatorSettings, run)
 
 def main() -> None:
     run_process(SERVICE)
-
-
-def _own_url(settings: SimulatorSettings) -> str:
-    anywhere = settings.host in {"0.0.0.0", "::"}
-    return f"http://{'127.0.0.1' if anywhere else settings.host}:{settings.port}"

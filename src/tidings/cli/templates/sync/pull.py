@@ -1,6 +1,6 @@
 """`tidings templates pull`: writes the published templates to files."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 
 from tidings.cli.templates.files.content import files_of, normal_lines, same_meaning
 from tidings.cli.templates.files.faults import Faulty, FileFault
@@ -51,7 +51,8 @@ class TemplatePull:
             )
         files, existing = files_of(content), self._folder.texts(template_id)
         for name, text in files.items():
-            if not _kept(name, text, existing, alone=stands_alone(name, files)):
+            alone = stands_alone(name, files)
+            if name not in existing or not same_meaning(name, existing[name], text, alone=alone):
                 yield from self._write(f"{template_id}/{name}", text, new=name not in existing)
         for name in existing.keys() - files.keys():
             self._folder.remove(f"{template_id}/{name}")
@@ -65,7 +66,3 @@ class TemplatePull:
 def missing(only: Collection[str], server: ServerTemplates) -> list[str]:
     """The requested templates that the server has not published."""
     return sorted(set(only) - server.templates.keys())
-
-
-def _kept(name: str, text: str, existing: Mapping[str, str], *, alone: bool) -> bool:
-    return name in existing and same_meaning(name, existing[name], text, alone=alone)

@@ -13,7 +13,7 @@ from tidings.contracts.dead_letters import (
     ReplayJob,
     ReplayState,
 )
-from tidings.contracts.users import User, UserPatch
+from tidings.contracts.users import UserPatch
 from tidings.kit.ids import now
 from tidings.lab.demo.narrator import Value
 from tidings.lab.demo.outside import DOMAIN
@@ -47,7 +47,10 @@ async def mistake(stage: StoryStage) -> None:
     )
     begun = now()
     async with stage.outside.misbehaving(UNKNOWN):
-        await _order(stage, noah)
+        costs = {"number": "B-1999", "total": "18.00"}
+        his = {"user_id": str(noah.id), "variables": {"name": "Noah", "order": costs}}
+        defaults = BatchDefaults(channel=Channel.EMAIL, template_id=ORDER)
+        await stage.hand_in([his, *orders(stage, ORDERS, total="amount")], defaults)
         groups = await until(lambda: _all_dead(stage, begun), "the dead letters")
         narrator.say("Nothing is lost. Emails that cannot be sent become dead letters, grouped by cause.")
         for group in groups:
@@ -78,13 +81,6 @@ async def mistake(stage: StoryStage) -> None:
     narrator.show("template", "history of the template", stage.console(f"/templates/{ORDER}"))
     narrator.show("email", "Mia's confirmation", stage.inbox(hers))
     await narrator.pause("a question")
-
-
-async def _order(stage: StoryStage, noah: User) -> None:
-    costs = {"number": "B-1999", "total": "18.00"}
-    his = {"user_id": str(noah.id), "variables": {"name": "Noah", "order": costs}}
-    defaults = BatchDefaults(channel=Channel.EMAIL, template_id=ORDER)
-    await stage.hand_in([his, *orders(stage, ORDERS, total="amount")], defaults)
 
 
 async def _all_dead(stage: StoryStage, since: datetime) -> list[DeadLetterGroup] | None:

@@ -1,10 +1,8 @@
 """The mail server goes down and recovers."""
 
 import asyncio
-from collections.abc import Sequence
 from itertools import cycle, islice
 from typing import Final
-from uuid import UUID
 
 from tidings.contracts.batches import BatchDefaults
 from tidings.contracts.codes import Channel, Status
@@ -60,7 +58,8 @@ async def outage(stage: StoryStage) -> None:
     await stage.all_settled(ORDER, begun, len(ids), before=before, words="confirmations")
     await until(lambda: _closed(stage), "the breaker to close")
     arrivals = await stage.outside.arrivals(begun)
-    attempts = await _failed_attempts(stage, ids)
+    found = await asyncio.gather(*map(stage.tidings.notifications.read, ids))
+    attempts = [sum(step.status is Status.RETRYING for step in one.timeline) for one in found]
     times = [arrivals.get(one, []) for one in ids]
     last = max((at for one in times for at in one), default=back)
     twice, most = sum(len(one) > 1 for one in times), max(attempts)
@@ -108,8 +107,3 @@ async def _resting(stage: StoryStage) -> ProviderState | None:
 
 async def _closed(stage: StoryStage) -> bool:
     return all(one.state is BreakerState.CLOSED for one in await _providers(stage))
-
-
-async def _failed_attempts(stage: StoryStage, ids: Sequence[UUID]) -> list[int]:
-    found = await asyncio.gather(*map(stage.tidings.notifications.read, ids))
-    return [sum(step.status is Status.RETRYING for step in one.timeline) for one in found]

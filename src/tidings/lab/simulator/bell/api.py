@@ -62,7 +62,13 @@ async def create_token(settings: Settings) -> Response[bytes]:
 @routes.post("/ring")
 async def ring(data: JSONBody[Ring], settings: Settings) -> Response[bytes]:
     """Send a notification to the inbox of the same user."""
-    return await _post(settings, "/v1/notifications", _notification(data))
+    text = "You sent this from the page with the bell."
+    request: dict[str, Any] = {"request_id": str(new_id()), "to": PERSON, "channel": "inbox"}
+    content: dict[str, Any] = {"inbox": {"title": data.title, "body": text, "link": "/bell/"}}
+    if data.email:
+        content["email"] = {"subject": data.title, "text": text}
+        request["fallback"] = {"channel": "email", "after_seconds": SECONDS}
+    return await _post(settings, "/v1/notifications", {**request, "content": content})
 
 
 async def _post(settings: SimulatorSettings, path: str, body: dict[str, Any]) -> Response[bytes]:
@@ -83,16 +89,6 @@ async def _post(settings: SimulatorSettings, path: str, body: dict[str, Any]) ->
     except (aiohttp.ClientError, TimeoutError, OSError) as error:
         message = f"The gateway is not responding at {url}: {error!r}"
         raise Unavailable(message, code="gateway_unavailable") from error
-
-
-def _notification(wanted: Ring) -> dict[str, Any]:
-    text = "You sent this from the page with the bell."
-    request: dict[str, Any] = {"request_id": str(new_id()), "to": PERSON, "channel": "inbox"}
-    content: dict[str, Any] = {"inbox": {"title": wanted.title, "body": text, "link": "/bell/"}}
-    if wanted.email:
-        content["email"] = {"subject": wanted.title, "text": text}
-        request["fallback"] = {"channel": "email", "after_seconds": SECONDS}
-    return {**request, "content": content}
 
 
 def _policy(gateway: str) -> str:

@@ -2,7 +2,7 @@
 
 import asyncio
 import json
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Final, Literal
 from uuid import UUID
 
 import msgspec
@@ -11,12 +11,12 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, FromQuery, QueryParameter
 from litestar.response import Redirect
 
-from tidings.lab.simulator.chats.messages import ChatMessages
+from tidings.lab.simulator.chats.messages import ArrivedChat, ChatMessages, ChatProvider
 from tidings.lab.simulator.emails import ArrivedEmail, Emails, MailProvider, read, summarise
-from tidings.lab.simulator.pages.chats import chat_page
 from tidings.lab.simulator.pages.phones import phone_page
 from tidings.lab.simulator.pages.render import PER_PAGE, InboxPages, frame_of, source
 from tidings.lab.simulator.phones.messages import TextMessages
+from tidings.lab.simulator.providers.chat.telegram import BOT_TOKEN
 from tidings.lab.simulator.pushes import ArrivedPush, Pushes
 
 MAX_RAW_SHOWN = 256 * 1024
@@ -32,6 +32,14 @@ PROVIDERS: dict[MailProvider, str] = {
     "postmark": "Postmark",
     "mailgun": "Mailgun",
     "resend": "Resend",
+}
+
+SERVICES: Final[dict[ChatProvider, str]] = {
+    "slack": "Slack",
+    "teams": "Teams",
+    "discord": "Discord",
+    "telegram": "Telegram",
+    "webhook": "Webhook",
 }
 
 
@@ -149,3 +157,57 @@ def _words(message: dict[str, Any], field: str) -> str:
     local = message.get({"title": "headings", "body": "contents"}[field]) or {}
     places = (message.get("notification"), android, alert, {field: local.get("en")}, message)
     return next((str(place[field]) for place in places if place and place.get(field)), "")
+
+
+@get(["/chats", "/chats/{chat_id:int}"])
+async def chat_page(
+    *,
+    pages: NamedDependency[InboxPages],
+    chats: ChatMessages,
+    chat_id: FromPath[int | None] = None,
+    cursor: Cursor = None,
+    list_only: FromQuery[bool] = False,
+    addresses: FromQuery[bool] = False,
+) -> Response[str]:
+    """The list of chat messages, and the selected one, roughly in the look of its service.
+
+    A narrow window needs `addresses` to show the addresses to register.
+    """
+    page = chats.page(limit=PER_PAGE, before=cursor)
+    frame = frame_of(page, dropped=chats.dropped, selected=chat_id, cursor=cursor)
+    frame["rows"] = [_chat_row(key, stored) for key, stored in page.entries]
+    if list_only:
+        return pages.render("chat_list.html", frame)
+    stored = chats.get(chat_id) if chat_id else None
+    if chat_id and stored:
+        frame["chat"] = _chat_row(chat_id, stored) | _chat_details(stored)
+    frame |= {"bot_token": BOT_TOKEN, "addresses": addresses}
+    return pages.render("chats.html", frame, found=bool(stored or not chat_id))
+
+
+def _chat_row(chat_id: int, stored: ArrivedChat) -> dict[str, object]:
+    return {
+        "id": chat_id,
+        "received_at": stored.received_at,
+        "provider": stored.provider,
+        "service": SERVICES[stored.provider],
+        "address": stored.address,
+        "title": _chat_title(stored).partition("\n")[0][:200],
+        "discarded": stored.discarded,
+    }
+
+
+def _chat_title(stored: ArrivedChat) -> str:
+    match stored.message:
+        case {"data": {"title": str(title)}}:  # an event for a webhook, whose first text is its type
+            return title
+        case _:
+            return next((paragraph.text for paragraph in stored.display.paragraphs), "")
+
+
+def _chat_details(stored: ArrivedChat) -> dict[str, object]:
+    return {
+        "display": stored.display,
+        "signature": [(name, text) for name, text in stored.headers.items() if name.startswith("webhook-")],
+        "json": json.dumps(stored.message, indent=2, ensure_ascii=False),
+    }

@@ -11,9 +11,14 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, FromQuery
 
 from tidings.lab.simulator.pages.render import InboxPages
-from tidings.lab.simulator.phones.messages import ArrivedSms, SmsJournal, TextMessages, digits, is_number
+from tidings.lab.simulator.phones.messages import (
+    ReplyJournal,
+    SmsJournal,
+    TextMessages,
+    digits,
+    is_number,
+)
 from tidings.lab.simulator.phones.parts import SmsParts, parts_of
-from tidings.lab.simulator.phones.replies import ReplyJournal
 
 MAX_SHOWN: Final = 100
 """The number of phones, and of messages on one phone, that a page shows."""
@@ -58,7 +63,10 @@ async def phone_page(
         "dropped": messages.dropped,
         "selected": sms_id,
         "number": number,
-        "phones": [_row(key, sms) for key, sms in messages.newest_of_each_phone(MAX_SHOWN)],
+        "phones": [
+            {"id": key, "number": digits(sms.to), "text": sms.text, "received_at": sms.received_at}
+            for key, sms in messages.newest_of_each_phone(MAX_SHOWN)
+        ],
     }
     if list_only:
         return pages.render("phone_list.html", frame)
@@ -66,10 +74,6 @@ async def phone_page(
         frame |= _thread(messages, replies, number)
     page = "thread.html" if thread_only else "phones.html"
     return pages.render(page, frame, found=bool(chosen or not sms_id))
-
-
-def _row(sms_id: int, sms: ArrivedSms) -> dict[str, object]:
-    return {"id": sms_id, "number": digits(sms.to), "text": sms.text, "received_at": sms.received_at}
 
 
 def _thread(messages: SmsJournal, replies: ReplyJournal, number: str) -> dict[str, object]:

@@ -14,6 +14,7 @@ from tidings.lab.simulator.journal import Cursor, Limit
 from tidings.lab.simulator.phones.messages import (
     ArrivedSms,
     ReceivedSms,
+    ReplyJournal,
     SmsProvider,
     TextMessages,
     arrivals_of,
@@ -21,7 +22,6 @@ from tidings.lab.simulator.phones.messages import (
     read_sms,
 )
 from tidings.lab.simulator.phones.opt_outs import OptOuts
-from tidings.lab.simulator.phones.replies import ReplyJournal
 
 LONGEST_WAIT = 20.0
 

@@ -1,4 +1,4 @@
-"""Stores the text messages that phones received, from all providers."""
+"""Stores the text messages that phones received, from all providers, and the replies to them."""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -17,6 +17,20 @@ SmsProvider = Literal["sms-gateway", "twilio", "aws-sms"]
 _UUID: Final = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 OWN_NUMBER: Final = "+15005550006"
 """The number from which a provider sends if the request names no sender."""
+
+SmsOutcome = Literal["delivered", "unreachable", "unknown", "landline", "blocked", "expired"]
+
+# The last digits are those of Twilio's error code, without a zero: 30003 is an unreachable phone.
+_OUTCOMES: Final[dict[str, SmsOutcome]] = {
+    "+15005553003": "unreachable",
+    "+15005553005": "unknown",
+    "+15005553006": "landline",
+    "+15005553007": "blocked",
+    "+15005553036": "expired",
+    # https://docs.aws.amazon.com/sms-voice/latest/userguide/test-phone-numbers.html
+    "+14254147167": "blocked",
+    "+447860019067": "blocked",
+}
 
 
 class ArrivedSms(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -104,3 +118,26 @@ def is_number(sender: str) -> bool:
 def digits(number: str) -> str:
     """A number without its plus sign, which some providers leave out."""
     return number.strip(" +")
+
+
+def outcome_of(number: str) -> SmsOutcome:
+    """The outcome of an accepted message to a number in international format, with or without the plus."""
+    return _OUTCOMES.get(f"+{number.removeprefix('+')}", "delivered")
+
+
+class SmsReply(msgspec.Struct, frozen=True, kw_only=True):
+    """A text message from a phone to the sender of the message that it `answers`."""
+
+    sent_at: datetime
+    phone: str
+    text: str
+    reference: str
+    answers: ArrivedSms
+
+    @property
+    def provider(self) -> SmsProvider:
+        return self.answers.provider
+
+
+class ReplyJournal(Journal[SmsReply]):
+    """The newest replies."""

@@ -12,11 +12,11 @@ from litestar.exceptions import HTTPException
 from litestar.handlers import HTTPRouteHandler
 from litestar.types import Empty, EmptyType
 
+from tidings.kit.http.connection import BoundedConnection
 from tidings.kit.ids import now
 from tidings.lab.simulator.emails import ArrivedEmail, MailProvider
 from tidings.lab.simulator.faults import ApiFault, Faults
 from tidings.lab.simulator.journal import Journal
-from tidings.lab.simulator.transport import answer_slowly, hang_up
 
 API_KEY = "simulator-key"
 """The only valid key (or server token), for all providers except SES."""
@@ -178,15 +178,13 @@ class TakenEmail:
     tags: tuple[str, ...] = ()
 
 
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
 class ApiResponder:
     """Accepts emails for every API. `announce` is called with each accepted email and its id."""
 
-    def __init__(
-        self, emails: Journal[ArrivedEmail], faults: Faults, announce: Callable[[ArrivedEmail], None]
-    ) -> None:
-        self._emails = emails
-        self._faults = faults
-        self._announce = announce
+    emails: Journal[ArrivedEmail]
+    faults: Faults
+    announce: Callable[[ArrivedEmail], None]
 
     async def serve(
         self,
@@ -203,7 +201,7 @@ class ApiResponder:
         Raises:
             Exception: the error of the fault or of `take`.
         """
-        fault = self._faults.strike(kind, recipients, emails=[email])
+        fault = self.faults.strike(kind, recipients, emails=[email])
         return await respond(request, fault, refuse=refuse, take=take)
 
     async def serve_batch(
@@ -225,7 +223,7 @@ class ApiResponder:
 
         def strike(among: Sequence[TakenEmail | ApiError], *, singly: bool) -> F | None:
             valid = [email for email in among if isinstance(email, TakenEmail)]
-            return self._faults.strike(
+            return self.faults.strike(
                 kind,
                 [address for email in valid for address in email.recipients],
                 lambda fault: (fault.status == HTTPStatus.UNPROCESSABLE_ENTITY) == singly,
@@ -250,5 +248,37 @@ class ApiResponder:
             custom=dict(taken.custom),
             tags=taken.tags,
         )
-        self._emails.add(stored)
-        self._announce(stored)
+        self.emails.add(stored)
+        self.announce(stored)
+
+
+class HttpConnection(BoundedConnection):
+    """A connection that requests can access as `request.state.transport`.
+
+    It adds two features that ASGI lacks: disconnecting without a response, and slow responses.
+    """
+
+    def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override] # as uvicorn's own
+        """Store the transport where requests can find it."""
+        super().connection_made(transport)
+        self.app_state = {**self.app_state, "transport": transport}
+
+
+async def hang_up(request: Request[Any, Any, Any]) -> None:
+    """Close the connection of a request. Its handler's response is discarded."""
+    transport: asyncio.WriteTransport = request.state.transport
+    transport.abort()
+    # The server only notices this in the next turn of the event loop.
+    await asyncio.sleep(0)
+
+
+async def answer_slowly(request: Request[Any, Any, Any], answer: bytes, seconds: float) -> None:
+    """Write a complete HTTP response byte by byte over so many seconds, then close the connection."""
+    transport: asyncio.WriteTransport = request.state.transport
+    for byte in answer:
+        if transport.is_closing():
+            break
+        transport.write(bytes([byte]))
+        await asyncio.sleep(seconds / len(answer))
+    transport.close()
+    await asyncio.sleep(0)

@@ -3,7 +3,7 @@
 from litestar.types import ControllerRouterHandler
 
 from tidings.lab.simulator.providers import replies
-from tidings.lab.simulator.providers.apns.faults import ApnsFault
+from tidings.lab.simulator.providers.apns.server import ApnsFault
 from tidings.lab.simulator.providers.aws_sms.api import AwsSmsFault, aws_sms_routes
 from tidings.lab.simulator.providers.chat.discord import DiscordFault, discord_routes
 from tidings.lab.simulator.providers.chat.slack import SlackFault, slack_routes

@@ -11,9 +11,15 @@ from msgspec import Meta
 from tidings.kit.errors import Conflict, NotFound
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
-from tidings.lab.simulator.phones.messages import SmsProvider, TextMessages, digits, is_number
+from tidings.lab.simulator.phones.messages import (
+    ReplyJournal,
+    SmsProvider,
+    SmsReply,
+    TextMessages,
+    digits,
+    is_number,
+)
 from tidings.lab.simulator.phones.opt_outs import OptOuts
-from tidings.lab.simulator.phones.replies import ReplyJournal, SmsReply
 from tidings.lab.simulator.providers.aws.sns import Sns
 from tidings.lab.simulator.providers.aws_sms.webhook import aws_sms_reply
 from tidings.lab.simulator.providers.sms import SmsEvent, SmsResponder

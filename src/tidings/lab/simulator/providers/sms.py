@@ -8,8 +8,7 @@ from litestar import Request, Response
 from litestar.background_tasks import BackgroundTask
 
 from tidings.lab.simulator.faults import Faults, SmsFault
-from tidings.lab.simulator.phones.messages import ArrivedSms, SmsJournal, SmsProvider
-from tidings.lab.simulator.phones.outcomes import outcome_of
+from tidings.lab.simulator.phones.messages import ArrivedSms, SmsJournal, SmsProvider, outcome_of
 from tidings.lab.simulator.providers.events import EventPosting, EventTarget
 from tidings.lab.simulator.providers.http import Reply, respond
 

@@ -7,6 +7,7 @@ from datetime import datetime
 from functools import partial
 from time import perf_counter
 from typing import cast
+from uuid import uuid4
 
 import aiohttp
 import msgspec
@@ -28,6 +29,7 @@ from tidings.lab.simulator.providers.postmark.webhook import PostmarkTarget, pos
 from tidings.lab.simulator.providers.resend.webhook import ResendTarget, resend_posting
 from tidings.lab.simulator.providers.sendgrid.webhook import SendGridKey, SendGridTarget, sendgrid_posting
 from tidings.lab.simulator.providers.ses.webhook import SES_SUBJECT, SesTarget, ses_event
+from tidings.lab.simulator.providers.sms import SmsEvent
 from tidings.lab.simulator.providers.sms_gateway.webhook import SmsGatewayTarget
 from tidings.lab.simulator.providers.twilio.webhook import TwilioTarget
 
@@ -178,7 +180,10 @@ class WebhookSender:
             posting = self._posting(target, events) if target else None
             if target is None or posting is None:
                 return None
-            return await self.post(provider, target.url, posting, _sent(events), attempt=attempt)
+            sent = tuple(
+                SentEvent(str(one.id), one.kind, one.recipient, one.email.reference) for one in events
+            )
+            return await self.post(provider, target.url, posting, sent, attempt=attempt)
 
         return await self.repeat(post) and provider in self._targets
 
@@ -255,7 +260,31 @@ class WebhookSender:
                 return None
 
 
-def _sent(events: Sequence[Event]) -> tuple[SentEvent, ...]:
-    return tuple(
-        SentEvent(str(event.id), event.kind, event.recipient, event.email.reference) for event in events
-    )
+class SmsReports:
+    """Sends events of text messages through the queue of emails, in the order in which each got them."""
+
+    def __init__(self, sender: WebhookSender) -> None:
+        self._sender = sender
+
+    def receiver(self, event: SmsEvent) -> str | None:
+        """The address to which an event goes, if there is one, without the token in its query."""
+        prepared = event.prepare(self._sender.target(event.provider))
+        return prepared[0].partition("?")[0] if prepared else None
+
+    async def report(self, events: Sequence[SmsEvent]) -> None:
+        """Send these events in order, each until it is accepted or its attempts are used up."""
+        for event in events:
+            await self._sender.repeat(partial(self._post, event, str(uuid4())))
+
+    def report_later(self, events: Sequence[SmsEvent]) -> None:
+        """Do the same in the background."""
+        if events:
+            self._sender.enqueue(partial(self.report, events), events=len(events))
+
+    async def _post(self, event: SmsEvent, event_id: str, attempt: int) -> EventDelivery | None:
+        prepared = event.prepare(self._sender.target(event.provider))
+        if prepared is None:
+            return None
+        url, posting = prepared
+        sent = (SentEvent(event_id, event.kind, event.phone, event.reference),)
+        return await self._sender.post(event.provider, url, posting, sent, attempt=attempt)

@@ -113,19 +113,16 @@ class ApnsConnection(asyncio.Protocol):
             self.abort()
         elif isinstance(answer, ApnsAnswer):
             if answer.farewell:
-                self._say_farewell()
+                # After its own GOAWAY, the library would send nothing more.
+                self._last = self._h2.highest_inbound_stream_id
+                self._transport.write(GoAwayFrame(0, last_stream_id=self._last).serialize())
+                self._linger()
             self._answer(stream, answer)
         else:
             last = stream if answer is ConnectionEnd.GOAWAY_PROCESSED else self._answered
             self._h2.close_connection(last_stream_id=last)
             self._flush()
             self._linger()
-
-    def _say_farewell(self) -> None:
-        # After its own GOAWAY, the library would send nothing more.
-        self._last = self._h2.highest_inbound_stream_id
-        self._transport.write(GoAwayFrame(0, last_stream_id=self._last).serialize())
-        self._linger()
 
     def _linger(self) -> None:
         # If unread requests are left when the connection closes, the system discards data that the client has

@@ -4,19 +4,53 @@ import asyncio
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
+from typing import Annotated, Literal
 from uuid import uuid4
 
 from cryptography.hazmat.primitives.asymmetric import ec
+from msgspec import Meta
 
 from tidings.kit.settings import SettingsError
-from tidings.lab.simulator.faults import Faults
+from tidings.lab.simulator.faults import BaseFault, Faults, Status
 from tidings.lab.simulator.journal import Journal
 from tidings.lab.simulator.providers.apns.connection import ApnsAnswer, ApnsConnection, ConnectionEnd
-from tidings.lab.simulator.providers.apns.faults import ApnsFault, suffer
 from tidings.lab.simulator.providers.apns.key import open_signing_key
-from tidings.lab.simulator.providers.apns.request import ApnsPush, ApnsRejection, check, device_of
+from tidings.lab.simulator.providers.apns.request import ApnsRejection, check, device_of
 from tidings.lab.simulator.pushes import ArrivedPush
 from tidings.lab.simulator.settings import SimulatorSettings
+
+
+class ApnsFault(BaseFault, frozen=True, kw_only=True, tag_field="provider", tag="apns"):
+    """A fault of APNs. If a status has several reasons, `reason` is Apple's code.
+
+    `goaway` closes the connection, as a server does that shuts down. `unprocessed` tells the client that no
+    request was processed. `processed` says that this one was, and the push is accepted. In both cases, there
+    is no response. `graceful` responds to all requests so far, and accepts no more.
+    """
+
+    status: Status | None = None
+    reason: Annotated[str, Meta(pattern=r"^[A-Za-z]{1,60}$", examples=["ExpiredProviderToken"])] | None = None
+    retry_after: Annotated[int, Meta(ge=0, description="seconds in the header Retry-After")] | None = None
+    goaway: Literal["unprocessed", "processed", "graceful"] | None = None
+
+    def __post_init__(self) -> None:
+        self.check_effects("status", self.status, others=self.goaway is not None)
+        if self.status is None and (self.reason is not None or self.retry_after is not None):
+            raise ValueError("`reason` and `retry_after` need `status`")
+        if self.goaway and (self.status or self.drop_connection or self.drop_response):
+            raise ValueError("`goaway` excludes every other end of the request")
+
+
+async def suffer(fault: ApnsFault) -> ConnectionEnd | None:
+    """Apply the effects of a fault before the request is checked."""
+    await asyncio.sleep(fault.latency_s)
+    if fault.drop_connection:
+        return ConnectionEnd.ABORT
+    if fault.goaway == "unprocessed":
+        return ConnectionEnd.GOAWAY_UNPROCESSED
+    if fault.status is not None:
+        raise ApnsRejection(fault.status, fault.reason, retry_after=fault.retry_after)
+    return None
 
 
 @asynccontextmanager
@@ -67,16 +101,9 @@ class _Responder:
             if end is not None:
                 return end
             graceful = fault is not None and fault.goaway == "graceful"
-            apns_id = self._take(check(headers, body, self._key))
+            push = check(headers, body, self._key)
         except ApnsRejection as refused:
             return _refusal(refused, headers.get("apns-id"))
-        if fault is not None and fault.drop_response:
-            return ConnectionEnd.ABORT
-        if fault is not None and fault.goaway == "processed":
-            return ConnectionEnd.GOAWAY_PROCESSED
-        return ApnsAnswer(200, {"apns-id": apns_id}, farewell=graceful)
-
-    def _take(self, push: ApnsPush) -> str:
         apns_id = push.apns_id or str(uuid4()).upper()
         stored = ArrivedPush(
             provider="apns",
@@ -86,7 +113,11 @@ class _Responder:
             message={"headers": dict(push.headers), "payload": push.payload},
         )
         self._pushes.add(stored)
-        return apns_id
+        if fault is not None and fault.drop_response:
+            return ConnectionEnd.ABORT
+        if fault is not None and fault.goaway == "processed":
+            return ConnectionEnd.GOAWAY_PROCESSED
+        return ApnsAnswer(200, {"apns-id": apns_id}, farewell=graceful)
 
 
 def _refusal(refused: ApnsRejection, apns_id: str | None) -> ApnsAnswer:

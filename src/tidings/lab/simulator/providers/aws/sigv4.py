@@ -136,12 +136,13 @@ def _check_signed_headers(request: SignedRequest, signed: Sequence[str]) -> None
 
 
 def _signature(request: SignedRequest, signed: Sequence[str], scope: str) -> str:
+    pairs = parse_qsl(request.query, keep_blank_values=True)
     canonical = "\n".join(
         [
             request.method,
             # Every service except S3 encodes the segments of the path a second time.
             quote(request.path, safe="/-_.~"),
-            _canonical_query(request.query),
+            "&".join(f"{name}={value}" for name, value in sorted(map(_encoded, pairs))),
             *(f"{name}:{','.join(request.values(name))}" for name in signed),
             "",
             ";".join(signed),
@@ -154,11 +155,6 @@ def _signature(request: SignedRequest, signed: Sequence[str], scope: str) -> str
     for part in scope.split("/"):
         key = hmac.digest(key, part.encode(), "sha256")
     return hmac.digest(key, to_sign.encode(), "sha256").hex()
-
-
-def _canonical_query(query: str) -> str:
-    pairs = parse_qsl(query, keep_blank_values=True)
-    return "&".join(f"{name}={value}" for name, value in sorted(map(_encoded, pairs)))
 
 
 def _encoded(pair: tuple[str, str]) -> tuple[str, str]:

@@ -7,11 +7,11 @@ from typing import Any, Final
 from tidings.kit.ids import now
 from tidings.lab.simulator.phones.messages import OWN_NUMBER
 from tidings.lab.simulator.phones.opt_outs import OptOuts
-from tidings.lab.simulator.providers.aws_sms.errors import aws_sms_error
 from tidings.lab.simulator.providers.aws_sms.request import (
     NoParameters,
     OptedOutNumber,
     OptedOutNumbers,
+    aws_sms_error,
     read,
 )
 from tidings.lab.simulator.providers.aws_sms.webhook import OPT_OUT_LIST

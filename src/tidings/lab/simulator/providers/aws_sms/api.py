@@ -17,8 +17,7 @@ from tidings.lab.simulator.phones.parts import parts_of
 from tidings.lab.simulator.providers.aws.sigv4 import NotSigned, signed_body
 from tidings.lab.simulator.providers.aws.sns import Sns
 from tidings.lab.simulator.providers.aws_sms.account import answer
-from tidings.lab.simulator.providers.aws_sms.errors import AwsSmsError, aws_sms_error
-from tidings.lab.simulator.providers.aws_sms.request import SendTextMessage, read
+from tidings.lab.simulator.providers.aws_sms.request import AwsSmsError, SendTextMessage, aws_sms_error, read
 from tidings.lab.simulator.providers.aws_sms.webhook import OPT_OUT_LIST, PRICE_OF_PART, aws_sms_events
 from tidings.lab.simulator.providers.http import ApiError, json_reply, provider_api, wait_header
 from tidings.lab.simulator.providers.sms import SmsResponder

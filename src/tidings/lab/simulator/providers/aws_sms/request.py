@@ -1,14 +1,17 @@
-"""The requests of AWS End User Messaging, with the limits of the service model.
+"""The requests and exceptions of AWS End User Messaging, with the limits of the service model.
 
 https://docs.aws.amazon.com/pinpoint/latest/apireference_smsvoicev2/API_SendTextMessage.html
+https://docs.aws.amazon.com/pinpoint/latest/apireference_smsvoicev2/API_SendTextMessage.html#API_SendTextMessage_Errors
 """
 
-from typing import Annotated, Literal, TypeVar
+from collections.abc import Mapping
+from typing import Annotated, Final, Literal, TypeVar
+from uuid import uuid4
 
 import msgspec
 from msgspec import Meta
 
-from tidings.lab.simulator.providers.aws_sms.errors import aws_sms_error
+from tidings.lab.simulator.providers.http import ApiError, json_reply
 from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 
 T = TypeVar("T")
@@ -17,6 +20,26 @@ PhoneNumber = Annotated[str, Meta(max_length=20, pattern=r"^\+?[1-9][0-9]{1,18}$
 Identity = Annotated[str, Meta(max_length=256, pattern=r"^[A-Za-z0-9_:/+-]+$")]
 ContextKey = Annotated[str, Meta(max_length=100, pattern=r"^\S+$")]
 ContextValue = Annotated[str, Meta(max_length=800, pattern=r"^(?!\s)[\s\S]+(?<!\s)$")]
+
+AwsSmsError = Literal[
+    "AccessDeniedException",
+    "ConflictException",
+    "InternalServerException",
+    "ResourceNotFoundException",
+    "ServiceQuotaExceededException",
+    "ThrottlingException",
+    "ValidationException",
+]
+
+_MESSAGES: Final[dict[AwsSmsError, str]] = {
+    "AccessDeniedException": "The request was denied because you don't have sufficient permissions.",
+    "ConflictException": "Your request has conflicting operations.",
+    "InternalServerException": "The API encountered an unexpected error and couldn't complete the request.",
+    "ResourceNotFoundException": "A requested resource couldn't be found.",
+    "ServiceQuotaExceededException": "The request would cause a service quota to be exceeded.",
+    "ThrottlingException": "An error that occurred because too many requests were sent.",
+    "ValidationException": "A validation exception for a field.",
+}
 
 
 class SendTextMessage(msgspec.Struct, frozen=True, rename="pascal"):
@@ -67,3 +90,18 @@ def read(body: bytes, kind: type[T]) -> T:
         field = {"Name": error.path, "Message": error.words}
         reason = "FIELD_VALIDATION_FAILED"
         raise aws_sms_error("ValidationException", error.words, Reason=reason, Fields=[field]) from error
+
+
+def aws_sms_error(
+    name: str,
+    message: str | None = None,
+    *,
+    status: int | None = None,
+    headers: Mapping[str, str] | None = None,
+    **more: object,
+) -> ApiError:
+    """An exception by its name. `more` are its other fields, such as `Reason`."""
+    known = next((text for error, text in _MESSAGES.items() if error == name), "")
+    body = {"__type": name, "Message": message or known, **more}
+    usual = 500 if name == "InternalServerException" else 400
+    return ApiError(json_reply(status or usual, body, {"x-amzn-RequestId": str(uuid4()), **(headers or {})}))

@@ -128,10 +128,12 @@ async def send(
     body = await request.body()
     message = _read(body)
     rows = message.components if with_components else []
+    # Mentions in embeds notify no one. By default, a webhook only notifies users.
+    allowed = message.allowed_mentions.parse if message.allowed_mentions else ["users"]
     display = Display(
         list(_paragraphs(message)),
         [ChatLink(button.label, button.url) for row in rows for button in row.components],
-        _mentions(message),
+        [found[0] for found in _MENTION.finditer(message.content or "") if found.lastgroup in allowed],
     )
     if not display.paragraphs and not display.buttons:
         raise _error(400, 50006, "Cannot send an empty message")
@@ -170,12 +172,6 @@ def _paragraphs(message: _Message) -> Iterator[Paragraph]:
             yield Paragraph([Piece(title.text, "link", embed.url)], is_heading=True) if embed.url else title
         if embed.description:
             yield Paragraph(read_markup(embed.description, _MARKUP))
-
-
-def _mentions(message: _Message) -> list[str]:
-    # Mentions in embeds notify no one. By default, a webhook only notifies users.
-    allowed = message.allowed_mentions.parse if message.allowed_mentions else ["users"]
-    return [found[0] for found in _MENTION.finditer(message.content or "") if found.lastgroup in allowed]
 
 
 def _created(message_id: int, webhook_id: str, message: _Message, display: Display) -> dict[str, object]:

@@ -124,7 +124,14 @@ async def send(
     """Send a message, given as JSON or as a form. `bot` is the word `bot` and the token."""
     _check_token(bot)
     body = await _as_json(request)
-    message = _read(body)
+    try:
+        message = read_json(body, _Message)
+    except UnreadableBody as error:
+        raise _error(400, "can't parse JSON object") from error
+    except MisshapenBody as error:
+        raise _error(400, f"can't parse {error}") from error
+    if not _CHAT_ID.fullmatch(str(message.chat_id)):
+        raise _error(400, "chat not found" if message.chat_id else "chat_id is empty")
     chat, paragraph = str(message.chat_id), Paragraph(list(_pieces(message)))
     if not paragraph.text.strip():
         raise _error(400, "message text is empty")
@@ -175,18 +182,6 @@ async def _as_json(request: Request[Any, Any, Any]) -> bytes:
     nested = {"entities", "reply_markup", "link_preview_options"}
     fields = parse_qsl(body.decode("utf-8", "replace"))
     return msgspec.json.encode({name: msgspec.Raw(text) if name in nested else text for name, text in fields})
-
-
-def _read(body: bytes) -> _Message:
-    try:
-        message = read_json(body, _Message)
-    except UnreadableBody as error:
-        raise _error(400, "can't parse JSON object") from error
-    except MisshapenBody as error:
-        raise _error(400, f"can't parse {error}") from error
-    if not _CHAT_ID.fullmatch(str(message.chat_id)):
-        raise _error(400, "chat not found" if message.chat_id else "chat_id is empty")
-    return message
 
 
 def _pieces(message: _Message) -> Iterator[Piece]:

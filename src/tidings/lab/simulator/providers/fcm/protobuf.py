@@ -102,7 +102,10 @@ def message(type_name: str, /, **fields: Check) -> Check:
         for name, entry in value.items():
             known = fields.get(snake_case(name))
             if known is None:
-                yield _unknown(path, name)
+                place = f" at '{path}'" if path else ""
+                yield FieldViolation(
+                    path, f'Invalid JSON payload received. Unknown name "{name}"{place}: Cannot find field.'
+                )
             elif entry is not None:
                 yield from known(f"{path}.{snake_case(name)}" if path else snake_case(name), entry)
 
@@ -116,10 +119,3 @@ def _invalid(path: str, kind: str, value: object) -> FieldViolation:
 def _illegal(path: str, kind: str, text: str) -> FieldViolation:
     field = path.rpartition(".")[2]
     return FieldViolation(path, f"Invalid value at '{path}' ({kind}), Field '{field}', {text}")
-
-
-def _unknown(path: str, name: str) -> FieldViolation:
-    place = f" at '{path}'" if path else ""
-    return FieldViolation(
-        path, f'Invalid JSON payload received. Unknown name "{name}"{place}: Cannot find field.'
-    )

@@ -147,8 +147,12 @@ def read_request(body: bytes) -> FcmRequest:
     asked = _present(sent)
     fields = _present(asked.get("message") or {})
     kind, target = _target(fields)
-    _check_data(fields)
-    _check_ttl(fields)
+    for index, key in enumerate(fields.get("data", {})):
+        if _RESERVED_KEY.fullmatch(key):
+            raise invalid_message(f"message.data[{index}].key", f"Invalid data payload key: {key}")
+    ttl = _present(fields.get("android", {})).get("ttl", "0s")
+    if not 0 <= float(ttl.removesuffix("s")) <= MAX_TTL_SECONDS:
+        raise invalid_message("message.android.ttl", "TTL must be between 0 and 2419200 seconds")
     _check_size(fields, MAX_PAYLOAD_BYTES if kind == "token" else MAX_TOPIC_PAYLOAD_BYTES)
     return FcmRequest(
         message=sent["message"], kind=kind, target=target, validate_only=bool(asked.get("validate_only"))
@@ -173,18 +177,6 @@ def _target(fields: dict[str, Any]) -> tuple[str, str]:
 def _two_targets(second: str) -> ApiError:
     text = f"Invalid value at 'message' (oneof), oneof field 'target' is already set. Cannot set '{second}'"
     return malformed([FieldViolation("message", text)])
-
-
-def _check_data(fields: dict[str, Any]) -> None:
-    for index, key in enumerate(fields.get("data", {})):
-        if _RESERVED_KEY.fullmatch(key):
-            raise invalid_message(f"message.data[{index}].key", f"Invalid data payload key: {key}")
-
-
-def _check_ttl(fields: dict[str, Any]) -> None:
-    ttl = _present(fields.get("android", {})).get("ttl", "0s")
-    if not 0 <= float(ttl.removesuffix("s")) <= MAX_TTL_SECONDS:
-        raise invalid_message("message.android.ttl", "TTL must be between 0 and 2419200 seconds")
 
 
 def _check_size(fields: dict[str, Any], limit: int) -> None:

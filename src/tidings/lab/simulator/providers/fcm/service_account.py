@@ -54,30 +54,18 @@ def open_service_account(path: Path, *, token_uri: str) -> ServiceAccount:
         SettingsError: the simulator did not create this file, and will not change it.
     """
     if not path.exists():
-        account = _new_account(token_uri)
+        key = rsa.generate_private_key(public_exponent=65537, key_size=KEY_BITS)
+        pem = key.private_bytes(
+            serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+        )
+        account = ServiceAccount(
+            private_key_id=secrets.token_hex(20),
+            private_key=pem.decode(),
+            client_id=str(secrets.randbelow(10**21)),
+            token_uri=token_uri,
+        )
         _write(path, account)
         return account
-    account = _read(path)
-    if account.token_uri != token_uri:
-        account = msgspec.structs.replace(account, token_uri=token_uri)
-        _write(path, account)
-    return account
-
-
-def _new_account(token_uri: str) -> ServiceAccount:
-    key = rsa.generate_private_key(public_exponent=65537, key_size=KEY_BITS)
-    pem = key.private_bytes(
-        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
-    )
-    return ServiceAccount(
-        private_key_id=secrets.token_hex(20),
-        private_key=pem.decode(),
-        client_id=str(secrets.randbelow(10**21)),
-        token_uri=token_uri,
-    )
-
-
-def _read(path: Path) -> ServiceAccount:
     try:
         account = msgspec.json.decode(path.read_bytes(), type=ServiceAccount)
         account.key()
@@ -85,6 +73,9 @@ def _read(path: Path) -> ServiceAccount:
         raise _foreign(path, str(error)) from error
     if account.client_email != CLIENT_EMAIL:
         raise _foreign(path, f"it belongs to {account.client_email}")
+    if account.token_uri != token_uri:
+        account = msgspec.structs.replace(account, token_uri=token_uri)
+        _write(path, account)
     return account
 
 

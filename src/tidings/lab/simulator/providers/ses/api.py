@@ -39,7 +39,7 @@ from tidings.lab.simulator.providers.requests import (
     read_json,
     read_mailboxes,
 )
-from tidings.lab.simulator.providers.ses.request import Raw, SesContent, SesHeader, SesRequest, Simple
+from tidings.lab.simulator.providers.ses.request import Raw, SesContent, SesRequest, Simple
 
 MAX_BYTES = 40 * 1024 * 1024
 MAX_BODY_BYTES = MAX_BYTES // 3 * 4 + 1024 * 1024
@@ -211,7 +211,11 @@ def _simple(asked: SesRequest, content: Simple, message_id: str) -> tuple[tuple[
         raise _bad("Missing required parameter FromEmailAddress.")
     if content.body.text is None and content.body.html is None:
         raise _bad("The message body must have Text or Html.")
-    _check_headers(content.headers)
+    if len(content.headers) > MAX_HEADERS:
+        raise _bad(f"There can be {MAX_HEADERS} headers at most.")
+    for header in content.headers:
+        if not HEADER_NAME.fullmatch(header.name) or len(header.value) > MAX_HEADER_VALUE:
+            raise _bad(f"Invalid header <{header.name}>.")
     [sender, *others] = _mailboxes([asked.from_email_address])
     if others:
         raise _bad("There can be only one sender.")
@@ -231,14 +235,6 @@ def _simple(asked: SesRequest, content: Simple, message_id: str) -> tuple[tuple[
         ],
     )
     return mail.recipients, compose(mail, f"<{message_id}@email.amazonses.com>")
-
-
-def _check_headers(headers: list[SesHeader]) -> None:
-    if len(headers) > MAX_HEADERS:
-        raise _bad(f"There can be {MAX_HEADERS} headers at most.")
-    for header in headers:
-        if not HEADER_NAME.fullmatch(header.name) or len(header.value) > MAX_HEADER_VALUE:
-            raise _bad(f"Invalid header <{header.name}>.")
 
 
 def _mailboxes(texts: list[str]) -> list[Mailbox]:

@@ -11,8 +11,7 @@ from msgspec import Meta
 
 from tidings.kit.ids import now
 from tidings.lab.simulator.faults import SmsFault
-from tidings.lab.simulator.phones.messages import OWN_NUMBER, ArrivedSms
-from tidings.lab.simulator.phones.outcomes import outcome_of
+from tidings.lab.simulator.phones.messages import OWN_NUMBER, ArrivedSms, outcome_of
 from tidings.lab.simulator.phones.parts import parts_of
 from tidings.lab.simulator.providers.events import EventPosting, EventTarget
 from tidings.lab.simulator.providers.http import (
@@ -104,7 +103,9 @@ async def send(
         request,
         SmsGatewayFault,
         sms,
-        refuse=lambda fault, status: _fault_error(request, fault, status),
+        refuse=lambda fault, status: _error(
+            request, fault.error or phrase(status), status=status, retry_after=fault.retry_after
+        ),
         take=lambda: _accepted(request, sms),
         events=lambda: [event],
     )
@@ -145,10 +146,6 @@ def _error(
     if _wants_text(request):
         return ApiError(Reply(status, f"ERROR {message}\n".encode(), headers, "text/plain"))
     return ApiError(json_reply(status, {"status": "error", "error": message}, headers))
-
-
-def _fault_error(request: Request[Any, Any, Any], fault: SmsGatewayFault, status: int) -> ApiError:
-    return _error(request, fault.error or phrase(status), status=status, retry_after=fault.retry_after)
 
 
 def _refusal(status: int, text: str) -> ApiError:

@@ -3,8 +3,7 @@
 from collections.abc import Mapping
 from urllib.parse import urlencode
 
-from tidings.lab.simulator.phones.outcomes import SmsOutcome
-from tidings.lab.simulator.phones.replies import SmsReply
+from tidings.lab.simulator.phones.messages import SmsOutcome, SmsReply
 from tidings.lab.simulator.providers.events import EventPosting, EventTarget, json_posting
 from tidings.lab.simulator.providers.sms import SmsEvent
 

@@ -1,18 +1,190 @@
-"""The SMTP server. It accepts every email immediately, unless there is a fault."""
+"""The SMTP server, with aiosmtpd. It accepts every email immediately, unless there is a fault."""
+
+# ruff: noqa: N802 - aiosmtpd finds what answers a command by its name
 
 import asyncio
 import logging
 import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from typing import Any
 
+from aiosmtpd.smtp import MISSING, SMTP, AuthResult, Envelope, Session, TLSSetupException
+
+from tidings.kit.ids import now
 from tidings.kit.settings import SettingsError
 from tidings.lab.simulator.emails import ArrivedEmail
 from tidings.lab.simulator.faults import Faults
 from tidings.lab.simulator.journal import Journal
 from tidings.lab.simulator.providers.smtp.certificates import open_certificates
-from tidings.lab.simulator.providers.smtp.connection import SmtpCommands, SmtpConnection
+from tidings.lab.simulator.providers.smtp.faults import SmtpStage, fault_at, hang_up, say_and_hang_up, suffer
+from tidings.lab.simulator.providers.smtp.login import check_password, check_xoauth2
 from tidings.lab.simulator.settings import SimulatorSettings
+
+HOSTNAME = "simulator.tidings.test"
+IDENT = "Tidings simulator"
+MAX_MESSAGE_BYTES = 25 * 1024 * 1024
+IDLE_SECONDS = 900.0
+
+
+class SmtpCommands:
+    """The methods that aiosmtpd calls for each command. It defines their names."""
+
+    def __init__(self, emails: Journal[ArrivedEmail], faults: Faults) -> None:
+        self._emails = emails
+        self._faults = faults
+        self.connections: dict[SMTP, None] = {}
+        """The open connections, oldest first."""
+
+    async def refusal(self, server: SMTP, stage: SmtpStage, usual: str, *recipients: str) -> str | None:
+        """The reply of an active fault, or the usual one. This may also never return."""
+        fault = fault_at(self._faults, stage, recipients, older=self._older(server))
+        if fault is None:
+            return None
+        refusal = await suffer(server, fault)
+        if fault.drop_after:
+            await say_and_hang_up(server, refusal or usual)
+        return refusal
+
+    async def handle_EHLO(
+        self, server: SMTP, session: Session, _envelope: Envelope, hostname: str, usual: list[str]
+    ) -> list[str]:
+        """Offer the features of aiosmtpd."""
+        # aiosmtpd reads commands from a buffer, one by one. PIPELINING needs nothing else.
+        offer = [*usual[:-1], "250-PIPELINING", usual[-1]]
+        refusal = await self.refusal(server, "ehlo", "\r\n".join(offer))
+        if refusal:
+            return [refusal]
+        session.host_name = hostname
+        return offer
+
+    async def handle_AUTH(
+        self, server: SMTP, _session: Session, _envelope: Envelope, _args: list[str]
+    ) -> Any:  # noqa: ANN401 - aiosmtpd's own mark for "go on"
+        """Reject every login if a fault says so. Otherwise the mechanism decides."""
+        return await self.refusal(server, "auth", "235 2.7.0 Authentication successful") or MISSING
+
+    async def auth_XOAUTH2(self, server: SMTP, args: list[str]) -> AuthResult:
+        """Add a mechanism that aiosmtpd does not have."""
+        return await check_xoauth2(server, args)
+
+    async def handle_MAIL(
+        self, server: SMTP, _session: Session, envelope: Envelope, address: str, options: list[str]
+    ) -> str:
+        usual = "250 2.1.0 Ok"
+        refusal = await self.refusal(server, "mail", usual)
+        if refusal:
+            return refusal
+        envelope.mail_from = address
+        envelope.mail_options.extend(options)
+        return usual
+
+    async def handle_RCPT(
+        self, server: SMTP, _session: Session, envelope: Envelope, address: str, _options: list[str]
+    ) -> str:
+        usual = "250 2.1.5 Ok"
+        refusal = await self.refusal(server, "rcpt", usual, address)
+        if refusal:
+            return refusal
+        envelope.rcpt_tos.append(address)
+        return usual
+
+    async def handle_DATA(self, server: SMTP, _session: Session, envelope: Envelope) -> str:
+        """Accept the email. Headers in UTF-8 must be announced with SMTPUTF8 (RFC 6531, section 3.6)."""
+        head = _stored(envelope).raw.partition(b"\r\n\r\n")[0]
+        if _is_international(head) and not envelope.smtp_utf8:
+            return "554 5.6.9 The headers hold UTF-8, and MAIL came without SMTPUTF8"
+        fault = fault_at(self._faults, "data", envelope.rcpt_tos, older=self._older(server), email=head)
+        refusal = await suffer(server, fault) if fault else None
+        if refusal is None:
+            answer = f"250 2.0.0 Ok: queued as {self._emails.add(_stored(envelope))}"
+        else:
+            answer = refusal
+        if fault and fault.drop_response:
+            await hang_up(server)
+        if fault and fault.drop_after:
+            await say_and_hang_up(server, answer)
+        return answer
+
+    async def handle_RSET(self, server: SMTP, _session: Session, _envelope: Envelope) -> str:
+        """Confirm the command. The envelope has already been reset."""
+        usual = "250 2.0.0 Ok"
+        return await self.refusal(server, "rset", usual) or usual
+
+    async def handle_QUIT(self, server: SMTP, _session: Session, _envelope: Envelope) -> str:
+        usual = "221 2.0.0 Bye"
+        return await self.refusal(server, "quit", usual) or usual
+
+    def _older(self, server: SMTP) -> int:
+        """The number of connections that were open before this one."""
+        return next((at for at, one in enumerate(self.connections) if one is server), 0)
+
+    async def handle_exception(self, error: Exception) -> str:
+        """Ignore clients that reject the certificate during the handshake. aiosmtpd logs other errors."""
+        if isinstance(error, TLSSetupException):
+            return ""
+        raise error
+
+
+class SmtpConnection(SMTP):
+    """One connection. With a `starttls` context it offers STARTTLS."""
+
+    def __init__(self, handler: SmtpCommands, starttls: ssl.SSLContext | None) -> None:
+        super().__init__(
+            handler,
+            data_size_limit=MAX_MESSAGE_BYTES,
+            enable_SMTPUTF8=True,
+            hostname=HOSTNAME,
+            ident=IDENT,
+            timeout=IDLE_SECONDS,
+            tls_context=starttls,
+            auth_require_tls=False,
+            authenticator=check_password,
+            loop=asyncio.get_running_loop(),
+        )
+        self._handler = handler
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Store the connection, to close it with the server. After STARTTLS, this is called again."""
+        super().connection_made(transport)
+        self._handler.connections[self] = None
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self._handler.connections.pop(self, None)
+        super().connection_lost(error)
+
+    async def smtp_STARTTLS(self, arg: str) -> None:
+        """Encrypt the connection, unless a fault prevents it."""
+        refusal = await self._handler.refusal(self, "starttls", "220 Ready to start TLS")
+        await (self.push(refusal) if refusal else super().smtp_STARTTLS(arg))
+
+    async def smtp_DATA(self, arg: str) -> None:
+        """Read an email, unless a fault prevents it."""
+        recipients = self.envelope.rcpt_tos if self.envelope else []
+        go_on = "354 End data with <CR><LF>.<CR><LF>"
+        refusal = await self._handler.refusal(self, "data_start", go_on, *recipients) if recipients else None
+        await (self.push(refusal) if refusal else super().smtp_DATA(arg))
+
+    async def _handle_client(self) -> None:
+        refusal = await self._handler.refusal(self, "connect", f"220 {HOSTNAME} {IDENT}")
+        if refusal:
+            await say_and_hang_up(self, refusal)
+        await super()._handle_client()
+
+
+def _is_international(head: bytes) -> bool:
+    """Whether headers contain UTF-8. Other bytes beyond ASCII are only malformed, and accepted unchanged."""
+    try:
+        return not head.decode().isascii()
+    except UnicodeDecodeError:
+        return False
+
+
+def _stored(envelope: Envelope) -> ArrivedEmail:
+    content = envelope.content
+    raw = content if isinstance(content, bytes) else (content or "").encode()
+    sender = "" if envelope.mail_from in {None, "<>"} else str(envelope.mail_from)
+    return ArrivedEmail(now(), sender, tuple(envelope.rcpt_tos), raw)
 
 
 @asynccontextmanager

@@ -29,13 +29,13 @@ from tidings.lab.simulator.providers.http import (
 )
 from tidings.lab.simulator.providers.sms import SmsEvent, SmsResponder
 from tidings.lab.simulator.providers.twilio.errors import CODES, magic_error, status_of, twilio_error
-from tidings.lab.simulator.providers.twilio.listing import page_of
 from tidings.lab.simulator.providers.twilio.messages import (
     ACCOUNT_SID,
     VERSION,
     TwilioMessage,
     TwilioMessages,
     new_sid,
+    page_of,
 )
 from tidings.lab.simulator.providers.twilio.webhook import signed, status_fields, statuses_after
 
@@ -120,10 +120,19 @@ async def create(
         twilio_messages.add(message)
         return json_reply(201, message.resource())
 
+    custom = {"StatusCallback": asked.status_callback, "MessagingServiceSid": asked.messaging_service_sid}
     return await sms_responder.serve(
         request,
         TwilioFault,
-        _sms(message, asked),
+        ArrivedSms(
+            received_at=message.created_at,
+            provider="twilio",
+            sender=message.sender,
+            to=message.to,
+            text=message.body,
+            reference=message.sid,
+            custom={name: value for name, value in custom.items() if value},
+        ),
         refuse=_fault_error,
         take=take,
         events=lambda: list(_events(message, asked.status_callback, is_blocked=is_blocked)),
@@ -171,19 +180,6 @@ async def account(request: Request[Any, Any, Any], file: FromPath[str]) -> dict[
         "owner_account_sid": ACCOUNT_SID,
         "uri": f"/{VERSION}/Accounts/{ACCOUNT_SID}.json",
     }
-
-
-def _sms(message: TwilioMessage, asked: TwilioRequest) -> ArrivedSms:
-    custom = {"StatusCallback": asked.status_callback, "MessagingServiceSid": asked.messaging_service_sid}
-    return ArrivedSms(
-        received_at=message.created_at,
-        provider="twilio",
-        sender=message.sender,
-        to=message.to,
-        text=message.body,
-        reference=message.sid,
-        custom={name: value for name, value in custom.items() if value},
-    )
 
 
 def _events(message: TwilioMessage, callback: str, *, is_blocked: bool) -> Iterator[SmsEvent]:

@@ -6,7 +6,7 @@ https://www.twilio.com/docs/api/errors, the format: https://www.twilio.com/docs/
 from collections.abc import Mapping
 from typing import Final
 
-from tidings.lab.simulator.phones.outcomes import SmsOutcome
+from tidings.lab.simulator.phones.messages import SmsOutcome
 from tidings.lab.simulator.providers.http import ApiError, json_reply, phrase
 
 _ERRORS: Final[dict[int, tuple[int, str]]] = {

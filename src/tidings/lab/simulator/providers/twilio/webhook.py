@@ -12,10 +12,9 @@ from urllib.parse import urlencode
 from uuid import uuid4
 
 from tidings.kit.ids import now
+from tidings.lab.simulator.phones.messages import SmsReply, outcome_of
 from tidings.lab.simulator.phones.opt_outs import OptOuts
-from tidings.lab.simulator.phones.outcomes import outcome_of
 from tidings.lab.simulator.phones.parts import parts_of
-from tidings.lab.simulator.phones.replies import SmsReply
 from tidings.lab.simulator.providers.events import EventPosting, EventTarget
 from tidings.lab.simulator.providers.http import API_KEY
 from tidings.lab.simulator.providers.sms import SmsEvent

@@ -71,7 +71,11 @@ async def push(
     endpoint = str(request.url)
     origin = "{0.scheme}://{0.netloc}".format(urlsplit(endpoint))
     headers = request.headers
-    browser = _browser(name, subscriptions)
+    if not subscriptions.is_known(name):
+        raise _error(HTTPStatus.NOT_FOUND, _BAD_SUBSCRIPTION, "Request did not validate invalid token")
+    browser = subscriptions.get(name)
+    if browser is None:
+        raise _error(HTTPStatus.GONE, _GONE, "No such subscription")
     key = _check_vapid(headers.get("authorization", ""), origin)
     if browser.application_server_key not in {None, key}:
         raise _error(HTTPStatus.FORBIDDEN, _UNIDENTIFIED, "VAPID public key mismatch")
@@ -96,15 +100,6 @@ async def push(
         return Reply(201, b"", {"Location": f"{origin}/webpush/m/{message_id}", "TTL": str(ttl)})
 
     return await responder.serve(request, WebPushFault, [endpoint], refuse=_fault_error, take=take)
-
-
-def _browser(name: str, subscriptions: Browsers) -> Browser:
-    if not subscriptions.is_known(name):
-        raise _error(HTTPStatus.NOT_FOUND, _BAD_SUBSCRIPTION, "Request did not validate invalid token")
-    browser = subscriptions.get(name)
-    if browser is None:
-        raise _error(HTTPStatus.GONE, _GONE, "No such subscription")
-    return browser
 
 
 def _check_headers(headers: Mapping[str, str]) -> int:
