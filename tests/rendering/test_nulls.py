@@ -37,6 +37,7 @@ Make = Callable[..., CompiledTemplate]
         ("{{ l|select('lt', 0)|join }}", {"l": [None, -1, 1]}, "-1"),
         ("{{ l|reject('none')|join }}{{ l|select('ne', none)|join }}", {"l": [None, "a"]}, "aa"),
         ("{{ n if n not in [none, ''] }}.", {"n": None}, "."),
+        ("{{ 'vip' in n }} {{ 1 not in n }} {{ t in n }}", {"n": None, "t": "a"}, "False True False"),
         ("{{ l|min }} {{ l|sort|last }}", {"l": ["10", None, "9"]}, "9 10"),
         ("{{ n|default(none) }}.", {"n": None}, "."),
         ("{{ n if n else '' }}.", {"n": None}, "."),
@@ -222,3 +223,19 @@ def test_shortened_null_is_empty(make_email: Make) -> None:
     """`truncate` and `wordwrap` print nothing for null."""
     template = make_email("a{{ o.n|truncate(length=9) }}{{ o.n|wordwrap }}")
     assert Renderer().render(RenderedEmail, template, {"o": {"n": None}}).subject == "a"
+
+
+@pytest.mark.parametrize("order", [{}, {"note": None}])
+@pytest.mark.parametrize(
+    "source", ["?token={{ o.token|urlencode }}", "{{ o['a b']|urlencode }}", "{{ 'a' in o.token }}"]
+)
+def test_missing_field_does_not_count_as_empty(make_email: Make, source: str, order: dict[str, None]) -> None:
+    """No link is sent without its value, and a misspelt list is an error."""
+    with pytest.raises(RenderError, match="undefined"):
+        Renderer().render(RenderedEmail, make_email(source), {"o": order})
+
+
+def test_missing_field_in_a_link_takes_its_default(make_email: Make) -> None:
+    """A default works before and after `urlencode`."""
+    template = make_email("{{ o.a|urlencode|default('x') }} {{ o.a|default('&')|urlencode }}")
+    assert Renderer().render(RenderedEmail, template, {"o": {}}).subject == "x %26"

@@ -191,7 +191,7 @@ def _operate(left: Any, right: Any, sign: str, place: str = "", *, quoted: bool 
     if sign in ORDER and (is_null(left) or is_null(right)):
         return False
     if sign == "in":
-        right = for_use(right, "in")
+        right = [] if is_null(right) else for_use(right, "in")
         return _is_among(left, right) or _by_engine(for_use(left, "is"), right, sign, place)
     if _is_carrier(left) or _is_carrier(right):
         left, right = _beside(left, sign, right, quoted=quoted), _beside(right, sign, left, quoted=quoted)

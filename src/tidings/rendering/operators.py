@@ -202,6 +202,8 @@ class TagParser:
         ]
         if sign == "in" and self._has_carriers:  # the list may have carriers
             inputs.append(f"{left.closed()} is defined")
+        if sign == "in":
+            inputs += conditions(right, "none")
         if sign == "**" or "other" in kinds or (sign in _COMPARISONS and "text" in kinds):
             return inputs
         if sign == "in":  # the list may have the number as a text
@@ -321,7 +323,7 @@ class TagParser:
 
     def _filter(self, node: Node, before: str, name: str, written: str) -> Node:
         arguments = self._of_filter(node, name) if self._peek() == "(" else []
-        listed = joined(arguments)
+        listed, given = joined(arguments), node.code
         if name not in _OWN:
             node = self._used(node, name, _DEEPEST if name in _OF_ALL else 0)
         node = self._with_items(node, name, arguments)
@@ -333,6 +335,9 @@ class TagParser:
         elif name in AGGREGATES and len(code) < LONGEST:
             own = f"{code}|{PREFIX}{name}{listed} if {code}|{PREFIX}in_{name}{listed}"
             code = f" ({own} else {code}{before}{written}{listed})"
+        elif name == "urlencode" and PATH.fullmatch(re.sub(STRING, "", given)):
+            # The engine would encode a missing value as an empty text.
+            code = f" ({code}{before}{written}{listed} if {given} is defined else {given})"
         else:
             code += before + written + listed
         kind: Kind = "number" if name in {"length", "count", "int", "float"} else "unknown"
