@@ -149,3 +149,12 @@ def test_unknown_user_of_large_providers_is_hard(text: str, stage: str) -> None:
     """Some of them look up the mailbox only after the body, or use a general code."""
     explanation = f"{text} (in reply to {stage} command)"
     assert verdict_of(text, BLAMELESS, explanation=explanation, address="ada@example.com") is DEAD
+
+
+@pytest.mark.parametrize(
+    "words",
+    ["Recipient is not authorized to accept external mail", "This user cannot receive email from outside"],
+)
+def test_mailbox_for_colleagues_exists(words):
+    """A mailbox that rejects external senders is not blamed, even with the code of an unknown one."""
+    assert cause_of(f"550 5.1.1 {words}") is Cause.RESTRICTED

@@ -99,6 +99,7 @@ _PHRASES: Final = (
         _wording(
             r"not authenticated (?:by organi[sz]ation|for (?:group|mailbox|public folder))",
             r"allowed senders list|mailing list expansion prohibited|recipient preferences",
+            r"(?:accept|receive) (?:\w+ ){0,3}(?:external|outside)\b",
         ),
     ),
     (
