@@ -164,6 +164,19 @@ async def test_hidden_rows_and_zeros_of_a_format(users):
     assert ["column B" in one for one in result["warnings"]] == [False, True]
 
 
+async def test_rounded_numbers_of_a_sheet(users):
+    """Numbers with more than 15 digits are counted. Shorter ones and texts lose nothing."""
+    content = BytesIO()
+    with Workbook(content, {"in_memory": True}) as workbook:
+        sheet = workbook.add_worksheet()
+        sheet.write_row("A1", ["email", "attributes.card_id"])
+        for row, card in enumerate([10**15 - 1, 10**15 + 1, 10**18 + 1, "1234567890123456"], 1):
+            sheet.write_row(row, 0, [fresh_address(), card])
+    result = await tried_and_imported(users, content.getvalue(), kind=XLSX)
+    assert (result["created"], result["adjustments"]) == (4, {"shortened_cells": 2})
+    assert "more than 15 digits" in result["warnings"][0]
+
+
 @pytest.mark.parametrize("query", [{}, {"sheet": "People"}])
 async def test_other_sheets_and_hidden_columns(users, query):
     """A sheet that is not read and a hidden column cause warnings, unless they are empty."""

@@ -157,6 +157,16 @@ def _adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple[Impo
             "without the zeros. To keep the zeros, save the sheet as “CSV UTF-8”"
         )
         yield note(Adjustment.SHORTENED_CELLS, number, message), count
+    if rounded := [number for number, row in enumerate(rows, 1) for cell in row if _is_rounded(cell)]:
+        message = (
+            "Numbers with more than 15 digits are rounded, as in 1.23456789012346E+15. To keep all digits, "
+            "format their column as text, and enter them again"
+        )
+        yield note(Adjustment.SHORTENED_CELLS, rounded[0], message), len(rounded)
+
+
+def _is_rounded(cell: object) -> bool:
+    return isinstance(cell, (int, float)) and abs(cell) >= _EXACT
 
 
 def _fill_errors(rows: list[list[object]], errors: list[tuple[int, int, str]]) -> None:
@@ -221,7 +231,7 @@ def _text(cell: object) -> str:
     match cell:
         case bool():
             return "true" if cell else "false"
-        case int() | float() if abs(cell) >= _EXACT:
+        case int() | float() if _is_rounded(cell):
             return f"{cell:.14E}"
         case float():
             return f"{cell:.15g}"
