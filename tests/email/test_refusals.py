@@ -158,3 +158,8 @@ def test_unknown_user_of_large_providers_is_hard(text: str, stage: str) -> None:
 def test_mailbox_for_colleagues_exists(words):
     """A mailbox that rejects external senders is not blamed, even with the code of an unknown one."""
     assert cause_of(f"550 5.1.1 {words}") is Cause.RESTRICTED
+
+
+def test_closed_relay_is_not_about_the_mailbox():
+    """A server that does not relay to external domains rejects our account."""
+    assert cause_of("554 Relay access denied: we do not accept mail for external domains") is Cause.ACCOUNT

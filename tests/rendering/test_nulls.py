@@ -227,7 +227,13 @@ def test_shortened_null_is_empty(make_email: Make) -> None:
 
 @pytest.mark.parametrize("order", [{}, {"note": None}])
 @pytest.mark.parametrize(
-    "source", ["?token={{ o.token|urlencode }}", "{{ o['a b']|urlencode }}", "{{ 'a' in o.token }}"]
+    "source",
+    [
+        "?token={{ o.token|urlencode }}",
+        "{{ o['a b']|urlencode }}",
+        "{% set key = 'a' %}{{ o[key]|urlencode }}",
+        "{{ 'a' in o.token }}",
+    ],
 )
 def test_missing_field_does_not_count_as_empty(make_email: Make, source: str, order: dict[str, None]) -> None:
     """No link is sent without its value, and a misspelt list is an error."""

@@ -64,6 +64,8 @@ def test_styles_separate_mark_and_hide_figures(page, style, text):
         ("<style>.a{display:none}.a[open]{display:block}</style><b class='{{ \"a\" }}' open>2</b>", "2"),
         ("<font size=5>19</font><font size=2>99</font> <small>2<small>15</small></small>", "19 99 2 15"),
         ("<style>b[class=x]{display:block!important}</style>2<b style='display:none'>15</b>", "2"),
+        ("<font face=Arial>2<font color=red>15</font></font>", "215"),
+        ("<p style='font-size:1rem'>2<b style='font-size:1rem'>15</b></p>", "215"),
         ("2<img src='spacer.gif'>15", "2 15"),
         ("<details><summary>2</summary>15</details>", "2\n15"),
         ("(<code style='padding:2px'>215</code>).", "(215)."),

@@ -15,7 +15,8 @@ _DEFAULTS = {
     **dict.fromkeys(names("del s strike"), "text-decoration:line-through"),
     **dict.fromkeys(names("head template"), "display:none"),
     "button": "padding:1px",
-    **{name: f"font-size:{name}" for name in names("big font small")},
+    "big": "font-size:larger",
+    "small": "font-size:smaller",
     "pre": "white-space:pre",
 }
 _BLOCKS = names("block flex flow-root grid list-item table table-caption table-row")
@@ -32,7 +33,7 @@ _POSITION = re.compile(
     r"(:not\()?:(?:first|last|only|nth)-(?:last-)?(?:child|of-type)(?:\([^()]*+\))?(?(1)\))"
     r"|(?<![^\s>])([\w.*-]++)\s*+[+~]\s*+(?=\2)"
 )
-_CLASS_WITH_ATTRIBUTE = re.compile(r"(\.[\w-]++)\[[^\[\]]*+\]")
+_WITH_ATTRIBUTE = re.compile(r"([.#][\w-]++)\[[^\[\]]*+\]")
 _SIMPLE = re.compile(r"[\w\s.#>*-]++")
 _PART = re.compile(r"(>?)\s*+([^\s>]++)")
 _KEY = re.compile(r"[.#]?[\w-]++")
@@ -114,7 +115,7 @@ class Sheet:
         for selectors, style in _rules(source):
             look = look_of("", style)
             for selector in selectors.split(","):
-                wider = _POSITION.sub("*", _CLASS_WITH_ATTRIBUTE.sub(r"\1", selector.strip()))
+                wider = _POSITION.sub("*", _WITH_ATTRIBUTE.sub(r"\1", selector.strip()))
                 # A rule by position or attribute may show or separate all such elements, but not hide them.
                 if wider == selector.strip() or not (look.hidden or look.struck or look.align):
                     self._add(wider, style)

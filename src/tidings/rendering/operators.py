@@ -335,7 +335,7 @@ class TagParser:
         elif name in AGGREGATES and len(code) < LONGEST:
             own = f"{code}|{PREFIX}{name}{listed} if {code}|{PREFIX}in_{name}{listed}"
             code = f" ({own} else {code}{before}{written}{listed})"
-        elif name == "urlencode" and PATH.fullmatch(re.sub(STRING, "", given)):
+        elif name == "urlencode" and not has_effect(given) and len(code) < LONGEST:
             # The engine would encode a missing value as an empty text.
             code = f" ({code}{before}{written}{listed} if {given} is defined else {given})"
         else:

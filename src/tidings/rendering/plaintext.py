@@ -27,6 +27,7 @@ _ENDED_BY = {
 }
 """Elements that need no end tag, and the start tags that end them."""
 _FIRST_BREAK = re.compile(r"(<pre\b[^<>]*+>)\r?\n", re.IGNORECASE)
+_RELATIVE_SIZE = re.compile(r"(?!1em|100%)[\d.]++(?:em|%)|smaller|larger")
 _BRACE = '{{ "{" }}'
 _SCRIPTS = {
     "super": str.maketrans("0123456789+-=()", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁼⁽⁾"),
@@ -184,7 +185,8 @@ class _Reader:
         parent = self._open[-1]
         style, selectors = self._sheet.style_of(name, given, parent.selectors)
         look = self._look_of(name, f"{style};{given.get('style', '')}")
-        outer = 0 if look.lettering.endswith(("px", "pt")) else parent.lettering  # other sizes are relative
+        lettering = look.lettering or given.get("size", "")
+        outer = parent.lettering if _RELATIVE_SIZE.match(lettering) else 0
         return _Element(
             name,
             look,
@@ -193,7 +195,7 @@ class _Reader:
             struck=parent.struck or (look.struck and name not in VOID),
             script=look.align if look.align in _SCRIPTS and look.before < Gap.SPACE else parent.script,
             white_space=look.white_space or parent.white_space,
-            lettering=hash((outer, look.lettering, given.get("size"))) if look.lettering else outer,
+            lettering=hash((outer, lettering)) if lettering else parent.lettering,
         )
 
     def _seen(self, piece: Piece, given: Mapping[str, str]) -> None:

@@ -99,7 +99,6 @@ _PHRASES: Final = (
         _wording(
             r"not authenticated (?:by organi[sz]ation|for (?:group|mailbox|public folder))",
             r"allowed senders list|mailing list expansion prohibited|recipient preferences",
-            r"(?:accept|receive) (?:\w+ ){0,3}(?:external|outside)\b",
         ),
     ),
     (
@@ -140,6 +139,7 @@ _PHRASES: Final = (
         ),
     ),
     (Cause.SENDER, _wording(r"authentic")),
+    (Cause.RESTRICTED, _wording(r"(?:accept|receive) (?:\w+ ){0,3}(?:external|outside)\b")),
     (
         Cause.TOO_LARGE,
         _wording(

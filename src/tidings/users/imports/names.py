@@ -187,7 +187,7 @@ def about_consent(header: str) -> str:
     """The advice for an unknown column that looks like consent. Its name does not show what yes means."""
     sms = "sms " if is_about_texts(header) else ""
     return (
-        f"If yes in it means that the user wants no messages, rename it to '{sms}unsubscribed', or to "
+        f"If yes in it means that the user wants no messages, rename it to '{sms}unsubscribed', or "
         f"'{sms}marketing opt out' if they only refuse marketing. If yes means that the user wants messages, "
         f"rename it to '{sms}subscribed'. If its cells are words such as subscribed and unsubscribed, rename "
         f"it to '{sms}subscription status'. To store its text, rename it to {attribute_named(header)}"
