@@ -35,7 +35,7 @@ _POSITION = re.compile(
 )
 _WITH_ATTRIBUTE = re.compile(r"([.#][\w-]++)\[[^\[\]]*+\]")
 _SIMPLE = re.compile(r"[\w\s.#>*-]++")
-_PART = re.compile(r"(>?)\s*+([^\s>]++)")
+_PART = re.compile(r"(>?) ?([^\s>]++)")
 _KEY = re.compile(r"[.#]?[\w-]++")
 
 

@@ -31,7 +31,8 @@ _COMMENT = re.compile(r"/\*.*?(?:\*/|\Z)", re.DOTALL)
 _RULE = re.compile(r"(?<![^{};])([^{};@]++)\{([^{}]*+)\}")
 _SELECTOR = re.compile(r"(?:\([^()]*+\)|\[[^\[\]]*+\]|[^,])++")
 _DECLARATION = re.compile(r"(?:\"[^\"]*+\"|'[^']*+'|\([^()]*+\)|[^;])++")
-_SIBLING = re.compile(r"(?<![^\s>+~])(?:\([^()]*+\)|\[[^\[\]]*+\]|[^\s>+~])++\s*+[+~]\s*+([\w*-]*+)")
+_SIBLING = re.compile(r"(?<![^\s>+~])(?:\([^()]*+\)|\[[^\[\]]*+\]|[^\s>+~])++(?:\s*+[+~]\s*+([\w*-]*+))?")
+"""It also matches a selector without a sibling, so that no part of that selector is read twice."""
 _PART = re.compile(
     r"(?P<negated>:not\(\s*+)?"
     r"(?P<part>:(?:first|last|only|nth)-(?:last-)?(?:child|of-type)(?:\([^()]*+\))?"
@@ -106,7 +107,7 @@ def _probe(rule: re.Match[str], branch: str) -> str:
 
 def _widened(selector: str) -> list[str]:
     """Selectors for the elements that `selector` might select because one of its parts varies."""
-    alone = _SIBLING.sub(rf"\1[{MOVES}]", selector)
+    alone = _SIBLING.sub(lambda found: found[0] if found[1] is None else f"{found[1]}[{MOVES}]", selector)
     parts = list(_PART.finditer(alone))[:_MOST_PARTS]
     wider = [f"{_either(alone[: one.start()])}{_varying(one)}{_either(alone[one.end() :])}" for one in parts]
     return wider if alone == selector else [*wider, _either(alone)]
