@@ -524,6 +524,10 @@ CREATE INDEX notifications_by_topic ON notifications (topic, id) WHERE (topic IS
 CREATE INDEX notifications_by_user ON notifications (user_id, id DESC);
 CREATE INDEX notifications_by_user_and_status ON notifications (user_id, channel, status, id, template_id)
     WHERE (status <> ALL (ARRAY['accepted', 'queued']));
+CREATE INDEX notifications_changed_late ON notifications (updated_at)
+    WHERE (date_bin('7 days'::interval, updated_at, '2001-01-01 00:00:00+00'::timestamptz) >
+        to_timestamp(((((('x' || translate("left"((id)::text, 13), '-', '')))::bit(48))::bigint /
+        1000))::double precision));
 CREATE INDEX notifications_due ON notifications (((message ->> 'priority')), dispatch_at)
     WHERE (dispatch_at IS NOT NULL);
 CREATE INDEX notifications_held ON notifications (reason, id)

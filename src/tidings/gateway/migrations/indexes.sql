@@ -68,3 +68,9 @@ create index notifications_by_digest_key on notifications (digest_key, send_at, 
 
 -- Repeats that do not count in a broadcast. A pause, a stop or a correction of their broadcast cancels them.
 create index notifications_repeated on notifications (request_id) where replay_of is not null and broadcast_id is null;
+
+-- Notifications that changed after the week of their id, which begins with its milliseconds. They outlive that
+-- week, and retention finds them without reading it. 1 January 2001 was a Monday.
+create index notifications_changed_late on notifications (updated_at)
+    where date_bin('7 days', updated_at, '2001-01-01 00:00+00')
+        > to_timestamp(('x' || translate(left(id::text, 13), '-', ''))::bit(48)::bigint / 1000);

@@ -30,20 +30,21 @@ async def build_upkeep(
     erasing = partial(
         Job, waits="erasures_wait", failed="erasing_failed", outages=(RemoteProblem, asyncpg.PostgresError)
     )
+    ageing = partial(
+        Job,
+        every=600,
+        retry=1,
+        waits="data_life_waits",
+        failed="data_life_failed",
+        outages=(asyncpg.PostgresError,),
+    )
     return Parts(
         jobs=[
             erasing("receive_erasures", erasures.receive, every=settings.erasure_seconds),
             erasing("apply_erasures", erasures.apply, due=NEXT_ERASURE, wakeup=erasures.received),
-            Job(
-                "retention",
-                retention.apply,
-                every=600,
-                retry=1,
-                wakeup=retention.wakeup,
-                waits="data_life_waits",
-                failed="data_life_failed",
-                outages=(asyncpg.PostgresError,),
-            ),
+            ageing("retention", retention.delete, wakeup=retention.wakeup),
+            # A job of its own, so that it does not wait while a large week is deleted.
+            ageing("redaction", retention.redact),
             audit_retention(database, settings.audit_retention_days),
         ],
         readings=gauge_readings(

@@ -30,7 +30,7 @@ async def test_old_broadcasts(opened: OpenGateway, stored: Stored, world: World)
         """
     )
     async with opened(redact_after_days=30) as gateway:
-        await gateway.run("retention")
+        await gateway.run("retention", "redaction")
         new, old = (await gateway.get("/v1/broadcasts")).json()["broadcasts"]
     assert (new["notification"]["content"], old["notification"]["content"]) == (content, None)
     assert old["progress"]["skipped"] == 1
@@ -40,7 +40,7 @@ async def test_old_broadcasts(opened: OpenGateway, stored: Stored, world: World)
     kept = await stored.connection.fetch(f"{personal} where details is not null")
     assert [row["key"] for row in kept] == ["new"]
     async with opened(retention_days=30) as gateway:
-        await gateway.run("retention")
+        await gateway.run("retention", "redaction")
     left = "select array(select key from broadcasts), (select count(*) from broadcast_recipients)"
     assert tuple(await stored.connection.fetchrow(left)) == (["new"], 1)
 

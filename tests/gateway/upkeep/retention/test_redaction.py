@@ -56,7 +56,7 @@ async def test_redacted_failure_has_no_advice_to_replay(opened: OpenGateway, sto
     """`explain` says that a failed notification without content cannot be sent again."""
     old = await stored.notification(OLD, status="failed")
     async with opened(redact_after_days=30) as gateway:
-        await gateway.run("retention")
+        await gateway.run("redaction")
         assert await _nothing_secret(stored)
         explained = (await gateway.get(f"/v1/notifications/{old}/explain")).json()
     assert "cannot be sent again" in explained["advice"]
@@ -68,7 +68,7 @@ async def test_redaction_deletes_content(opened: OpenGateway, stored: Stored) ->
     letter_id = await stored.dead_letter(OLD, old)
     await add_callback(stored, old, "Gutenberg")
     async with opened(redact_after_days=30) as gateway:
-        await gateway.run("retention")
+        await gateway.run("redaction")
         assert await _nothing_secret(stored)
         found = (await gateway.get(f"/v1/notifications/{old}")).json()
         letter = (await gateway.get(f"/v1/dead-letters/{letter_id}")).json()
@@ -87,7 +87,7 @@ async def test_redaction_of_callbacks_keeps_their_attempts(opened: OpenGateway, 
     for attempts in (0, 1, 3):
         await add_callback(stored, old, "Gutenberg", attempts=attempts)
     async with opened(redact_after_days=30) as gateway:
-        await gateway.run("retention")
+        await gateway.run("redaction")
         assert await _is_redacted(stored, old)
     rows = await stored.connection.fetch(
         "select log from callback_deliveries where notification_id = $1", old
@@ -123,11 +123,11 @@ async def test_shared_files_are_deleted_with_their_last_notification(
         return bool(await stored.connection.fetchval("select count(*) from attachments where id = $1", file))
 
     async with opened(redact_after_days=30) as gateway:
-        await gateway.run("retention")
+        await gateway.run("redaction")
         assert await _is_redacted(stored, first)
         assert await is_there()
         await stored.connection.execute("update notifications set status = 'sent' where id = $1", waiting)
-        await gateway.run("retention")
+        await gateway.run("redaction")
         assert await _is_redacted(stored, waiting)
         assert not await is_there()
 
@@ -138,12 +138,12 @@ async def test_new_and_unfinished_notifications_are_not_redacted(opened: OpenGat
     waiting = await stored.notification(OLD, status="parked")
     old = await stored.notification(OLD)
     async with opened(redact_after_days=30) as gateway:
-        await gateway.run("retention")
+        await gateway.run("redaction")
         assert await _is_redacted(stored, old)
         answers = [(await gateway.get(f"/v1/notifications/{one}")).json() for one in (young, waiting)]
         assert [answer["metadata"] for answer in answers] == [{"order": "Gutenberg"}] * 2
         await stored.connection.execute("update notifications set status = 'sent' where id = $1", waiting)
-        await gateway.run("retention")
+        await gateway.run("redaction")
         assert await _is_redacted(stored, waiting)
     assert not await _is_redacted(stored, young)
 
@@ -152,7 +152,7 @@ async def test_redaction_is_off_by_default(opened: OpenGateway, stored: Stored) 
     """Without `redact_after_days`, nothing is redacted."""
     old = await stored.notification(OLD)
     async with opened() as gateway:
-        await gateway.run("retention")
+        await gateway.run("redaction")
         found = (await gateway.get(f"/v1/notifications/{old}")).json()
     assert found["metadata"] == {"order": "Gutenberg"}
 
@@ -162,7 +162,7 @@ async def test_redacted_dead_letter_cannot_be_replayed(opened: OpenGateway, stor
     letter_id = await stored.dead_letter(OLD, await stored.notification(OLD, status="dead_lettered"))
     job = {"filter": {"ids": [str(letter_id)]}, "dry_run": True}
     async with opened(redact_after_days=30) as gateway:
-        await gateway.run("retention")
+        await gateway.run("redaction")
         assert await _nothing_secret(stored)
         answers = [
             await gateway.post(f"/v1/dead-letters/{letter_id}/replay", json={}),

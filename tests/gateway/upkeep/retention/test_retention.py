@@ -66,7 +66,7 @@ async def test_retention_can_be_turned_off(opened: OpenGateway, stored: Stored) 
     week = await stored.week(OLD)
     await stored.dead_letter(OLD, old := await stored.notification(OLD))
     async with opened(retention_days=0, redact_after_days=90) as gateway:
-        await gateway.run("retention")
+        await gateway.run("retention", "redaction")
     assert await stored.count("attachments") == 0
     assert await stored.ids() == {old}
     assert not await is_gone(stored, week)

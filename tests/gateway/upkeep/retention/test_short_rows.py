@@ -95,7 +95,7 @@ async def test_shared_part_lasts_as_long_as_its_rows(opened, stored, world, data
         await RedactionStore(database).redact_notifications(tomorrow, limit=10)
         await stored.connection.execute("update shared_parts set last_id = $1", first_id_at(days_ago(40)))
     async with opened(redact_after_days=30) as gateway:
-        await gateway.run("retention")
+        await gateway.run("retention", "redaction")
         redacted = (await gateway.get(f"/v1/notifications/{sent.ids[1]}")).json()
     assert await stored.secrets() == {}
     assert (redacted["template_id"], redacted["metadata"], redacted["subject"]) == (sent.name, {}, None)

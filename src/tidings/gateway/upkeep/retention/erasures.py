@@ -21,7 +21,7 @@ from tidings.gateway.sending.broadcasts.recipients import forget_recipient
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.schedules.store import end_for_erased
 from tidings.gateway.upkeep.retention.actors import caused_by, forget_actor
-from tidings.gateway.upkeep.retention.partitions import ACTOR
+from tidings.kit.audit.store import ACTOR
 from tidings.kit.audit.store import record as audit
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import now, spellings_of

@@ -1,29 +1,32 @@
 """SQL for partitions: creating those of the coming weeks, listing and dropping."""
 
+import asyncio
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from io import BytesIO
 from typing import Final
 from uuid import UUID
 
 import asyncpg
 
-from tidings.gateway.notifications.states import SETTLED
+from tidings.gateway.notifications.states import WAITING
+from tidings.kit.audit.store import ACTOR
 from tidings.kit.audit.store import record as audit
 from tidings.kit.database import Connection
 from tidings.kit.ids import first_id_at
-from tidings.kit.session_limits import LONGEST_USE, lock_wait
+from tidings.kit.session_limits import LONGEST_USE, TABLE_WAIT, lock_wait
 from tidings.kit.stores import SqlStore
 
-ACTOR: Final = "tidings"
-"""The actor in the audit log for automatic changes."""
 WEEK: Final = timedelta(days=7)
-DEFAULT: Final = "default"
 CREATE_TIMEOUT: Final = 10.0
-DROP_TIMEOUT: Final = LONGEST_USE
-"""Most of this time checks, without a lock, whether a week contains anything that must be kept."""
+MOST_KEPT: Final = 50_000
+"""The most notifications that are copied out of a week. They cannot change during these seconds."""
+COPY_BATCH: Final = 200
 
 _KEYS: Final = {"notifications": "id", "events": "notification_id"}
+"""The partitioned tables, in the order in which writers lock them."""
+_DEFAULTS: Final = [f"{table}_default" for table in _KEYS]
 
 
 class Busy(Exception):
@@ -73,6 +76,10 @@ class Partition:
     suffix: str
     first: UUID | None
     end: UUID | None
+    file: int
+    """Identifies the table, because its replacement has the same name."""
+    size: int = field(compare=False)
+    """The bytes of its notifications, without indexes and long values."""
 
     def overlaps(self, week: Week) -> bool:
         """Whether an id can be in both."""
@@ -105,7 +112,8 @@ class PartitionStore(SqlStore):
                 # partitions.
                 await connection.execute(_ALONE)
                 if not any(one.overlaps(week) for one in await _partitions(connection)):
-                    await _locking(connection, [f"{table}_{DEFAULT}" for table in _KEYS])
+                    await _expect_free(connection, _DEFAULTS)
+                    await _lock(connection, _DEFAULTS)
                     for table, key in _KEYS.items():
                         await _make(connection, table, key, week)
                     made.append(week)
@@ -116,46 +124,90 @@ class PartitionStore(SqlStore):
         count: int = await self._database.fetchval(_COUNT_OUTSIDE, most, limit=CREATE_TIMEOUT)
         return count
 
-    async def drop(self, partition: Partition, *, unchanged_since: datetime) -> int | None:
-        """Drop a partition if all its notifications are finished and have not changed since then.
+    async def count_kept(self, partition: Partition, *, unchanged_since: datetime) -> int:
+        """The number of notifications that wait or have changed since then; exact up to `MOST_KEPT`."""
+        async with self._database.transaction(limit=LONGEST_USE) as connection:
+            return len(await _kept(connection, partition, unchanged_since))
 
-        Returns:
-            The number of deleted notifications; None if some must be kept.
+    async def drop(self, partition: Partition, *, unchanged_since: datetime) -> int:
+        """Drop a partition without reading it. Returns an estimate of the deleted notifications.
+
+        Notifications that wait or have changed since then stay, in a new partition with the same name.
 
         Raises:
-            Busy: the tables could not be locked immediately, or another gateway is dropping it.
+            Busy: the tables are in use, or another gateway is dropping it.
         """
-        table = f"notifications_{partition.suffix}"
-        async with self._database.transaction(limit=DROP_TIMEOUT) as connection:
+        parts = {table: f"{table}_{partition.suffix}" for table in _KEYS}
+        name = parts["notifications"]
+        async with self._database.transaction(limit=LONGEST_USE) as connection:
             if not await connection.fetchval(_TRY_ALONE):
-                raise Busy("another gateway makes or drops partitions")
-            if await connection.fetchval("select to_regclass($1)", table) is None:
+                raise Busy("another process changes partitions or builds an index")
+            if partition not in await _partitions(connection):
                 raise Busy("another gateway has dropped it")
-            if await connection.fetchval(_KEPT.format(table=table), unchanged_since, SETTLED):
-                return None
-            count: int = await connection.fetchval(f"select count(*) from {table}")  # noqa: S608 - from the catalog
-            # In the same order as writers lock them.
-            await _locking(connection, list(_KEYS))
-            await connection.execute(f"drop table events_{partition.suffix}, {table}")
+            await _expect_free(connection, [*parts.values(), *_DEFAULTS])
+            # All requests wait for the second search. If it lacks an index, the first one already fails.
+            await connection.execute("set local statement_timeout = '2s'")
+            kept = await _kept(connection, partition, unchanged_since)
+            if len(kept) > MOST_KEPT:
+                raise Busy("more of its notifications have changed")
+            count: int = max(await connection.fetchval(_ESTIMATE, name) - len(kept), 0)
+            for table, part in parts.items() if kept else ():
+                await _copy(connection, table, part, kept)
+            await _lock(connection, [*_KEYS, *parts.values(), *_DEFAULTS])
+            if not set(await _kept(connection, partition, unchanged_since)) <= set(kept):
+                raise Busy("another of its notifications has changed")
+            await connection.execute(f"drop table {', '.join(parts.values())}")
+            for table, part in parts.items() if kept else ():
+                await connection.execute(f"alter table kept_{part} rename to {part}")
+                await _attach(connection, table, part, partition.first, partition.end)
             detail = {"first": partition.first, "end": partition.end, "notifications": count}
-            await audit(connection, ACTOR, "partition.dropped", table, detail)
+            await audit(connection, ACTOR, "partition.dropped", name, detail | {"kept": len(kept)})
         return count
 
 
 async def _partitions(connection: Connection) -> list[Partition]:
     rows = await connection.fetch(_LIST)
-    found = [Partition(row["suffix"], row["first"], row["end"]) for row in rows]
+    found = [Partition(**row) for row in rows]
     return sorted(found, key=lambda one: (one.end is None, one.end or UUID(int=0)))
 
 
-async def _locking(connection: Connection, tables: Sequence[str]) -> None:
-    await connection.execute(lock_wait())
+async def _kept(connection: Connection, partition: Partition, unchanged_since: datetime) -> list[UUID]:
+    # Plain index scans mark the entries of dead rows, so a second search is quick even without a vacuum.
+    await connection.execute("set local enable_seqscan = off; set local enable_bitmapscan = off")
+    rows = await connection.fetch(_KEPT.format(table=f"notifications_{partition.suffix}"), unchanged_since)
+    return sorted(row["id"] for row in rows)
+
+
+async def _copy(connection: Connection, table: str, part: str, ids: Sequence[UUID]) -> None:
+    """Lock the rows of these notifications in a partition, and copy them to a new table, `kept_<part>`."""
+    await connection.execute(f"create table kept_{part} (like {table} including all)")
+    chosen = f"select * from {part} where {_KEYS[table]} = any($1::uuid[]) for update"  # noqa: S608 - our own names
+    for start in range(0, len(ids), COPY_BATCH):
+        rows = BytesIO()
+        await connection.copy_from_query(chosen, ids[start : start + COPY_BATCH], output=rows)
+        # Without `freeze`, a reader or a backup with an older snapshot would find the new table empty.
+        await connection.copy_to_table(f"kept_{part}", source=BytesIO(rows.getvalue()), freeze=True)
+
+
+async def _expect_free(connection: Connection, tables: Sequence[str]) -> None:
+    """Raise `Busy` if a long transaction uses the tables. This check delays no request."""
+    # Autovacuum gives way to this kind of lock after a second.
+    await _lock(connection, tables, mode="share update exclusive", seconds=2)
+    if holders := await connection.fetch(_HOLDERS, tables):
+        await asyncio.sleep(TABLE_WAIT)
+        if lasting := [one["pid"] for one in await connection.fetch(_HOLDERS, tables) if one in holders]:
+            raise Busy(f"a long transaction, such as a backup, uses the tables: pid {lasting[0]}")
+
+
+async def _lock(
+    connection: Connection, tables: Sequence[str], mode: str = "access exclusive", seconds: float = TABLE_WAIT
+) -> None:
+    # Without `only`, this would also wait for the vacuum of any other week.
+    names = ", ".join(f"only {table}" for table in tables)
     try:
-        for table in tables:
-            await connection.execute(f"lock table {table} in access exclusive mode")
+        await connection.execute(f"{lock_wait(seconds)}; lock table {names} in {mode} mode; {lock_wait(0)}")
     except (asyncpg.LockNotAvailableError, asyncpg.DeadlockDetectedError) as error:
         raise Busy(str(error)) from error
-    await connection.execute(lock_wait(0))
 
 
 async def _make(connection: Connection, table: str, key: str, week: Week) -> None:
@@ -171,26 +223,54 @@ async def _make(connection: Connection, table: str, key: str, week: Week) -> Non
         week.first,
         week.end,
     )
+    await _attach(connection, table, part, week.first, week.end)
+
+
+async def _attach(
+    connection: Connection, table: str, part: str, first: UUID | None, end: UUID | None
+) -> None:
+    lower = "minvalue" if first is None else f"'{first}'"
     await connection.execute(
-        f"alter table {table} attach partition {part} for values from ('{week.first}') to ('{week.end}')"
+        f"alter table {table} attach partition {part} for values from ({lower}) to ('{end}')"
     )
 
 
 _ALONE = "select pg_advisory_xact_lock(hashtext(current_schema || '.partitions'))"
-_TRY_ALONE = "select pg_try_advisory_xact_lock(hashtext(current_schema || '.partitions'))"
+# The second lock is that of kit/indexes.py: an index stays unfinished if a partition goes during its build.
+_TRY_ALONE = """
+select pg_try_advisory_xact_lock(hashtext(current_schema || '.partitions'))
+    and pg_try_advisory_xact_lock(hashtext('tidings-indexes-' || current_schema))
+"""
 _LIST = """
 select substring(part.relname from 'notifications_(.*)') as suffix,
     substring(bound from $$FROM \\('([0-9a-f-]{36})'$$)::uuid as first,
-    substring(bound from $$TO \\('([0-9a-f-]{36})'$$)::uuid as end
+    substring(bound from $$TO \\('([0-9a-f-]{36})'$$)::uuid as end,
+    part.oid as file, coalesce(pg_relation_size(part.oid), 0) as size
 from pg_inherits
 join pg_class part on part.oid = inhrelid
 cross join lateral pg_get_expr(part.relpartbound, part.oid) as bound
 where inhparent = 'notifications'::regclass
 """
 _COUNT_OUTSIDE = "select count(*) from (select from notifications_default limit $1) as outside"
-_KEPT = """
-select exists (
-    select from {table}
-    where status <> all($2::text[]) or dispatch_at is not null or updated_at >= $1
-)
+_HOLDERS = """
+select distinct virtualtransaction, pid from pg_locks
+where relation = any($1::text[]::regclass[]) and pid is distinct from pg_backend_pid()
+    and database = (select oid from pg_database where datname = current_database())
 """
+_ESTIMATE = """
+select coalesce(nullif(pg_stat_get_live_tuples(oid), 0), reltuples::bigint) from pg_class
+where oid = $1::text::regclass
+"""
+# Each part has a partial index. The last one repeats the condition of `notifications_changed_late`.
+_KEPT = f"""
+select distinct id from (
+    (select id from {{table}} where status in ('{"', '".join(WAITING)}') limit {MOST_KEPT + 1})
+    union all (select id from {{table}} where dispatch_at is not null limit {MOST_KEPT + 1})
+    union all (
+        select id from {{table}}
+        where updated_at >= $1 and date_bin('7 days', updated_at, '2001-01-01 00:00+00')
+            > to_timestamp(('x' || translate(left(id::text, 13), '-', ''))::bit(48)::bigint / 1000)
+        limit {MOST_KEPT + 1}
+    )
+) as kept
+"""  # noqa: S608 - our own constants

@@ -1,4 +1,4 @@
-"""SQL that deletes old rows individually if a whole partition cannot be dropped."""
+"""SQL that deletes old rows individually."""
 
 from datetime import datetime
 from uuid import UUID

@@ -1,6 +1,6 @@
 """Creates new partitions, and deletes and redacts old records."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from datetime import datetime, timedelta
 from functools import partial
 from typing import Final
@@ -14,7 +14,7 @@ from tidings.gateway.history.results.store import ResultStore
 from tidings.gateway.history.statistics.store import OutcomeStore
 from tidings.gateway.notifications.redaction import RedactionStore
 from tidings.gateway.settings import GatewaySettings
-from tidings.gateway.upkeep.retention.partitions import WEEK, Busy, Partition, PartitionStore, Week
+from tidings.gateway.upkeep.retention.partitions import MOST_KEPT, WEEK, Busy, Partition, PartitionStore, Week
 from tidings.gateway.upkeep.retention.store import RetentionStore
 from tidings.kit.database import Database
 from tidings.kit.errors import Unavailable
@@ -22,8 +22,11 @@ from tidings.kit.ids import first_id_at, now
 from tidings.kit.jobs import Wakeup
 
 WEEKS_AHEAD: Final = 4
-TRY_AGAIN_SECONDS: Final = 1.0
+TRY_AGAIN_SECONDS: Final = 5.0
 """Delay if the tables were in use."""
+SMALL_WEEK: Final = 64_000
+LONGEST_ROW: Final = 3_000
+"""Bytes. PostgreSQL stores the rest of a longer row elsewhere."""
 BATCH: Final = 500
 FILES_BATCH: Final = 20
 """A small batch, because each file can have 10 MiB."""
@@ -33,6 +36,8 @@ COUNTED_OUTSIDE: Final = 10_000
 COUNTS_KEPT: Final = timedelta(days=400)
 """Statistics contain no personal data, and last year's are useful for comparison."""
 _NIL: Final = UUID(int=0)
+
+Step = Callable[[], Awaitable[object]]
 
 DROPPED = Counter("tidings_partitions_dropped_total", "Weekly partitions of notifications that were dropped")
 REMOVED = Counter("tidings_removed_total", "Records deleted because of their age, by kind", ["what"])
@@ -61,20 +66,40 @@ class RetentionWorker:
         self._redact_after = timedelta(days=settings.redact_after_days) or None
         self.wakeup = Wakeup()
 
-    async def apply(self) -> None:
-        """Create partitions, and delete and redact everything that is old enough."""
-        done = await self.make_partitions()
+    async def delete(self) -> None:
+        """Create partitions, and delete everything that is old enough."""
+        steps: list[Step] = [self.make_partitions]
         if self._delete_after is not None:
-            done &= await self._retain(now() - self._delete_after)
-        if self._redact_after is not None:
-            await self._redact(now() - self._redact_after)
-        if terms := [term for term in (self._delete_after, self._redact_after) if term]:
-            remove = partial(self._retention.remove, "shared_parts")
-            await _to_the_end(REMOVED.labels("shared_parts"), remove, now() - min(terms), BATCH)
+            oldest = now() - self._delete_after
+            steps += [partial(self._retain, one, oldest) for one in await self._partitions.partitions()]
+            steps.append(self._removal("broadcast_recipients", oldest, RECIPIENTS_BATCH))
+            tables = ("broadcasts", "dead_letters", "replay_jobs", "past_removals", "schedules")
+            steps += [self._removal(table, oldest) for table in tables]
+            # Each search would otherwise pass all files of the week that is not old enough yet.
+            steps.append(self._removal("attachments", Week.of(oldest).monday, FILES_BATCH))
         for counts in (self._outcomes, self._results):
-            await _to_the_end(REMOVED.labels("counts"), counts.remove, now() - COUNTS_KEPT, BATCH)
-        if not done:
+            steps.append(partial(_to_the_end, REMOVED.labels("counts"), counts.remove, now() - COUNTS_KEPT))
+        if False in await _run_all(steps):
             self.wakeup.wake_in(TRY_AGAIN_SECONDS)
+
+    async def redact(self) -> None:
+        """Redact everything that is old enough, and delete shared content that is no longer used."""
+        steps: list[Step] = []
+        if self._redact_after is not None:
+            oldest, store = now() - self._redact_after, self._redaction
+            steps += [
+                partial(_to_the_end, REDACTED.labels(what), work, oldest, size)
+                for what, work, size in (
+                    ("notifications", store.redact_notifications, BATCH),
+                    ("notifications", lambda _, limit: store.redact_put_off(limit=limit), BATCH),
+                    ("dead_letters", store.redact_dead_letters, BATCH),
+                    ("broadcast_recipients", store.redact_recipients, RECIPIENTS_BATCH),
+                    ("broadcasts", store.redact_broadcasts, BATCH),
+                )
+            ]
+        if terms := [term for term in (self._delete_after, self._redact_after) if term]:
+            steps.append(self._removal("shared_parts", now() - min(terms)))
+        await _run_all(steps)
 
     async def make_partitions(self) -> bool:
         """Create the partitions of this week and the next four; returns False if that has to wait.
@@ -100,40 +125,33 @@ class RetentionWorker:
             )
         return True
 
-    async def _retain(self, oldest: datetime) -> bool:
-        done = True
-        for partition in await self._partitions.partitions():
-            if partition.end is not None and partition.end <= first_id_at(oldest):
-                done &= await self._drop(partition, oldest)
-            elif partition.first is None:
-                # The default partition contains more than a week. Other partitions are only dropped once all
-                # of their week is old.
+    async def _retain(self, partition: Partition, oldest: datetime) -> bool:
+        """Delete the old notifications of a partition; returns False if it is in use."""
+        if partition.end is None or partition.end > first_id_at(oldest):
+            # A week is only dropped once all of it is old, but the default partition is not a week.
+            if partition.first is None:
                 await self._remove_rows(partition, oldest)
-        for table, size in (
-            ("dead_letters", BATCH),
-            ("attachments", FILES_BATCH),
-            ("replay_jobs", BATCH),
-            ("past_removals", BATCH),
-            ("schedules", BATCH),
-            ("broadcast_recipients", RECIPIENTS_BATCH),
-            ("broadcasts", BATCH),
-        ):
-            await _to_the_end(REMOVED.labels(table), partial(self._retention.remove, table), oldest, size)
-        return done
+            return True
+        kept = await self._partitions.count_kept(partition, unchanged_since=oldest)
+        if not kept or (kept <= MOST_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
+            return await self._drop(partition, oldest)
+        if kept > MOST_KEPT:
+            # Deleting rows costs as much as writing them, so wait if a drop is possible within a week.
+            monday = Week.of(oldest).monday + WEEK
+            if await self._partitions.count_kept(partition, unchanged_since=monday) <= MOST_KEPT:
+                return True
+        await self._remove_rows(partition, oldest)
+        return True
 
     async def _drop(self, partition: Partition, oldest: datetime) -> bool:
-        """Drop a partition, or delete its old rows; returns False if it is in use."""
         try:
             count = await self._partitions.drop(partition, unchanged_since=oldest)
         except Busy as error:
             log.info("partition_in_use", partition=partition.suffix, error=str(error))
             return False
-        if count is None:
-            await self._remove_rows(partition, oldest)
-        else:
-            DROPPED.inc()
-            REMOVED.labels("notifications").inc(count)
-            log.info("partition_dropped", partition=partition.suffix, notifications=count)
+        DROPPED.inc()
+        REMOVED.labels("notifications").inc(count)
+        log.info("partition_dropped", partition=partition.suffix, notifications=count)
         return True
 
     async def _remove_rows(self, partition: Partition, oldest: datetime) -> None:
@@ -146,19 +164,26 @@ class RetentionWorker:
         if count:
             log.info("notifications_removed", partition=partition.suffix, count=count)
 
-    async def _redact(self, oldest: datetime) -> None:
-        while count := await self._redaction.redact_notifications(oldest, limit=BATCH):
-            REDACTED.labels("notifications").inc(count)
-        while count := await self._redaction.redact_put_off(limit=BATCH):
-            REDACTED.labels("notifications").inc(count)
-        await _to_the_end(REDACTED.labels("dead_letters"), self._redaction.redact_dead_letters, oldest, BATCH)
-        recipients = self._redaction.redact_recipients
-        await _to_the_end(REDACTED.labels("broadcast_recipients"), recipients, oldest, RECIPIENTS_BATCH)
-        await _to_the_end(REDACTED.labels("broadcasts"), self._redaction.redact_broadcasts, oldest, BATCH)
+    def _removal(self, table: str, oldest: datetime, size: int = BATCH) -> Step:
+        remove = partial(self._retention.remove, table)
+        return partial(_to_the_end, REMOVED.labels(table), remove, oldest, size)
+
+
+async def _run_all(steps: Iterable[Step]) -> list[object]:
+    """Run each step, even if others fail, and return their results. The first error is raised at the end."""
+    results: list[object] = []
+    for step in steps:
+        try:
+            results.append(await step())
+        except Exception as error:  # noqa: BLE001 - raised below
+            results.append(error)
+    if errors := [one for one in results if isinstance(one, Exception)]:
+        raise errors[0]
+    return results
 
 
 async def _to_the_end(
-    counter: Counter, work: Callable[..., Awaitable[int]], oldest: datetime, size: int
+    counter: Counter, work: Callable[..., Awaitable[int]], oldest: datetime, size: int = BATCH
 ) -> None:
     """Run batches until one is not full."""
     count = size
