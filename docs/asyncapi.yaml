@@ -1952,7 +1952,8 @@ components:
       - at
     CallbackOrder:
       title: CallbackOrder
-      description: A request to post an event to an endpoint now. Both are in the gateway's tables.
+      description: A request to post an event from the gateway's tables now. Only earlier releases publish
+        it.
       type: object
       properties:
         schema:

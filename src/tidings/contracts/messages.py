@@ -222,7 +222,7 @@ class ReceiptReport(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CallbackOrder(msgspec.Struct, frozen=True, kw_only=True):
-    """A request to post an event to an endpoint now. Both are in the gateway's tables."""
+    """A request to post an event from the gateway's tables now. Only earlier releases publish it."""
 
     schema: Literal[1] = 1
     delivery_id: UUID

@@ -259,6 +259,8 @@ CREATE TABLE callback_endpoints (
     name text,
     last_failure jsonb,
     older_secrets text[] DEFAULT '{}'::text[] NOT NULL,
+    leased_by uuid,
+    leased_until timestamptz,
     CONSTRAINT callback_endpoints_pkey PRIMARY KEY (id)
 );
 CREATE UNIQUE INDEX callback_endpoints_by_name ON callback_endpoints (owner, name);

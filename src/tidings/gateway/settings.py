@@ -217,6 +217,10 @@ class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
     callback_seconds: Annotated[
         float, about("how long a callback endpoint may take to respond", "15", gt=0, le=60)
     ] = 15.0
+    callback_concurrency: Annotated[
+        int,
+        about("the most requests that a quick callback endpoint gets at the same time", "128", ge=1, le=1000),
+    ] = 128
     callback_rest_seconds: Annotated[
         float,
         about("how long a callback endpoint is paused after five failures in a row", "60", gt=0, le=3600),

@@ -112,7 +112,7 @@ async def open_outbound(
     connections: int = 50,
     resolver: AbstractResolver | None = None,
 ) -> AsyncIterator[Outbound]:
-    """A client with at most `connections` at the same time.
+    """A client with at most `connections` at the same time; 0 means no limit.
 
     `allow` contains exact `host:port` pairs, as in URLs, that may be called whatever their address: for
     simulators on this machine. `resolver` looks up names; the default is the system's.

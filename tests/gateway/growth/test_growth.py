@@ -15,7 +15,7 @@ from tidings.gateway.history.explain.store import ExplanationStore
 from tidings.gateway.history.search.filters import NotificationFilter
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.history.statistics.backlog import BacklogStore
-from tidings.gateway.notifications.callbacks.delivery_store import NEXT_CALLBACK
+from tidings.gateway.notifications.callbacks.lease_store import NEXT_CALLBACK
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions

@@ -11,8 +11,7 @@ from tidings.contracts.codes import Priority
 from tidings.contracts.queues import CALLBACKS_QUEUE
 from tidings.gateway.notifications.callbacks.app import Callbacks, open_callbacks
 from tidings.gateway.notifications.callbacks.changes import ChangeFollower
-from tidings.gateway.notifications.callbacks.delivery_store import NEXT_CALLBACK
-from tidings.gateway.notifications.callbacks.worker import CONCURRENCY as CALLBACKS_AT_ONCE
+from tidings.gateway.notifications.callbacks.lease_store import NEXT_CALLBACK
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import DispatchStore, are_bundled, next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
@@ -41,7 +40,7 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
         DispatchStore(database), broker, bundled=bundled, window_size=settings.window_size
     )
     make_whole, delete_secrets = ShortRowStore(database).make_whole, SecretsStore(database).delete_due
-    async with open_callbacks(settings, database, broker) as callbacks:
+    async with open_callbacks(settings, database) as callbacks:
         states = NotificationStates(database, callbacks.recorder)
         changes = ChangeFollower(database, callbacks.recorder, ChangeFeed(connections.services()["users"]))
         yield NotificationParts(
@@ -50,7 +49,7 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
             dispatcher=dispatcher,
             callbacks=callbacks,
             provides=[callbacks, AttachmentStore(database)],
-            consumers=[QueueConsumer(CALLBACKS_QUEUE, callbacks.consumer, CALLBACKS_AT_ONCE)],
+            consumers=[QueueConsumer(CALLBACKS_QUEUE, callbacks.dispatcher.take_over, concurrency=1)],
             jobs=[
                 *dispatching(dispatcher),
                 *_callback_jobs(callbacks, changes),
@@ -99,7 +98,7 @@ def _callback_jobs(callbacks: Callbacks, changes: ChangeFollower) -> list[Job]:
     return [
         Job(
             "callbacks",
-            dispatcher.publish_due,
+            dispatcher.run_round,
             due=NEXT_CALLBACK,
             wakeup=dispatcher.wakeup,
             waits="callbacks_not_dispatched",

@@ -1,6 +1,7 @@
 """A separate gateway, callers with their own keys, and a server with their endpoints."""
 
 import asyncio
+from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
@@ -127,6 +128,14 @@ class Caller:
         path = f"/v1/callback-endpoints/{endpoint['id']}/deliveries"
         page = (await self.http.get(path, params=query)).json()
         return list(reversed(page["deliveries"]))
+
+    async def wait_for(self, endpoint: dict[str, Any], **counts: int) -> None:
+        """Wait until the endpoint's newest events have exactly these states."""
+
+        async def reached() -> bool:
+            return Counter(one["status"] for one in await self.deliveries(endpoint)) == counts
+
+        await eventually(reached)
 
     async def send(self, **changed: object) -> UUID:
         """Send a notification of this caller."""

@@ -1,25 +1,16 @@
 """Endpoints that fail, are slow, or no longer exist."""
 
-import signal
+import asyncio
 from datetime import timedelta
 from itertools import count, takewhile
 
-import httpx
-import msgspec
 from aiohttp import web
 
-from gateway.conftest import NewBody
-from gateway.keys import add_key
-from gateway.notifications.callbacks.conftest import SCOPES, Caller, Hooks, OpenOwnGateway, OwnGateway
+from gateway.notifications.callbacks.conftest import Caller, Hooks, OpenOwnGateway
 from support.polling import eventually
-from support.ports import free_port
-from support.servers import PATIENCE
-from support.serving import service_process
-from tidings.contracts.queues import topology
-from tidings.gateway.app import open_app
+from tidings.gateway.notifications.callbacks.pace import FEWEST
 from tidings.gateway.notifications.callbacks.rules import policy_of
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.broker import open_broker
 
 
 async def test_failed_event_is_retried(caller: Caller, hooks: Hooks) -> None:
@@ -104,7 +95,7 @@ async def test_slow_endpoint_delays_no_others(caller: Caller, hooks: Hooks) -> N
     await caller.add(quick)
     await caller.sent(40)
     await quick.wait_for(40)
-    assert len(slow.got) <= 16
+    assert len(slow.got) <= FEWEST
     slow.opened.set()
     await slow.wait_for(40)
     assert len(set(slow.ids)) == 40
@@ -140,6 +131,69 @@ async def test_failing_endpoint_is_paused(open_own_gateway: OpenOwnGateway, hook
             return bool((await caller.read(endpoint))["last_attempt"]["status_code"] == 200)
 
         await eventually(responds)
+
+
+async def test_failures_between_successes_do_not_pause(
+    open_own_gateway: OpenOwnGateway, hooks: Hooks
+) -> None:
+    """An endpoint that fails every third request gets all events without a pause."""
+    hook = hooks.new()
+    hook.answers = [web.Response(status=status) for status in (500, 200, 200) * 16]
+    async with (
+        open_own_gateway(callback_rest_seconds=3600, callback_retry_delays=(3600,)) as own_gateway,
+        own_gateway.caller() as caller,
+    ):
+        endpoint = await caller.add(hook)
+        await caller.sent(48)
+        await caller.wait_for(endpoint, delivered=32, pending=16)
+
+
+async def test_late_failures_are_not_in_a_row(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
+    """Failures do not count if a request that began after them has succeeded."""
+    hook = hooks.new()
+    hook.answers, hook.usually = [web.Response()], 504
+    hook.close()
+    async with open_own_gateway(callback_retry_delays=(3600,)) as own_gateway, own_gateway.caller() as caller:
+        endpoint = await caller.add(hook)
+        await caller.sent(3)
+        await hook.wait_for(3)
+        late, hook.opened = hook.opened, asyncio.Event()
+        hook.opened.set()
+        await caller.sent()
+        await caller.wait_for(endpoint, delivered=1, pending=3)
+        late.set()
+
+        async def all_tried() -> bool:
+            return all(one["attempts"] for one in await caller.deliveries(endpoint))
+
+        await eventually(all_tried)
+        found = await caller.read(endpoint)
+        assert (found["failures"], found["failing_since"]) == (0, None)
+
+
+async def test_paused_endpoint_is_tried_with_one_event(
+    open_own_gateway: OpenOwnGateway, hooks: Hooks
+) -> None:
+    """After the pause, one event is sent. If it fails, the next pause begins."""
+    hook = hooks.new()
+    hook.usually = 500
+    async with (
+        open_own_gateway(
+            callback_rest_seconds=3600, callback_retry_delays=(3600,), callback_concurrency=1
+        ) as own_gateway,
+        own_gateway.caller() as caller,
+    ):
+        endpoint = await caller.add(hook)
+        await caller.sent(20)
+
+        async def rests() -> bool:
+            query = "select rest_until > now() + interval '30 min' from callback_endpoints"
+            return bool(await own_gateway.admin.fetchval(query))
+
+        for failures in (5, 6):
+            await eventually(rests)
+            assert len(hook.got) == (await caller.read(endpoint))["failures"] == failures
+            await own_gateway.admin.execute("update callback_endpoints set rest_until = now()")
 
 
 async def test_endpoint_is_suspended_after_days(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
@@ -201,48 +255,3 @@ async def test_retry_after_of_an_endpoint(open_own_gateway: OpenOwnGateway, hook
         assert {
             asked[endpoint]: delay for endpoint, delay in await own_gateway.admin.fetch(delays)
         } == expected
-
-
-async def test_gateways_share_callbacks(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
-    """Two gateways together respect an endpoint's limit, and send each event once."""
-    hook = hooks.new()
-    hook.close()
-    endpoint = await caller.add(hook)
-    async with open_app(own_gateway.settings):
-        await caller.sent(40)
-
-        async def written_down() -> bool:
-            return len(await caller.deliveries(endpoint)) == 40
-
-        await eventually(written_down)
-        await hook.wait_for(16)
-        assert len(hook.got) == 16
-        hook.opened.set()
-        await eventually(lambda: len(set(hook.ids)) == 40)
-        assert len(hook.ids) == 40
-
-
-async def test_gateway_killed_while_posting(
-    open_own_gateway: OpenOwnGateway, hooks: Hooks, new_body: NewBody
-) -> None:
-    """Events that a killed gateway had taken off the queue are posted by the next one, with the same id."""
-    hook = hooks.new()
-    async with open_own_gateway() as own_gateway:
-        key = await add_key(own_gateway.admin, *SCOPES)
-        settings = msgspec.structs.replace(own_gateway.settings, port=free_port())
-    hook.close()
-    async with service_process("gateway", settings) as process:
-        base, headers = f"http://127.0.0.1:{settings.port}", {"Authorization": f"Bearer {key}"}
-        async with (
-            httpx.AsyncClient(base_url=base, headers=headers, timeout=PATIENCE) as http,
-            open_broker(settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
-        ):
-            caller = Caller(http, broker, new_body)
-            await caller.add(hook)
-            await caller.sent()
-            await hook.wait_for(1)
-        await process.end(signal.SIGKILL)
-    hook.opened.set()
-    async with open_app(settings):
-        await hook.wait_for(2)
-    assert len(set(hook.ids)) == 1

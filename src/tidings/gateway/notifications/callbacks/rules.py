@@ -32,11 +32,9 @@ class CallbackPolicy:
     seconds: float
     rest: timedelta
     suspend_after: timedelta
+    concurrency: int
+    """The most open requests to one endpoint, over all gateways."""
     breaker_failures: int = 5
-    window: int = 16
-    """Maximum number of events on their way to one endpoint, over all gateways."""
-    lease: timedelta = timedelta(minutes=10)
-    """An event without a result after this time is published again."""
     overlap: timedelta = timedelta(hours=24)
     """How long a replaced secret continues to sign beside the new one."""
     kept: timedelta = timedelta(days=30)
@@ -64,6 +62,7 @@ def policy_of(settings: GatewaySettings) -> CallbackPolicy:
         seconds=settings.callback_seconds,
         rest=timedelta(seconds=settings.callback_rest_seconds),
         suspend_after=timedelta(hours=settings.callback_suspend_hours),
+        concurrency=settings.callback_concurrency,
     )
 
 

@@ -1,37 +1,25 @@
-"""Handles messages in the callbacks queue. Each is one attempt to deliver an event."""
+"""Signs an event and posts it once."""
 
-from collections.abc import Callable, Sequence
-from datetime import UTC, datetime, timedelta
+from collections.abc import Sequence
+from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
-from functools import partial
 from http import HTTPStatus
 from time import perf_counter
 from typing import NamedTuple
 from uuid import UUID
 
-import msgspec
 import structlog
-from prometheus_client import Counter
 
 import tidings
 from tidings.contracts.callbacks import CallbackAttempt
-from tidings.contracts.codes import Reason
-from tidings.contracts.messages import CallbackOrder
-from tidings.gateway.notifications.callbacks.delivery_store import (
-    AttemptOutcome,
-    CallbackRequest,
-    DeliveryStore,
-)
-from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
-from tidings.kit.batching import Batcher
-from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Settlement
-from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 from tidings.kit.outbound import Fetched, ForbiddenAddress, Outbound, TooLarge, Unreachable
 from tidings.kit.standard_webhooks import signed_headers
 
 ANSWER_BYTES = 64 * 1024
 KEPT_CHARS = 500
+
+log = structlog.get_logger(__name__)
 
 
 class Posted(NamedTuple):
@@ -86,6 +74,9 @@ class CallbackSender:
             return None, None
         except (ForbiddenAddress, Unreachable) as error:
             return None, str(error)
+        except Exception:  # Without a result, the event would be due again immediately.
+            log.exception("callback_not_posted")
+            return None, "Tidings could not post it. The gateway's log has the reason"
         return answer, None
 
 
@@ -105,63 +96,6 @@ def _retry_after(fetched: Fetched, at: datetime) -> float | None:
         return float(text[:9])
     try:
         moment = parsedate_to_datetime(text)
-    except ValueError:
+    except (ValueError, OverflowError):
         return None
     return (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp() - at.timestamp()
-
-
-CONCURRENCY = 200
-DATABASE_DOWN_SECONDS = 1.0
-MAX_BATCH = 100
-
-CALLBACKS = Counter("tidings_callbacks_total", "Attempts at callbacks", ["outcome"])
-
-log = structlog.get_logger(__name__)
-_decode = msgspec.json.Decoder(CallbackOrder).decode
-
-
-class CallbackConsumer:
-    """Posts events. It holds no database connection while it waits for the endpoint."""
-
-    def __init__(
-        self, store: DeliveryStore, sender: CallbackSender, policy: CallbackPolicy, wake: Callable[[], None]
-    ) -> None:
-        self._sender = sender
-        self._policy = policy
-        self._wake = wake
-        self._parcels = Batcher(store.parcels, max_size=MAX_BATCH)
-        self._store = store
-        self._verdicts: Batcher[AttemptOutcome, None] = Batcher(self._settle, max_size=MAX_BATCH)
-
-    async def __call__(self, delivery: Delivery) -> Settlement:
-        """Post an event once.
-
-        The message is acknowledged after the result and the next attempt are committed.
-        """
-        try:
-            order = _decode(delivery.message.body)
-        except msgspec.DecodeError as error:
-            return Reject(Reason.MALFORMED_MESSAGE, str(error))
-        try:
-            parcel = await self._parcels.submit(order)
-            if parcel is not None:
-                posted = await self._sender.post(parcel.url, parcel.event_id, parcel.body, parcel.keys)
-                await self._verdicts.submit(self._verdict(parcel, posted))
-        except Unavailable:
-            return Delay(DATABASE_DOWN_SECONDS, counted=False)
-        self._wake()
-        return Acknowledge()
-
-    def _verdict(self, parcel: CallbackRequest, posted: Posted) -> AttemptOutcome:
-        CALLBACKS.labels("taken" if posted.taken else "failed").inc()
-        outcome = partial(AttemptOutcome, parcel.order, parcel.endpoint_id, posted.attempt)
-        if posted.taken:
-            return outcome(taken=True)
-        log.info("callback_failed", endpoint=str(parcel.endpoint_id), error=posted.attempt.error)
-        delay = self._policy.delay_after(parcel.order.attempt, posted.retry_after)
-        next_at = None if delay is None or posted.gone else posted.attempt.at + timedelta(seconds=delay)
-        return outcome(taken=False, next_at=next_at, gone=posted.gone)
-
-    async def _settle(self, verdicts: list[AttemptOutcome]) -> Sequence[None]:
-        await self._store.settle(verdicts)
-        return [None] * len(verdicts)

@@ -1,0 +1,227 @@
+"""SQL for posting callbacks: leasing endpoints, reading their due events, and storing the results."""
+
+from collections import defaultdict
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from contextlib import asynccontextmanager
+from datetime import datetime, timedelta
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from tidings.contracts.callbacks import DeliveryStatus, EndpointNews, EndpointStatus
+from tidings.contracts.messages import CallbackOrder
+from tidings.gateway.notifications.callbacks.recorder import tell_others
+from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
+from tidings.gateway.notifications.callbacks.sender import Posted
+from tidings.gateway.notifications.callbacks.store import secrets_of
+from tidings.kit.audit.store import record as record_audit
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
+from tidings.kit.datetimes import written
+from tidings.kit.ids import new_id, now
+
+KEPT_ATTEMPTS: Final = 20
+LEASE: Final = timedelta(seconds=10)
+"""How long the endpoints of a killed gateway wait for another one."""
+
+
+class Lease(NamedTuple):
+    """An endpoint that only this gateway posts to. `keys` are the secrets to sign with."""
+
+    endpoint_id: UUID
+    url: str
+    keys: tuple[str, ...]
+    failures: int
+    is_active: bool
+
+
+class DueEvent(NamedTuple):
+    """A delivery, with the number of the attempt that is due."""
+
+    id: UUID
+    event_id: UUID
+    attempt: int
+    body: bytes
+
+
+class AttemptOutcome(NamedTuple):
+    """The result of an attempt.
+
+    `next_at`: time of the next one. `overtaken`: a request that began later has already succeeded.
+    """
+
+    delivery_id: UUID
+    attempt: int
+    posted: Posted
+    next_at: datetime | None
+    overtaken: bool
+
+    @property
+    def status(self) -> DeliveryStatus:
+        """The state of the delivery after this attempt."""
+        if self.posted.taken:
+            return DeliveryStatus.DELIVERED
+        return DeliveryStatus.PENDING if self.next_at else DeliveryStatus.FAILED
+
+
+def failures_after(failures: int, outcomes: Iterable[AttemptOutcome]) -> int:
+    """An endpoint's failures in a row, after further outcomes in the order of their arrival.
+
+    Timeouts arrive together even if successes lay between their requests, so overtaken ones do not count.
+    """
+    for one in outcomes:
+        failures = 0 if one.posted.taken else failures + (not one.overtaken)
+    return failures
+
+
+class LeaseStore:
+    """The leases of one gateway. Methods with a `connection` run inside a `transaction`."""
+
+    def __init__(self, database: Database, policy: CallbackPolicy) -> None:
+        self._database = database
+        self._policy = policy
+        self._gateway = new_id()
+
+    @asynccontextmanager
+    async def transaction(self) -> AsyncIterator[Connection]:
+        """The transaction of a round."""
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+            await connection.execute(_BEGIN_ROUND)
+            yield connection
+
+    async def lease(self, connection: Connection) -> dict[UUID, Lease]:
+        """Renew this gateway's leases, and take the free endpoints that have due events."""
+        return {
+            row["id"]: Lease(row["id"], row["url"], secrets_of(row), row["failures"], row["is_active"])
+            for row in await connection.fetch(_LEASE, self._gateway, now(), LEASE)
+        }
+
+    async def read_due(
+        self, connection: Connection, wanted: Mapping[UUID, int], held: Sequence[UUID]
+    ) -> dict[UUID, list[DueEvent]]:
+        """Up to the `wanted` number of each endpoint's due events, oldest first, except those `held`."""
+        due = defaultdict(list)
+        if any(wanted.values()):
+            for key, *event in await connection.fetch(_DUE, list(wanted), list(wanted.values()), held, now()):
+                due[key].append(DueEvent(*event))
+        return due
+
+    async def release(self, connection: Connection, endpoint_ids: Sequence[UUID]) -> None:
+        """End the leases of endpoints without open requests, and pause those that keep failing."""
+        if endpoint_ids:
+            failures, until = self._policy.breaker_failures, now() + self._policy.rest
+            await connection.execute(_RELEASE, endpoint_ids, self._gateway, failures, until)
+
+    async def settle(self, connection: Connection, outcomes: Mapping[UUID, Sequence[AttemptOutcome]]) -> None:
+        """Store the results of attempts, and update their endpoints. Repeating it is harmless."""
+        if not outcomes:
+            return
+        # Rows are locked in the same order everywhere, so that two transactions cannot deadlock.
+        rows = sorted(
+            (one.delivery_id, one.attempt, one.status, one.next_at, one.posted.attempt)
+            for some in outcomes.values()
+            for one in some
+        )
+        fresh = {row[0] for row in await connection.fetch(_SETTLE, *zip(*rows, strict=True), KEPT_ATTEMPTS)}
+        for endpoint_id, some in sorted(outcomes.items()):
+            await self._judge(connection, endpoint_id, [one for one in some if one.delivery_id in fresh])
+
+    async def take_over(self, order: CallbackOrder) -> None:
+        """End the lease that earlier releases take on a single event."""
+        await self._database.execute(
+            _TAKE_OVER, order.delivery_id, order.attempt, now(), limit=BACKGROUND_TIMEOUT
+        )
+
+    async def _judge(
+        self, connection: Connection, endpoint_id: UUID, outcomes: Sequence[AttemptOutcome]
+    ) -> None:
+        """Update an endpoint after attempts: it works, fails, is gone, or is suspended."""
+        if any(one.posted.taken for one in outcomes):
+            await connection.execute(_WORKS, endpoint_id)
+        failed = [one.posted for one in outcomes if not one.posted.taken]
+        if not failed:
+            return
+        moment, last = now(), failed[-1].attempt
+        since = await connection.fetchval(_FAILS, endpoint_id, failures_after(0, outcomes), moment, last)
+        if any(one.gone for one in failed):
+            await _stop(connection, endpoint_id, EndpointStatus.DISABLED, "It responded with 410 Gone")
+        elif since is not None and moment - since >= self._policy.suspend_after:
+            because = f"Every attempt since {written(since)} failed; the last: {last.error}"
+            await _stop(connection, endpoint_id, EndpointStatus.SUSPENDED, because)
+
+
+async def _stop(connection: Connection, endpoint_id: UUID, status: EndpointStatus, because: str) -> None:
+    """Stop an endpoint if it is active, with an entry in the audit log."""
+    row = await connection.fetchrow(_STOP, endpoint_id, status, because, now())
+    if row is not None:
+        detail = {"because": because}
+        await record_audit(connection, "gateway", f"callback_endpoint.{status}", str(endpoint_id), detail)
+        news = EndpointNews(id=endpoint_id, url=row["url"], status=status, because=because)
+        await tell_others(connection, row, news)
+
+
+# The plans are kept, so they must not depend on how small the table was. The commit does not wait for the
+# disk: if a power failure takes results, their events are posted again. Earlier releases hold the lock while
+# they lease single events.
+_BEGIN_ROUND = """
+set local plan_cache_mode = force_generic_plan; set local enable_seqscan = off; set local enable_sort = off;
+set local enable_bitmapscan = off; set local enable_hashjoin = off; set local enable_mergejoin = off;
+set local synchronous_commit = off;
+select pg_advisory_xact_lock_shared(hashtext(current_schema() || '.callbacks'))
+"""
+_FIRST_DUE = """(
+    select due_at from callback_deliveries
+    where endpoint_id = e.id and status = 'pending' and due_at is not null order by due_at limit 1
+)"""
+NEXT_CALLBACK = f"""
+select min(greatest(e.rest_until, e.leased_until, d.due_at))
+from callback_endpoints e cross join lateral {_FIRST_DUE} d where e.status = 'active'
+"""
+# Earlier releases know no leases, but they leave an endpoint alone until `rest_until`.
+_LEASE = f"""
+update callback_endpoints set leased_by = $1, leased_until = now() + $3, rest_until = now() + $3
+where id = any(array(
+    select id from callback_endpoints e
+    where leased_by = $1 or status = 'active' and (leased_until > now() or rest_until > $2) is not true
+        and {_FIRST_DUE} <= $2
+    order by id for update
+))
+returning id, url, secret, old_secret, older_secrets, old_secret_until, failures,
+    status = 'active' as is_active
+"""
+_DUE = """
+select e.id, d.* from unnest($1::uuid[], $2::int[]) as e (id, wanted) cross join lateral (
+    select id, event_id, attempts + 1, body from callback_deliveries
+    where endpoint_id = e.id and status = 'pending' and due_at <= $4 and id not in (select unnest($3::uuid[]))
+    order by due_at limit e.wanted
+) d
+"""
+_RELEASE = """
+update callback_endpoints
+set leased_by = null, leased_until = null, rest_until = case when failures >= $3 then $4::timestamptz end
+where id = any($1::uuid[]) and leased_by = $2
+"""
+# `recover` may have restarted the attempts meanwhile. The `||` keeps PostgreSQL from reading the whole index
+# of pending events, which it does if that was small when it made the plan.
+_SETTLE = """
+update callback_deliveries d
+set status = s.status, attempts = d.attempts + 1, due_at = s.next_at, queued_at = null,
+    log = case when jsonb_array_length(d.log) >= $6 then d.log - 0 else d.log end || s.entry
+from unnest($1::uuid[], $2::smallint[], $3::text[], $4::timestamptz[], $5::jsonb[])
+    as s (id, attempt, status, next_at, entry)
+where d.id = s.id and d.status || '' = 'pending' and d.attempts < s.attempt
+returning d.id
+"""
+_TAKE_OVER = """
+update callback_deliveries set queued_at = null, due_at = $3
+where id = $1 and status || '' = 'pending' and attempts = $2 - 1
+"""
+_WORKS = "update callback_endpoints set failures = 0, failing_since = null where id = $1 and failures > 0"
+_FAILS = """
+update callback_endpoints
+set failures = failures + $2, last_failure = $4,
+    failing_since = coalesce(failing_since, case when $2 > 0 then $3::timestamptz end)
+where id = $1 returning failing_since
+"""
+_STOP = """
+update callback_endpoints set status = $2, status_because = $3, updated_at = $4
+where id = $1 and status = 'active' returning id, owner, url
+"""

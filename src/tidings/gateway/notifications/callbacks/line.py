@@ -1,0 +1,119 @@
+"""The events of one endpoint in the gateway that has leased it: read ahead, being posted, or answered."""
+
+import asyncio
+from collections import deque
+from collections.abc import Callable, Sequence
+from datetime import timedelta
+from time import monotonic
+from typing import Final
+from uuid import UUID
+
+import structlog
+from prometheus_client import Counter
+
+from tidings.gateway.notifications.callbacks.lease_store import (
+    AttemptOutcome,
+    DueEvent,
+    Lease,
+    failures_after,
+)
+from tidings.gateway.notifications.callbacks.pace import Pace
+from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
+from tidings.gateway.notifications.callbacks.sender import CallbackSender
+
+FRESH_SECONDS: Final = 1.0
+"""An event that has waited longer is read again: it may be redacted by now, or the lease may be lost."""
+MOST_AHEAD: Final = 1_000
+
+CALLBACKS = Counter("tidings_callbacks_total", "Attempts at callbacks", ["outcome"])
+
+log = structlog.get_logger(__name__)
+
+
+class Line:
+    """Posts events to one endpoint at its pace, and calls `wake` when there are `outcomes` to store."""
+
+    def __init__(
+        self, lease: Lease, sender: CallbackSender, policy: CallbackPolicy, wake: Callable[[], None]
+    ) -> None:
+        self._lease = lease
+        self._sender = sender
+        self._policy = policy
+        self._wake = wake
+        self._pace = Pace(policy.concurrency)
+        self._waiting: deque[tuple[DueEvent, float]] = deque()
+        self._failures = lease.failures
+        self._last_started = self._last_taken = 0
+        self.posts: dict[UUID, asyncio.Task[None]] = {}
+        self.outcomes: list[AttemptOutcome] = []
+
+    @property
+    def held(self) -> list[UUID]:
+        """The deliveries that must not be read again."""
+        waiting = (event.id for event, _ in self._waiting)
+        return [*waiting, *self.posts, *(one.delivery_id for one in self.outcomes)]
+
+    def renew(self, lease: Lease, stored: int) -> int:
+        """Take the endpoint's state, which includes the first `stored` outcomes.
+
+        Returns how many events to read, so that the line stays busy until the next round.
+        """
+        self._lease = lease
+        self._failures = failures_after(lease.failures, self.outcomes[stored:])
+        if not (limit := self._limit()):
+            self._waiting.clear()
+            return 0
+        return max(0, min(2 * (limit + stored), MOST_AHEAD) - len(self._waiting))
+
+    def add(self, events: Sequence[DueEvent]) -> None:
+        """Post these events after those that wait."""
+        until = monotonic() + FRESH_SECONDS
+        self._waiting.extend((event, until) for event in events)
+        self._start_posts()
+
+    def halt(self) -> None:
+        """Start no further posts of the events that were read."""
+        self._waiting.clear()
+
+    def abort(self) -> None:
+        """Give up the open requests. Their events stay due."""
+        while self.posts:
+            self.posts.popitem()[1].cancel()
+
+    def _limit(self) -> int:
+        if self._failures < self._policy.breaker_failures:
+            return self._pace.limit
+        # One event tries an endpoint after its pause. Before it, an open request may still succeed.
+        return 0 if self._last_started else 1
+
+    def _start_posts(self) -> None:
+        if self._waiting and self._waiting[0][1] < monotonic():
+            self._waiting.clear()
+            self._wake()
+        while self._waiting and len(self.posts) < self._limit():
+            event, _ = self._waiting.popleft()
+            self._last_started = self._pace.start(len(self.posts) + 1)
+            self.posts[event.id] = asyncio.create_task(self._post(event, self._last_started))
+
+    async def _post(self, event: DueEvent, number: int) -> None:
+        lease = self._lease
+        try:
+            posted = await self._sender.post(lease.url, event.event_id, event.body, lease.keys)
+        finally:
+            self.posts.pop(event.id, None)
+        CALLBACKS.labels("taken" if posted.taken else "failed").inc()
+        next_at = None
+        if posted.taken:
+            self._last_taken = max(self._last_taken, number)
+        else:
+            log.info("callback_failed", endpoint=str(lease.endpoint_id), error=posted.attempt.error)
+            if posted.gone:
+                self.halt()
+            elif (delay := self._policy.delay_after(event.attempt, posted.retry_after)) is not None:
+                next_at = posted.attempt.at + timedelta(seconds=delay)
+        outcome = AttemptOutcome(event.id, event.attempt, posted, next_at, number < self._last_taken)
+        self.outcomes.append(outcome)
+        self._failures = failures_after(self._failures, [outcome])
+        self._pace.finish(number, posted.attempt)
+        self._start_posts()
+        self._wake()

@@ -1,0 +1,139 @@
+"""Several gateways, of which one at a time posts to an endpoint."""
+
+import asyncio
+import signal
+from uuid import UUID
+
+import httpx
+import msgspec
+import pytest
+
+from gateway.conftest import NewBody
+from gateway.growth.plans import watching
+from gateway.keys import add_key
+from gateway.notifications.callbacks.conftest import SCOPES, Caller, Hooks, OpenOwnGateway, OwnGateway
+from support.ports import free_port
+from support.servers import PATIENCE
+from support.serving import service_process
+from tidings.contracts.callbacks import CallbackAttempt
+from tidings.contracts.messages import CallbackOrder
+from tidings.contracts.queues import CALLBACKS_QUEUE, topology
+from tidings.gateway.app import open_app
+from tidings.gateway.notifications.callbacks.lease_store import AttemptOutcome, LeaseStore
+from tidings.gateway.notifications.callbacks.pace import FEWEST
+from tidings.gateway.notifications.callbacks.rules import policy_of
+from tidings.gateway.notifications.callbacks.sender import Posted
+from tidings.kit.broker import open_broker
+from tidings.kit.broker.port import Message
+from tidings.kit.ids import new_id, now
+
+
+async def test_gateways_share_callbacks(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
+    """Two gateways together respect an endpoint's limit, and send each event once."""
+    hook = hooks.new()
+    hook.close()
+    endpoint = await caller.add(hook)
+    async with open_app(own_gateway.settings) as other:
+        await caller.sent(40)
+        await caller.wait_for(endpoint, pending=40)
+        for app in (own_gateway.app, other):
+            await app.state.jobs.run("callbacks")
+        await hook.wait_for(FEWEST)
+        assert len(hook.got) == FEWEST
+        hook.opened.set()
+        await caller.wait_for(endpoint, delivered=40)
+    assert len(hook.ids) == len(set(hook.ids)) == 40
+
+
+async def test_gateway_killed_while_posting(
+    open_own_gateway: OpenOwnGateway, hooks: Hooks, new_body: NewBody
+) -> None:
+    """After its lease, the next gateway posts the events that a killed one was posting or had read."""
+    hook = hooks.new()
+    async with open_own_gateway() as own_gateway:
+        key = await add_key(own_gateway.admin, *SCOPES)
+        settings = msgspec.structs.replace(own_gateway.settings, port=free_port())
+    hook.close()
+    async with service_process("gateway", settings) as process:
+        base, headers = f"http://127.0.0.1:{settings.port}", {"Authorization": f"Bearer {key}"}
+        async with (
+            httpx.AsyncClient(base_url=base, headers=headers, timeout=PATIENCE) as http,
+            open_broker(settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        ):
+            caller = Caller(http, broker, new_body)
+            await caller.add(hook)
+            await caller.sent(20)
+            await hook.wait_for(FEWEST)
+        await process.end(signal.SIGKILL)
+    hook.opened.set()
+    async with open_app(settings), watching(settings.database_url) as database:
+        await database.execute(
+            "update callback_endpoints "
+            "set leased_until = leased_until - interval '10 s', rest_until = rest_until - interval '10 s'"
+        )
+        await hook.wait_for(FEWEST + 20)
+    assert len(set(hook.ids[FEWEST:])) == 20
+
+
+@pytest.mark.parametrize(("shutdown_seconds", "delivered"), [(PATIENCE, 2), (0, 0)])
+async def test_stopping_gateway_releases_its_endpoints(
+    open_own_gateway: OpenOwnGateway, hooks: Hooks, shutdown_seconds: float, delivered: int
+) -> None:
+    """Open requests may finish within the time limit, and no event that is left has lost an attempt."""
+    hook = hooks.new()
+    hook.close()
+    async with (
+        open_own_gateway(callback_concurrency=2, shutdown_seconds=shutdown_seconds) as own_gateway,
+        own_gateway.caller() as caller,
+    ):
+        await caller.add(hook)
+        await caller.sent(2 if delivered else 9)
+        await hook.wait_for(2)
+        if delivered:
+            asyncio.get_running_loop().call_later(0.2, hook.opened.set)
+    async with watching(own_gateway.settings.database_url) as database:
+        assert await database.fetchval("select sum(attempts) from callback_deliveries") == delivered
+        assert (
+            await database.fetchval("select coalesce(leased_until, rest_until) from callback_endpoints")
+            is None
+        )
+    assert len(hook.got) == 2
+
+
+async def test_queued_event_of_earlier_release_is_posted(
+    own_gateway: OwnGateway, caller: Caller, hooks: Hooks
+) -> None:
+    """An event that an earlier release has leased and queued does not wait for the end of that lease."""
+    hook = hooks.new()
+    endpoint = await caller.add(hook, enabled=False)
+    await caller.sent()
+    await caller.wait_for(endpoint, missed=1)
+    delivery_id = await own_gateway.admin.fetchval(
+        "update callback_deliveries set status = 'pending', queued_at = now(), "
+        "due_at = now() + interval '1 day' where endpoint_id = $1 returning id",
+        UUID(endpoint["id"]),
+    )
+    await caller.ask(endpoint, "resume")
+    order = msgspec.json.encode(CallbackOrder(delivery_id=delivery_id, attempt=1))
+    await caller.broker.publish(CALLBACKS_QUEUE, [Message(f"{delivery_id}:1", order)])
+    await caller.wait_for(endpoint, delivered=1)
+    assert len(hook.got) == 1
+
+
+async def test_plans_from_a_small_table_use_the_right_indexes(open_own_gateway: OpenOwnGateway) -> None:
+    """Plans that are made before the first `analyze`, or after an early one, also suit a large backlog."""
+    outcome = AttemptOutcome(
+        new_id(), 1, Posted(CallbackAttempt(at=now(), milliseconds=1), taken=True), None, overtaken=False
+    )
+    async with open_own_gateway() as own_gateway, watching(own_gateway.settings.database_url) as database:
+        store = LeaseStore(database, policy_of(own_gateway.settings))
+        async with store.transaction() as connection:
+            await store.settle(connection, {new_id(): [outcome]})
+            await store.lease(connection)
+            await store.read_due(connection, {new_id(): 1}, [new_id()])
+        sent = database.forget()
+        before = await database.plans(sent, generic=True)
+        await own_gateway.admin.execute("analyze callback_deliveries, callback_endpoints")
+        for settle, *reads in (before, await database.plans(sent, generic=True)):
+            assert "using callback_deliveries_pkey" in settle
+            assert ["using callback_deliveries_due" in plan for plan in reads] == [True, True]
