@@ -1,6 +1,6 @@
 """SQL for deliveries to endpoints: listing, sending again, deleting."""
 
-from datetime import datetime
+from datetime import datetime, timedelta
 from uuid import UUID
 
 import msgspec
@@ -11,19 +11,17 @@ from tidings.contracts.callbacks import (
     CallbackDeliveryDetail,
     DeliveryStatus,
 )
-from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.storage.short_rows import READS_SHORT_ROWS
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.database import BACKGROUND_TIMEOUT, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.ids import now
+from tidings.kit.stores import SqlStore
+
+KEPT = timedelta(days=30)
 
 
-class DeliveryStore:
+class DeliveryStore(SqlStore):
     """Events on their way to endpoints."""
-
-    def __init__(self, database: Database, policy: CallbackPolicy) -> None:
-        self._database = database
-        self._policy = policy
 
     async def page(
         self, endpoint_id: UUID, *, status: DeliveryStatus | None, before: UUID | None, limit: int
@@ -71,7 +69,7 @@ class DeliveryStore:
         """Delete some events that are older than they are kept; returns whether there may be more."""
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(READS_SHORT_ROWS)
-            return len(await connection.fetch(_DROP, now() - self._policy.kept, limit)) == limit
+            return len(await connection.fetch(_DROP, now() - KEPT, limit)) == limit
 
 
 _SHOWN = """

@@ -66,7 +66,7 @@ class CallbackDispatcher:
             line.add(due.get(key, ()))
         if lines or idle:  # Another gateway may have left an event to this one just before the release.
             self.wakeup.wake_in(RENEW_SECONDS if lines else 0)
-        if sum(map(len, [*outcomes.values(), *due.values()])) > 1 and not self._closing:
+        if sum(map(len, outcomes.values())) + sum(map(len, due.values())) > 1:
             await asyncio.sleep(GATHER_SECONDS)
 
     async def close(self, seconds: float) -> None:

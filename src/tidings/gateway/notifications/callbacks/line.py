@@ -97,10 +97,8 @@ class Line:
 
     async def _post(self, event: DueEvent, number: int) -> None:
         lease = self._lease
-        try:
-            posted = await self._sender.post(lease.url, event.event_id, event.body, lease.keys)
-        finally:
-            self.posts.pop(event.id, None)
+        posted = await self._sender.post(lease.url, event.event_id, event.body, lease.keys)
+        del self.posts[event.id]
         CALLBACKS.labels("taken" if posted.taken else "failed").inc()
         next_at = None
         if posted.taken:

@@ -46,18 +46,13 @@ class Pace:
             self._sample, self._sample_from, self._peak = [], self._started, 0
 
     def _factor(self) -> float:
-        if failed := sum(one.error is not None for one in self._sample):
-            return min(1 - FAILURE_WEIGHT * failed / len(self._sample), self._room())
-        return self._room()
-
-    def _room(self) -> float:
-        """How many times longer the successful responses could take."""
         times = [one.milliseconds for one in self._sample if one.error is None]
         if not times:
             return 0
-        present_ms = median(times)
+        present_ms, failed = median(times), 1 - len(times) / len(self._sample)
         if self._peak <= self._fewest:
             self._usual_ms = present_ms
-        elif present_ms < self._usual_ms:  # it was measured during a slow start
+        elif present_ms < self._usual_ms:  # It was measured while the endpoint was still starting.
             self._usual_ms = (self._usual_ms + present_ms) / 2
-        return (2 * self._usual_ms + JITTER_MS) / max(present_ms, 1)
+        room = (2 * self._usual_ms + JITTER_MS) / max(present_ms, 1)
+        return min(room, 1 - FAILURE_WEIGHT * failed) if failed else room

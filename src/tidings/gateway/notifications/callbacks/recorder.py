@@ -1,7 +1,6 @@
 """Stores events for endpoints, in the transaction that changes the notification."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from typing import Final, NamedTuple
 from uuid import UUID, uuid5
 
@@ -14,7 +13,6 @@ from tidings.contracts.callbacks import (
     DestinationCallback,
     EndpointCallback,
     EndpointNews,
-    EndpointStatus,
     EventType,
     NotificationCallback,
     NotificationNews,
@@ -45,11 +43,9 @@ _REMARKS: Final = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class Posting:
+class Posting(NamedTuple):
     """One event for one endpoint. The pair of ids is unique, so storing it twice changes nothing."""
 
-    id: UUID
     endpoint_id: UUID
     event_id: UUID
     type: EventType
@@ -109,7 +105,7 @@ class CallbackRecorder:
         event_id = new_id()
         # Such events are rare, so this also finds endpoints that were just added through another gateway.
         rows = await connection.fetch(_OF_BROADCASTS, owner, [EventType.EVERY, event], news.channel)
-        await _add(connection, [Posting(new_id(), row["id"], event_id, event, None, body) for row in rows])
+        await _add(connection, [Posting(row["id"], event_id, event, None, body) for row in rows])
 
     async def record_changes(self, connection: Connection, changes: Changes) -> None:
         """Store changes in the user service, in the caller's transaction."""
@@ -140,12 +136,11 @@ class CallbackRecorder:
         if not callbacks:
             return
         endpoints = await connection.fetch(_OF_READERS, [EventType.EVERY, callbacks[0].type], channels, now())
-        for one in callbacks:
-            body = msgspec.json.encode(one)
-            await _add(
-                connection,
-                [Posting(new_id(), row["id"], one.data.id, one.type, None, body) for row in endpoints],
-            )
+        bodies = [(one, msgspec.json.encode(one)) for one in callbacks]
+        postings = [
+            Posting(row["id"], one.data.id, one.type, None, body) for one, body in bodies for row in endpoints
+        ]
+        await _add(connection, postings)
         self._written = True
 
     async def _write(self, connection: Connection, changes: Sequence[_Change]) -> None:
@@ -164,27 +159,18 @@ class CallbackRecorder:
         postings = []
         for (one, row, endpoints), number in zip(chosen, numbers, strict=True):
             body = _body(one, row, number)
-            postings += [
-                Posting(new_id(), endpoint.endpoint_id, one.id, one.type, row["id"], body)
-                for endpoint in endpoints
-            ]
+            postings += [Posting(endpoint_id, one.id, one.type, row["id"], body) for endpoint_id in endpoints]
         await _add(connection, postings)
         self._written = True
 
 
 async def tell_others(connection: Connection, row: asyncpg.Record, news: EndpointNews) -> None:
     """Tell the owner's other active endpoints that one of them was stopped. `row` has its id and owner."""
-    event = _STOPPED[news.status]
+    event = EventType(f"callback_endpoint.{news.status}")
     found = await connection.fetch(_LISTENERS, row["owner"], row["id"], [EventType.EVERY, event])
     body = endpoint_body(event, news)
     event_id = new_id()
-    await _add(connection, [Posting(new_id(), one["id"], event_id, event, None, body) for one in found])
-
-
-_STOPPED: Final = {
-    EndpointStatus.SUSPENDED: EventType.ENDPOINT_SUSPENDED,
-    EndpointStatus.DISABLED: EventType.ENDPOINT_DISABLED,
-}
+    await _add(connection, [Posting(one["id"], event_id, event, None, body) for one in found])
 
 
 def endpoint_body(event: EventType, news: EndpointNews) -> bytes:
@@ -226,8 +212,8 @@ def _body(change: _Change, row: asyncpg.Record, number: int) -> bytes:
 
 async def _add(connection: Connection, postings: Sequence[Posting]) -> None:
     """Store events: due now for active endpoints, and missed for the others."""
-    columns = [[getattr(one, name) for one in postings] for name in Posting.__slots__]
-    await connection.execute(_INSERT, *columns, now())
+    if postings:
+        await connection.execute(_INSERT, [new_id() for _ in postings], *zip(*postings, strict=True), now())
 
 
 _NOTIFICATIONS = f"""

@@ -37,7 +37,6 @@ class CallbackPolicy:
     breaker_failures: int = 5
     overlap: timedelta = timedelta(hours=24)
     """How long a replaced secret continues to sign beside the new one."""
-    kept: timedelta = timedelta(days=30)
 
     def delay_after(self, attempt: int, retry_after: float | None) -> float | None:
         """Seconds until the attempt after the `attempt`-th; None if that was the last one.

@@ -18,6 +18,7 @@ from tidings.kit.standard_webhooks import signed_headers
 
 ANSWER_BYTES = 64 * 1024
 KEPT_CHARS = 500
+_HEADERS = {"Content-Type": "application/json", "User-Agent": f"Tidings/{tidings.__version__}"}
 
 log = structlog.get_logger(__name__)
 
@@ -45,39 +46,26 @@ class CallbackSender:
     async def post(self, url: str, event_id: UUID, body: bytes, keys: Sequence[str]) -> Posted:
         """Sign and post an event. Failures are returned, never raised."""
         at, started = now(), perf_counter()
-        fetched, error = await self._ask(url, body, signed_headers(str(event_id), at, body, keys))
-        milliseconds = round((perf_counter() - started) * 1000)
-        if fetched is None:
-            attempt = CallbackAttempt(at=at, milliseconds=milliseconds, error=error)
-            return Posted(attempt, taken=error is None)
-        attempt = CallbackAttempt(
-            at=at,
-            milliseconds=milliseconds,
-            status_code=fetched.status,
-            answer=fetched.body[: 4 * KEPT_CHARS].decode(errors="replace").replace("\0", "")[:KEPT_CHARS],
-            error=_refusal(fetched.status),
-        )
-        return Posted(attempt, attempt.error is None, _retry_after(fetched, at))
-
-    async def _ask(self, url: str, body: bytes, headers: dict[str, str]) -> tuple[Fetched | None, str | None]:
-        headers |= {
-            "Content-Type": "application/json",
-            "User-Agent": f"Tidings/{tidings.__version__}",
-        }
+        status = answer = error = retry_after = None
         try:
-            answer = await self._outbound.request(
+            headers = signed_headers(str(event_id), at, body, keys) | _HEADERS
+            fetched = await self._outbound.request(
                 "POST", url, limit_bytes=ANSWER_BYTES, seconds=self._seconds, headers=headers, body=body
             )
         except TooLarge:
-            # Only the body of a success can be too large: that of an error is cut. So the endpoint has
-            # accepted the event.
-            return None, None
-        except (ForbiddenAddress, Unreachable) as error:
-            return None, str(error)
+            pass  # The endpoint has accepted the event: the body of an error would have been cut.
+        except (ForbiddenAddress, Unreachable) as failure:
+            error = str(failure)
         except Exception:  # Without a result, the event would be due again immediately.
             log.exception("callback_not_posted")
-            return None, "Tidings could not post it. The gateway's log has the reason"
-        return answer, None
+            error = "Tidings could not post it. The gateway's log has the reason"
+        else:
+            status, error = fetched.status, _refusal(fetched.status)
+            answer = fetched.body[: 4 * KEPT_CHARS].decode(errors="replace").replace("\0", "")[:KEPT_CHARS]
+            retry_after = _retry_after(fetched, at) if error else None
+        took = round((perf_counter() - started) * 1000)
+        attempt = CallbackAttempt(at=at, milliseconds=took, status_code=status, answer=answer, error=error)
+        return Posted(attempt, error is None, retry_after)
 
 
 def _refusal(status: int) -> str | None:

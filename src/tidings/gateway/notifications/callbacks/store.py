@@ -87,13 +87,8 @@ class EndpointStore(SqlStore):
         if patch := _difference(present, wanted):
             await self.change(known, owner, patch, actor=owner)
         if wanted.secret:
-            await self._replace_secret(owner, known, wanted.secret, old_until)
+            await self.rotate(known, owner, wanted.secret, old_until=old_until, actor=owner)
         return await self._shown(owner, known), False
-
-    async def _replace_secret(self, owner: str, endpoint_id: UUID, secret: str, old_until: datetime) -> None:
-        async with self._database.transaction() as connection:
-            if await connection.fetchval(_SIGN_ANEW, endpoint_id, secret, old_until, now()):
-                await record_audit(connection, owner, "callback_endpoint.secret_rotated", str(endpoint_id))
 
     async def _shown(self, owner: str, endpoint_id: UUID, secret: str | None = None) -> PutCallbackEndpoint:
         found = ENDPOINT.found(await self.find(endpoint_id, owner), endpoint_id)
@@ -140,7 +135,7 @@ class EndpointStore(SqlStore):
     async def rotate(
         self, endpoint_id: UUID, owner: str | None, secret: str, *, old_until: datetime, actor: str
     ) -> CallbackEndpoint | None:
-        """Sign with a new secret. The previous one also signs until `old_until`."""
+        """Sign with a new secret. The previous one also signs until `old_until`. None if nothing changes."""
         async with self._database.transaction() as connection:
             row = await connection.fetchrow(_ROTATE, endpoint_id, owner, secret, old_until, now())
             if row is None:
@@ -244,18 +239,12 @@ set url = $2, events = $3, channels = $4, description = $5, status = $6, status_
     updated_at = $9
 where id = $1 returning {_SHOWN}
 """
-_KEEP_OLD = """
-old_secret = secret,
-older_secrets = case when old_secret_until > now() then (old_secret || older_secrets)[:3] else '{}' end
-"""
 _ROTATE = f"""
 update callback_endpoints
-set {_KEEP_OLD}, secret = $3, old_secret_until = $4, updated_at = $5 {_MINE} returning {_SHOWN}
+set secret = $3, old_secret = secret, old_secret_until = $4, updated_at = $5,
+    older_secrets = case when old_secret_until > now() then (old_secret || older_secrets)[:3] else '{{}}' end
+{_MINE} and secret <> $3 returning {_SHOWN}
 """
 _DELETE = f"delete from callback_endpoints {_MINE} returning url"
 _SUBSCRIPTIONS = "select id, owner, events, channels from callback_endpoints"
 _KNOWN = "select id from callback_endpoints where owner = $1 and name = $2"
-_SIGN_ANEW = f"""
-update callback_endpoints set {_KEEP_OLD}, secret = $2, old_secret_until = $3, updated_at = $4
-where id = $1 and secret <> $2 returning true
-"""

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Sequence
+from uuid import UUID
 
 import structlog
 
@@ -25,9 +26,9 @@ class Subscriptions:
         """The API keys that have endpoints."""
         return list(self._by_owner)
 
-    def wanted(self, owner: str, event: EventType, channel: str) -> list[Subscription]:
+    def wanted(self, owner: str, event: EventType, channel: str) -> list[UUID]:
         """The endpoints of `owner` that subscribe to this event."""
-        return [one for one in self._by_owner.get(owner, ()) if one.wants(event, channel)]
+        return [one.endpoint_id for one in self._by_owner.get(owner, ()) if one.wants(event, channel)]
 
     async def refresh(self) -> None:
         """Read all subscriptions again.
