@@ -4,9 +4,8 @@ from collections.abc import Callable
 from functools import partial
 
 from tidings.rendering.handlebars.translation import translate
-from tidings.rendering.operators import Present
+from tidings.rendering.operators import Present, with_meaning
 from tidings.rendering.plaintext import text_from_html
-from tidings.rendering.rewriting import with_meaning
 from tidings.rendering.tags import readable
 from tidings.rendering.usage import uses_in
 

@@ -22,8 +22,7 @@ from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.changes import Kind
 from tidings.cli.templates.sync.pull import TemplatePull
 from tidings.cli.templates.sync.push import Pushed, TemplatePush
-from tidings.cli.templates.sync.server import read_server
-from tidings.cli.templates.sync.synced import Synced
+from tidings.cli.templates.sync.server import Synced, read_server
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import ServiceHttp, open_session
 from tidings.contracts.contents import LocalContent

@@ -8,7 +8,7 @@ import pytest
 from console.conftest import open_context, sign_in
 from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
-from tidings.console.layout.rights import ROLES, SCOPES
+from tidings.console.layout.words import ROLES, SCOPES
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.scopes import Role, Scope
 

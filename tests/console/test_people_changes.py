@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from tidings.console.layout.forms import Form
-from tidings.console.people import details, preference_rows
+from tidings.console.people import changes, preference_rows
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import CategoryChoicePatch, PreferencesPatch, UserPatch
 
@@ -49,10 +49,10 @@ def test_channels_of_quiet_hours():
 )
 def test_attributes_are_merged(old, new, patch):
     """The patch contains changed fields, and null for removed ones."""
-    assert details.difference(old, new) == patch
+    assert changes.difference(old, new) == patch
 
 
 def test_an_emptied_field_is_cleared():
     """Emptied fields are cleared, and unchanged ones are not sent."""
     form = Form({"name": ["Ada"], "name_was": ["Ada"], "email": [""], "email_was": ["ada@example.com"]})
-    assert details.change_in(form) == UserPatch(email=None)
+    assert changes.change_in(form) == UserPatch(email=None)

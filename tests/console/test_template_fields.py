@@ -10,12 +10,11 @@ from tidings.cli.setup.templates import ready_made
 from tidings.console.layout.forms import Form
 from tidings.console.templates.beginning import READY_MADE
 from tidings.console.templates.changes import changes_between, changes_in
+from tidings.console.templates.editor import mark_of, merge
 from tidings.console.templates.fields import UnreadableFields, content_of, field_at, fields_of
 from tidings.console.templates.languages import language_code, languages_in
-from tidings.console.templates.merging import mark_of, merge
-from tidings.console.templates.plain_text import outdated_plain_texts
+from tidings.console.templates.mistakes import outdated_plain_texts, unshown_in
 from tidings.console.templates.typed import sample_fields, typed_fields
-from tidings.console.templates.unshown import unshown_in
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
 from tidings.contracts.push import PushAction, PushContent

@@ -12,7 +12,7 @@ from tidings.contracts.readings import READINGS
 from tidings.rendering import RenderError, TemplateReader
 from tidings.rendering.engine import Engine
 from tidings.rendering.handlebars.translation import translate
-from tidings.rendering.rewriting import lines_without_meaning
+from tidings.rendering.operators import lines_without_meaning
 from tidings.rendering.tags import readable
 
 SIGNS = [

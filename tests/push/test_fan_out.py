@@ -15,7 +15,7 @@ from support.reports import Reports
 from support.world import World
 from tidings.contracts.codes import Reason, Status, Step
 from tidings.kit.broker.port import Broker
-from tidings.lab.simulator.providers.apns.key import KEY_ID, TEAM_ID
+from tidings.lab.simulator.providers.apns.request import KEY_ID, TEAM_ID
 from tidings.lab.simulator.providers.http import API_KEY
 from tidings.lab.simulator.providers.onesignal import APP_ID
 from tidings.push.app import open_app

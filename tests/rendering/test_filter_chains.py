@@ -3,7 +3,7 @@ import pytest
 from support.template_grammar import rendered
 from tidings.contracts.email import RenderedEmail
 from tidings.rendering import Renderer
-from tidings.rendering.rewriting import lines_without_meaning
+from tidings.rendering.operators import lines_without_meaning
 
 
 def test_too_many_filters_in_a_row_are_reported() -> None:

@@ -5,13 +5,13 @@ from functools import partial
 
 import click
 
+from tidings.cli import schedules
 from tidings.cli.broadcasts import tables as broadcasts
 from tidings.cli.errors import CannotContinue
 from tidings.cli.migrate import MigrationSettings
 from tidings.cli.options import run_async
 from tidings.cli.output import counted, moment, out
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.cli.schedules import tables as schedules
 from tidings.gateway.upkeep.restore.store import HeldWork, hold_work
 from tidings.kit.database import open_database
 from tidings.kit.database_urls import connected

@@ -18,8 +18,7 @@ from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Held, ProviderAccepted, Retry
 from tidings.delivery.worker import ChannelRuntime
 from tidings.email.composed_email import ComposedEmail
-from tidings.email.senders.choice import SenderLookup
-from tidings.email.senders.sender import EmailSender, EmailSenders
+from tidings.email.senders.sender import EmailSender, EmailSenders, SenderLookup
 from tidings.kit.auth import only_services, requires
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now

@@ -3,16 +3,21 @@
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from functools import partial
+from typing import Final
 
 from litestar import Litestar
 
 from tidings.client.http import ServiceHttp
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, ErrorOwner
+from tidings.contracts.messages import Receipt, ReceiptKind
+from tidings.contracts.users import SuppressionReason
 from tidings.delivery import worker
 from tidings.delivery.receipts.api import take_webhook
 from tidings.delivery.receipts.publisher import receipts_publisher
 from tidings.delivery.receipts.sns import simulated_hosts
+from tidings.delivery.receipts.suppressions import SuppressionRules
 from tidings.delivery.receipts.webhook import Webhook
+from tidings.delivery.receipts.worker import ReceiptRules
 from tidings.email.api import list_sending_domains, send_test_email
 from tidings.email.attachments import Attachments, AttachmentsClient
 from tidings.email.channel import EmailChannel
@@ -22,18 +27,37 @@ from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.sandbox import EmailSandboxProvider
 from tidings.email.receipts.bounce_mailbox import bounce_mailbox
-from tidings.email.receipts.rules import EMAIL_RECEIPTS
+from tidings.email.refusals.reading import cause_of
 from tidings.email.return_path import ReturnPath
-from tidings.email.senders.choice import SenderLookup
-from tidings.email.senders.sender import EmailSenders
+from tidings.email.senders.sender import EmailSenders, SenderLookup
 from tidings.email.settings import EmailSettings
 from tidings.kit.auth import ServiceTokens
 from tidings.kit.broker.port import Broker
 from tidings.kit.http.process import Service, serving
 from tidings.kit.outbound import open_outbound
 
+SENDER_REFUSED: Final = "sender_refused"
+"""Counted instead of a soft bounce if a server blames our sender, domain, account or IP address."""
+
 ATTACHMENT_SECONDS = 10.0
 API = worker.channel_api("email", [send_test_email, list_sending_domains, take_webhook])
+
+
+def _counted_as(receipt: Receipt) -> str:
+    if receipt.kind is not ReceiptKind.SOFT_BOUNCE or receipt.address is not None:
+        return receipt.kind
+    cause = cause_of(receipt.detail or "")
+    return SENDER_REFUSED if cause and cause.blame.owner is ErrorOwner.CREDENTIAL else receipt.kind
+
+
+EMAIL_RECEIPTS: Final = ReceiptRules(
+    channel=Channel.EMAIL,
+    suppressions=SuppressionRules(
+        "email", opt_out=SuppressionReason.UNSUBSCRIBE, has_subscriptions=True, soft_bounces_count=True
+    ),
+    counted_as=_counted_as,
+    further_kinds=(SENDER_REFUSED,),
+)
 
 
 @asynccontextmanager

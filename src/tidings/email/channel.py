@@ -25,8 +25,7 @@ from tidings.email.mailbox_providers import mailbox_provider_of
 from tidings.email.mime.builder import headers_of
 from tidings.email.mime.entities import as_read
 from tidings.email.providers.sandbox import is_magic
-from tidings.email.senders.choice import SenderLookup
-from tidings.email.senders.sender import EmailSender
+from tidings.email.senders.sender import EmailSender, SenderLookup
 from tidings.rendering.bounded import BoundedRenderer
 
 LARGE_BYTES = 1024 * 1024

@@ -10,6 +10,7 @@ is rendered with carriers also asks `meaning` for their value before each filter
 
 import re
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import pairwise
 from typing import Final, Literal, NamedTuple
@@ -29,7 +30,7 @@ from tidings.rendering.nodes import (
     joined,
     whole,
 )
-from tidings.rendering.tags import NAME, STRING
+from tidings.rendering.tags import NAME, STRING, codes
 from tidings.rendering.values import DEFAULT
 
 _TOKEN: Final = re.compile(
@@ -408,3 +409,35 @@ class TagParser:
         if len(plain) > LONGEST:
             raise OverflowError
         return f" ({plain} if {_IS_NULL.format(other.closed())} else {meant})"
+
+
+def with_meaning(source: str, present: Present) -> str:
+    """The source, in which values count as what they mean. Its lines keep their numbers."""
+    return _changed(source, present)[0]
+
+
+def lines_without_meaning(source: str) -> list[int]:
+    """The lines of the tags that can stay as they are, because they would become too long."""
+    # Short tags rarely reach the limit. Reading them all would take too long for a long source.
+    return _changed(source, Present(zeros=True, cells=True), shortest=16)[1]
+
+
+def _changed(source: str, present: Present, shortest: int = 0) -> tuple[str, list[int]]:
+    pieces, too_long, done, line = list[str](), list[int](), 0, 1
+    for begin, code in (one for one in codes(source) if len(one[1]) >= shortest):
+        start = begin + 2 + code.startswith(("-", "+"))
+        old = source[start : begin + 2 + len(code) - code.endswith(("-", "+"))].rstrip()
+        line += source.count("\n", done, start)
+        new = old
+        for once in (False, True):  # calculations that are written once are shorter, but slower
+            with suppress(OverflowError, RecursionError):
+                with suppress(SyntaxError):
+                    parser = TagParser(old, line, present, once=once)
+                    new = parser.tag(is_statement=source.startswith("{%", begin))
+                break
+        else:
+            too_long.append(line)
+        lost_lines = "\n" * (old.count("\n") - new.count("\n"))
+        pieces += [source[done:start], new, lost_lines]
+        done, line = start + len(old), line + old.count("\n")
+    return "".join(pieces) + source[done:], too_long

@@ -17,10 +17,9 @@ from tidings.rendering.faults import Fault, RenderError, UnfitResult
 from tidings.rendering.fitting import fitted
 from tidings.rendering.locales import format_locale, pick_locale
 from tidings.rendering.meaning import CarriersNeeded, may_have_zeros
-from tidings.rendering.operators import Present
+from tidings.rendering.operators import Present, with_meaning
 from tidings.rendering.plaintext import text_of_finished
 from tidings.rendering.readings import cells_in, without_readings
-from tidings.rendering.rewriting import with_meaning
 from tidings.rendering.source import PROVIDED, escaped, path_to, uses_partials
 from tidings.rendering.values import (
     METHODS,

@@ -14,7 +14,7 @@ from tidings.rendering.expressions import VariableUse
 from tidings.rendering.faults import Fault
 from tidings.rendering.merge_tags import merge_tags
 from tidings.rendering.mistakes import explained, unnoticed_mistake
-from tidings.rendering.rewriting import lines_without_meaning
+from tidings.rendering.operators import lines_without_meaning
 from tidings.rendering.samples import sample_for
 from tidings.rendering.sums import line_of_open_sum
 from tidings.rendering.tags import readable

@@ -44,9 +44,8 @@ from tidings.users.routes import API
 from tidings.users.senders.store import SenderStore
 from tidings.users.settings import UsersSettings
 from tidings.users.suppressions.store import SuppressionStore
-from tidings.users.topics.followers import FollowerStore
-from tidings.users.topics.mutes import MuteStore
-from tidings.users.topics.paths import whole_topics
+from tidings.users.topics.api import whole_topics
+from tidings.users.topics.store import FollowerStore, MuteStore
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre
 
 

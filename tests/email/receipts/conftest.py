@@ -41,6 +41,7 @@ from tidings.delivery.receipts.publisher import PublishReceipts, receipts_publis
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import ReceiptsConsumer
 from tidings.delivery.reporter import Reporter
+from tidings.email.app import EMAIL_RECEIPTS
 from tidings.email.providers.mailgun.provider import MailgunConfig
 from tidings.email.providers.postmark.provider import PostmarkConfig
 from tidings.email.providers.registry import EMAIL_KINDS
@@ -48,7 +49,6 @@ from tidings.email.providers.resend.provider import ResendConfig
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.sendgrid.provider import SendGridConfig
 from tidings.email.providers.ses.provider import SesConfig
-from tidings.email.receipts.rules import EMAIL_RECEIPTS
 from tidings.email.return_path import ReturnPath
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.broker import open_broker

@@ -31,7 +31,7 @@ from tidings.delivery.receipts.publisher import receipts_publisher
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import ReceiptsConsumer
 from tidings.delivery.reporter import Reporter
-from tidings.email.receipts.rules import EMAIL_RECEIPTS
+from tidings.email.app import EMAIL_RECEIPTS
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Acknowledge, Broker, Delay, Delivery, Message, Reject

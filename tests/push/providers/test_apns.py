@@ -26,7 +26,7 @@ from tidings.delivery.providers.http import (
     ApiReply,
 )
 from tidings.kit.ids import now
-from tidings.lab.simulator.providers.apns.key import KEY_ID, TEAM_ID
+from tidings.lab.simulator.providers.apns.request import KEY_ID, TEAM_ID
 from tidings.push.providers.apns.errors import MANY
 from tidings.push.providers.apns.provider_token import ProviderTokens, date_at
 from tidings.push.providers.apns.transport import Transport

@@ -34,6 +34,7 @@ from tidings.push.providers.webpush.encryption import (
     read_receiver,
 )
 from tidings.push.providers.webpush.keys import (
+    Vapid,
     base64url,
     from_base64url,
     make_vapid_keys,
@@ -41,7 +42,6 @@ from tidings.push.providers.webpush.keys import (
     read_private_key,
 )
 from tidings.push.providers.webpush.provider import payload
-from tidings.push.providers.webpush.vapid import Vapid
 
 BROWSER_KEY = generate_private_key(SECP256R1())
 BROWSER_SECRET = b"0123456789abcdef"

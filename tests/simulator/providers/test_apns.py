@@ -13,7 +13,7 @@ import pytest
 
 from simulator.running import running, settings_in
 from support.ports import free_port
-from tidings.lab.simulator.providers.apns.key import KEY_ID, TEAM_ID
+from tidings.lab.simulator.providers.apns.request import KEY_ID, TEAM_ID
 
 DEVICE = "a1" * 32
 PAYLOAD = {"aps": {"alert": {"title": "Hi"}}}

@@ -7,10 +7,9 @@ import click
 
 from tidings.cli.output import counted, exit_unless
 from tidings.cli.templates.files.faults import Faulty, FileFault
-from tidings.cli.templates.files.folder import Contents, Folder
+from tidings.cli.templates.files.folder import Contents, Folder, folder_option, only_argument
 from tidings.cli.templates.files.names import ABOUT
 from tidings.cli.templates.local_template import LocalTemplate, fault_of
-from tidings.cli.templates.options import folder_option, only_argument
 from tidings.cli.templates.printer import Printer
 from tidings.contracts.codes import Channel
 from tidings.kit.errors import Unprocessable

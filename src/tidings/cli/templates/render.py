@@ -12,9 +12,8 @@ from tidings.cli.notifications.options import parse_variables, variable_options
 from tidings.cli.options import gateway_options, run_async, with_options
 from tidings.cli.target import find_target
 from tidings.cli.templates.files.faults import Faulty
-from tidings.cli.templates.files.folder import Folder
+from tidings.cli.templates.files.folder import Folder, folder_option
 from tidings.cli.templates.local_template import LocalTemplate
-from tidings.cli.templates.options import folder_option
 from tidings.cli.templates.printer import Printer
 from tidings.client.api.authoring import AuthoringClient
 from tidings.contracts.codes import Channel

@@ -15,8 +15,8 @@ from tidings.console.layout.choices import categories_of, senders_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
-from tidings.console.layout.rights import ROLES, SCOPES
 from tidings.console.layout.submitting import Rejection, submit
+from tidings.console.layout.words import ROLES, SCOPES
 from tidings.contracts.codes import Priority
 from tidings.contracts.keys import KeyRotation, NewApiKey
 from tidings.contracts.scopes import ROLE_SCOPES, Scope

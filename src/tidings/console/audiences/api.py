@@ -9,8 +9,15 @@ import msgspec
 from litestar import Response
 from litestar.params import FromPath, FromQuery
 
-from tidings.console.audiences.conditions import ATTRIBUTES, BROADCAST, KINDS, in_words
-from tidings.console.audiences.draft import Draft, draft_of, typed_draft
+from tidings.console.audiences.conditions import (
+    ATTRIBUTES,
+    BROADCAST,
+    KINDS,
+    Draft,
+    draft_of,
+    in_words,
+    typed_draft,
+)
 from tidings.console.layout.forms import Form, without_id
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import SEVERAL, people_known_as

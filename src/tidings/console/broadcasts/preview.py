@@ -10,9 +10,8 @@ import msgspec
 from tidings.client.http import RemoteProblem
 from tidings.console.broadcasts.content import BroadcastContent
 from tidings.console.layout.request_context import RequestContext
-from tidings.console.variables.fields import fields_of
+from tidings.console.variables.fields import fields_of, with_examples
 from tidings.console.variables.previews import Preview, own_preview, preview_of, unreadable
-from tidings.console.variables.samples import with_examples
 from tidings.contracts.broadcasts import PERSON, BroadcastNotification, BroadcastRevision
 from tidings.contracts.scopes import Scope
 from tidings.contracts.templates import Template

@@ -6,8 +6,7 @@ from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath, FromQuery
 
-from tidings.console.layout.letters import letter
-from tidings.console.layout.pages import source
+from tidings.console.layout.pages import letter, source
 from tidings.kit.http.routes import Routes
 
 _SCRIPTS: Final = ("console.js", "editor.js", "imports.js", "inplace.js", "preview.js", "search.js")

@@ -19,7 +19,7 @@ from tidings.console.layout.request_context import (
     RequestContext,
     context_of,
 )
-from tidings.console.layout.rights import refusal
+from tidings.console.layout.words import refusal
 from tidings.contracts.scopes import Scope
 from tidings.kit.errors import ContentTooLarge, Forbidden, Malformed, NotFound
 from tidings.kit.http.problems import render_problem

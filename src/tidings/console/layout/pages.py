@@ -1,4 +1,7 @@
-"""Renders pages from templates, which escape all values."""
+"""Renders pages from templates, which escape all values.
+
+An email is shown in a frame: as a separate document with its own styles, which cannot run scripts.
+"""
 
 from collections.abc import Callable, Mapping
 from functools import cache, partial
@@ -13,8 +16,7 @@ from litestar import MediaType, Response
 from litestar.response import Redirect
 
 from tidings.console.layout import datetimes, words
-from tidings.console.layout.addresses import address_or_note
-from tidings.console.layout.rights import roles_with
+from tidings.console.layout.words import address_or_note, roles_with
 from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
 from tidings.contracts.codes import Channel
 from tidings.contracts.definitions import ChannelDefinition
@@ -32,6 +34,16 @@ HEADERS: Final = {
 }
 UTC: Final = ZoneInfo("UTC")
 _SIGNED_OUT: Final[dict[str, object]] = {"zone": UTC, "navigation": (), "person": None, "path": "/"}
+
+_LETTER_POLICY: Final = (
+    "sandbox{allowed}; default-src 'none'; style-src 'unsafe-inline'; img-src data:{sources}; "
+    "frame-ancestors 'self'"
+)
+_LETTER_HEADERS: Final = {
+    "X-Content-Type-Options": "nosniff",
+    "Referrer-Policy": "no-referrer",
+    "Cache-Control": "no-store",
+}
 
 
 class Pages:
@@ -112,3 +124,15 @@ def address_of(path: str, **asked: object) -> str:
     """A path with its query, without empty values."""
     query = urlencode({name: str(value) for name, value in asked.items() if value not in (None, "")})
     return f"{path}?{query}" if query else path
+
+
+def letter(html: str | None, *, images: bool = False, readable: bool = False) -> Response[str]:
+    """The document. It loads `images` from other servers only if the person asked for them.
+
+    If it is `readable`, the console's page can access the document, to dim it or to find words in it.
+    """
+    policy = _LETTER_POLICY.format(
+        allowed=" allow-same-origin" if readable else "", sources=" https: http:" if images else ""
+    )
+    headers = {**_LETTER_HEADERS, "Content-Security-Policy": policy}
+    return Response(html or "", status_code=200, media_type=MediaType.HTML, headers=headers)

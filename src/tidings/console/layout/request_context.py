@@ -1,19 +1,22 @@
-"""The signed-in person behind a request, and the gateway's API with that person's permissions."""
+"""The signed-in person behind a request, and the gateway's API with that person's permissions.
+
+Cookies hold the session, and the person's time zone, which the script writes.
+"""
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final, Literal
+from urllib.parse import quote
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 import aiohttp
 from cachetools import TTLCache
 from litestar import Request, Response
-from litestar.datastructures import MultiDict
+from litestar.datastructures import Cookie, MultiDict
 from litestar.di import NamedDependency
 
 from tidings.client.sdk import Tidings
-from tidings.console.layout.cookies import TIME_ZONE, session_in
 from tidings.console.layout.forms import Form, form_of
 from tidings.console.layout.navigation import NavigationAlert, navigation_of
 from tidings.console.layout.pages import UTC, Pages
@@ -30,6 +33,14 @@ CALL_SECONDS = 15.0
 AnyRequest = Request[Any, Any, Any]
 Alerts = Callable[["RequestContext"], Mapping[str, NavigationAlert]]
 """Returns the pages with a problem that a person can see, by path."""
+
+SESSION: Final = "tidings_session"
+SECURE: Final = "__Host-"
+"""This prefix makes browsers accept the cookie only over TLS and from this host (RFC 6265bis, 4.1.3.2)."""
+BEGUN: Final = "tidings_sign_in"
+BEGUN_SECONDS: Final = 600
+"""How long a person can take at the OpenID provider."""
+TIME_ZONE: Final = "time_zone"
 
 
 class NotSignedIn(Exception):
@@ -175,3 +186,27 @@ def _zone_of(request: AnyRequest) -> ZoneInfo:
     with suppress(ZoneInfoNotFoundError, ValueError, OSError):
         return ZoneInfo(request.cookies.get(TIME_ZONE, "UTC"))
     return UTC
+
+
+def session_cookie(token: str | None, *, secure: bool, seconds: int = 0) -> Cookie:
+    """The cookie that keeps a person signed in for this many seconds. Without a token, it signs them out."""
+    return _cookie(SESSION, token or "", "strict", secure=secure, seconds=seconds)
+
+
+def begun_cookie(value: str | None, *, secure: bool) -> Cookie:
+    """The cookie for the return from the OpenID provider. A strict one would not be sent then."""
+    return _cookie(BEGUN, quote(value or ""), "lax", secure=secure, seconds=BEGUN_SECONDS)
+
+
+def _cookie(name: str, value: str, site: Literal["strict", "lax"], *, secure: bool, seconds: int) -> Cookie:
+    key, age = SECURE + name if secure else name, seconds if value else 0
+    return Cookie(key=key, value=value, path="/", httponly=True, secure=secure, samesite=site, max_age=age)
+
+
+def begun_in(cookies: dict[str, str], *, secure: bool) -> str | None:
+    """The sign-in that has started in this browser."""
+    return cookies.get(SECURE + BEGUN if secure else BEGUN) or None
+
+
+def session_in(cookies: dict[str, str], *, secure: bool) -> str | None:
+    return cookies.get(SECURE + SESSION if secure else SESSION) or None

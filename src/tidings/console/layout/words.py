@@ -1,4 +1,4 @@
-"""How states and channels are called and marked on pages. Colour never says it alone."""
+"""How states, channels, roles, scopes and addresses are shown on pages. Colour never says it alone."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -9,8 +9,38 @@ import msgspec
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.contents import SHORT
-from tidings.contracts.users import SuppressionReason
+from tidings.contracts.notifications import Notification
+from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
+from tidings.contracts.users import SuppressionReason, User
 from tidings.contracts.users.destinations import DestinationProvider
+
+ROLES: Final[Mapping[Role, str]] = {
+    Role.VIEWER: "Sees notifications, users, templates, dead letters and callbacks. Changes nothing.",
+    Role.DEVELOPER: "Writes and publishes templates, sends notifications, changes users and callbacks. "
+    "Cannot see the audit log.",
+    Role.OPERATOR: "Sends, cancels and replays notifications, changes users and callbacks, sees keys and "
+    "the audit log. Cannot write templates or create keys.",
+    Role.ADMIN: "Can do everything, including what later releases add, and creates keys for others.",
+}
+SCOPES: Final[Mapping[Scope, str]] = {
+    Scope.NOTIFICATIONS_WRITE: "send notifications and test emails, and cancel notifications",
+    Scope.NOTIFICATIONS_READ: "read notifications, their timelines and in-app inboxes",
+    Scope.USERS_WRITE: "change users, their devices, preferences, categories and suppressions",
+    Scope.USERS_READ: "read users, their devices, preferences, categories and suppressions",
+    Scope.TEMPLATES_WRITE: "write and publish templates",
+    Scope.TEMPLATES_READ: "read and render templates",
+    Scope.DEAD_LETTERS_WRITE: "edit, replay and discard dead letters",
+    Scope.DEAD_LETTERS_READ: "read dead letters",
+    Scope.CALLBACKS_WRITE: "change callback endpoints, and send callbacks again",
+    Scope.CALLBACKS_READ: "read callback endpoints",
+    Scope.AUDIT_LOG_READ: "read the audit log",
+    Scope.API_KEYS_WRITE: "create, rotate and revoke API keys",
+    Scope.API_KEYS_READ: "read API keys and see who is signed in",
+    Scope.METRICS_READ: "read metrics and the diagnosis",
+    Scope.EVERYTHING: "everything, including what later releases add",
+}
+
+_UNSENT: Final = (Status.FAILED, Status.SUPPRESSED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,3 +184,39 @@ def percent(share: float) -> str:
     if 0 < share < _TENTH or 1 - _TENTH < share < 1:
         return f"{min(max(100 * share, 0.1), 99.9):.1f}".removesuffix(".0") + "%"
     return f"{round(100 * share)}%"
+
+
+def roles_with(scope: Scope) -> str:
+    """The roles that have a permission: "operator or admin"."""
+    roles = [role for role in reversed(Role) if {scope, Scope.EVERYTHING} & ROLE_SCOPES[role]]
+    return listed(roles, "or")
+
+
+def refusal(scope: Scope) -> str:
+    """Why a person cannot do something, and which colleagues can."""
+    return (
+        f"Your role does not allow you to {SCOPES[scope]}. Ask a colleague with the role {roles_with(scope)}."
+    )
+
+
+def address_or_note(one: Notification) -> str | None:
+    """The address of record, or why there is none.
+
+    None on channels without a single address, and for an event that was digested or had no recipients.
+    """
+    if CHANNELS[one.channel].single_kind is None or one.digest_id or not one.user_id:
+        return None
+    if one.recipient and one.recipient.address:
+        return one.recipient.address
+    if one.redacted_at:
+        return "deleted"
+    if not one.settled:
+        return "chosen when it is sent"
+    return "none" if one.recipient and one.status in _UNSENT else "not recorded"
+
+
+def changed_address(one: Notification, person: User | None) -> str | None:
+    """The person's current address, if the notification has another one."""
+    current = CHANNELS[one.channel].address_of(person) if person else None
+    recorded = one.recipient.address if one.recipient else None
+    return current if current and recorded and current.lower() != recorded.lower() else None

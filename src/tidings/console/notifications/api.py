@@ -13,14 +13,13 @@ from litestar.response import Stream
 
 from tidings.client.event_stream import LiveStep
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.console.layout.addresses import address_or_note
 from tidings.console.layout.choices import template_ids
-from tidings.console.layout.letters import letter
-from tidings.console.layout.pages import redirect
+from tidings.console.layout.pages import letter, redirect
 from tidings.console.layout.people import is_id, people_with
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.spreadsheets import download
 from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, submit
+from tidings.console.layout.words import address_or_note
 from tidings.console.notifications.filters import LINKED, ListFilter, asked_in
 from tidings.console.notifications.one import RefusedForm, show_one
 from tidings.console.notifications.secrets import deleted_secrets

@@ -11,11 +11,10 @@ import msgspec
 from litestar import Response
 
 from tidings.client.http import RemoteUnavailable
-from tidings.console.layout.addresses import changed_address
 from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import Rejection, optional, or_none, submit
-from tidings.console.layout.words import WITH_DESTINATIONS, indented
+from tidings.console.layout.words import WITH_DESTINATIONS, changed_address, indented
 from tidings.console.notifications import timeline
 from tidings.console.notifications.filters import GROUPS
 from tidings.console.notifications.secrets import DeletedSecrets, deleted_secrets

@@ -9,7 +9,6 @@ from litestar import Response
 from tidings.console.layout.pages import UTC, address_of
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.overview.spans import span_of
-from tidings.console.results.dimensions import DIMENSIONS, names_for
 from tidings.console.results.measures import (
     COMPLAINED,
     FURTHER,
@@ -21,7 +20,7 @@ from tidings.console.results.measures import (
     readings_of,
 )
 from tidings.console.results.trends import highest, sparkline, trend_of
-from tidings.console.results.view import PERIODS, ResultView, view_in
+from tidings.console.results.view import DIMENSIONS, PERIODS, ResultView, names_for, view_in
 from tidings.contracts.results import Results, ResultSplit
 from tidings.contracts.statistics import Interval
 from tidings.kit.datetimes import written

@@ -14,9 +14,8 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, submit
 from tidings.console.layout.words import in_words, listed
 from tidings.console.sending.draft import NotificationDraft, draft_of
-from tidings.console.variables.fields import by_field, fields_of
+from tidings.console.variables.fields import by_field, fields_of, with_examples
 from tidings.console.variables.previews import Preview, preview_of, unreadable
-from tidings.console.variables.samples import with_examples
 from tidings.console.variables.typed import JSON
 from tidings.contracts.codes import Reason, Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Would

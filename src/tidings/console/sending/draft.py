@@ -11,8 +11,8 @@ from tidings.console.layout.choices import senders_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.people import people_known_as
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.variables.fields import emptied, unfilled
 from tidings.console.variables.reading import values_of
-from tidings.console.variables.samples import emptied, unfilled
 from tidings.console.variables.shapes import FieldKind, Shape, shape_of
 from tidings.console.variables.typed import Typed, turned, typed_of
 from tidings.contracts.base import is_slug

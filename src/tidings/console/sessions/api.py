@@ -8,10 +8,15 @@ from litestar.di import NamedDependency
 from litestar.params import FromQuery
 from litestar.response import Redirect
 
-from tidings.console.layout.cookies import session_cookie, session_in
 from tidings.console.layout.forms import Form, form_of, kept_fields
 from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import AnyRequest, RequestContexts, is_secure
+from tidings.console.layout.request_context import (
+    AnyRequest,
+    RequestContexts,
+    is_secure,
+    session_cookie,
+    session_in,
+)
 from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.settings import ConsoleSettings
 from tidings.contracts.sessions import IssuedSession

@@ -10,9 +10,15 @@ from litestar.params import FromQuery
 from litestar.response import Redirect
 
 from tidings.client.http import RemoteUnavailable
-from tidings.console.layout.cookies import begun_cookie, begun_in, session_cookie
 from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import AnyRequest, RequestContexts, is_secure
+from tidings.console.layout.request_context import (
+    AnyRequest,
+    RequestContexts,
+    begun_cookie,
+    begun_in,
+    is_secure,
+    session_cookie,
+)
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.sessions.api import own_path, seconds_of
 from tidings.console.sessions.provider import RETURN_PATH, PendingSignIn, ProviderTokens, SignInProvider

@@ -1,8 +1,10 @@
-"""Edits the draft of a template, and handles two people who save at the same time."""
+"""Edits the draft of a template, and merges the changes of two people who save at the same time."""
 
+import json
 from asyncio import gather
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from hashlib import blake2b
 from typing import Any, Final
 
 from litestar import Response
@@ -17,17 +19,68 @@ from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
 from tidings.console.templates.changes import FieldChange, changes_between, name_of
 from tidings.console.templates.editor_page import add_language, complete, editor_page, show_samples
 from tidings.console.templates.fields import Fields, UnreadableFields, content_of, faults_in, fields_of
-from tidings.console.templates.merging import Merge, mark_of, merge
 from tidings.console.templates.previews import listed, person_of
 from tidings.console.templates.typed import typed_fields
 from tidings.contracts.base import is_slug
 from tidings.contracts.templates import Template
 from tidings.kit.http.routes import Routes
 
+_DIGEST_BYTES: Final = 6
+
 STATE: Final = "state"
 """The part of the page that shows what is saved. The script loads only this part, as the rest is large."""
 
 routes = Routes("/templates/{template_id:str}")
+
+
+@dataclass(frozen=True, slots=True)
+class Merge:
+    """`theirs` are the fields that only the other person changed, `both` those that both changed.
+
+    `fields` contains the changes of both. If both changed a field, it contains mine.
+    """
+
+    theirs: Sequence[str]
+    both: Sequence[str]
+    fields: Fields
+
+
+def mark_of(fields: Fields) -> str:
+    """Digests of the texts that the form started with, so that the form does not contain them twice."""
+    return json.dumps({name: _digest(text) for name, text in fields.items() if text}, separators=(",", ":"))
+
+
+def merge(mark: str, mine: Fields, theirs: Fields) -> Merge:
+    """Merge my fields with the saved ones. `mark` contains the digests of the common texts."""
+    base = _read(mark)
+    names = [*dict.fromkeys((*theirs, *mine))]
+    changed = [name for name in names if mine.get(name, "") != theirs.get(name, "")]
+    by_me = {name for name in changed if _differs(base, name, mine)}
+    by_them = {name for name in changed if _differs(base, name, theirs)}
+    merged = {name: (mine if name in by_me else theirs).get(name, "") for name in names}
+    return Merge(
+        theirs=[name for name in changed if name in by_them - by_me],
+        both=[name for name in changed if name in by_them & by_me],
+        fields=merged,
+    )
+
+
+def _differs(base: Mapping[str, str], name: str, fields: Fields) -> bool:
+    text = fields.get(name, "")
+    return base.get(name, "") != (_digest(text) if text else "")
+
+
+def _read(mark: str) -> Mapping[str, str]:
+    """If the mark cannot be read, all fields count as changed by both."""
+    try:
+        found = json.loads(mark)
+    except ValueError:
+        return {}
+    return found if isinstance(found, dict) else {}
+
+
+def _digest(text: str) -> str:
+    return blake2b(text.encode(errors="replace"), digest_size=_DIGEST_BYTES).hexdigest()
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,14 +9,14 @@ import msgspec
 from litestar import Response
 from litestar.params import FromPath, FromQuery
 
-from tidings.console.layout.letters import letter
+from tidings.console.layout.pages import letter
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.templates.changes import name_of
 from tidings.console.templates.fields import SourceFault, UnreadableFields, content_of, faults_in, field_at
+from tidings.console.templates.mistakes import unshown_in
 from tidings.console.templates.translation import in_console, is_foreign
 from tidings.console.templates.typed import typed_fields
-from tidings.console.templates.unshown import unshown_in
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Rendered
 from tidings.contracts.templates import RenderRequest, TemplateContent, TestRequest

@@ -17,9 +17,8 @@ from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, optional, 
 from tidings.console.templates.beginning import words_of
 from tidings.console.templates.changes import changes_in
 from tidings.console.templates.languages import language_name
-from tidings.console.templates.plain_text import outdated_plain_texts
+from tidings.console.templates.mistakes import outdated_plain_texts, unshown_in
 from tidings.console.templates.previews import Appearance, as_typed, email_page, look, person_of
-from tidings.console.templates.unshown import unshown_in
 from tidings.contracts.base import is_slug
 from tidings.contracts.broadcasts import Broadcast, Broadcasts, BroadcastStatus
 from tidings.contracts.codes import Channel

@@ -8,7 +8,7 @@ from typing import Any
 from litestar import Response
 
 from tidings.client.sdk import Tidings
-from tidings.console.layout.letters import letter
+from tidings.console.layout.pages import letter
 from tidings.console.layout.request_context import SignedIn
 from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
 from tidings.console.variables.typed import as_json

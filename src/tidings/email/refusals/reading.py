@@ -1,10 +1,17 @@
-"""Finds the cause of a rejection from a server's text and codes."""
+"""Finds the cause of a rejection from a server's text and its enhanced status codes.
 
+RFC 3463 and the IANA registry define them: https://www.iana.org/assignments/smtp-enhanced-status-codes.
+Google uses them in its own ways (https://support.google.com/a/answer/3726730), and Microsoft has added some:
+https://learn.microsoft.com/exchange/mail-flow-best-practices/non-delivery-reports-in-exchange-online.
+Where their meanings differ, the table contains the one that does not blame the recipient.
+"""
+
+import re
+from collections.abc import Iterator
 from typing import Final
 
 from tidings.email.refusals import phrases
 from tidings.email.refusals.causes import Cause, Mailbox
-from tidings.email.refusals.codes import cause_of_code, code_in
 
 _SURE: Final = frozenset(
     {
@@ -26,6 +33,39 @@ _FOR_ANYTHING: Final = frozenset({"3.0", "5.0", "7.0", "7.1"})
 """Codes that servers use if they have no better one."""
 _ONLY_FOR_MAILBOXES: Final = frozenset({"1.1", "1.6", "1.10", "2.1"})
 """The other codes of addresses may be about one in a header."""
+
+ENHANCED: Final = re.compile(r"(?<![\d.])[45]\.\d{1,3}\.\d{1,3}(?!\.?\d)")
+
+# Without the class, because 5.1.1 and 4.1.1 have the same cause. Codes with their class come first.
+_CODES: Final = {
+    Cause.GONE: "1.1 1.2 1.3 1.6 1.10 7.17 7.18",
+    Cause.DISABLED: "2.1",
+    Cause.UNAVAILABLE: "1.0 1.4 2.0 2.4 2.14 7.504 7.505",
+    Cause.FULL: "2.2",
+    Cause.BUSY: "2.121 2.122",
+    # During the login, 7.12 and 7.13 are about our password and our account.
+    Cause.RESTRICTED: "7.2 7.12 7.13 7.124 7.133-136 7.520",
+    Cause.PROVIDER_BLOCKED: "7.507 7.510 7.513 7.703",
+    Cause.CONTENT: "0.350 1.20",
+    Cause.TOO_LARGE: "2.3 3.4",
+    Cause.SENDER: "1.7 1.8 2.252 7.20-24 7.26 7.27 7.30 7.32 7.40 7.60 7.509 7.515 7.750 7.800",
+    Cause.ACCOUNT: (
+        "7.8-11 7.14 7.25 7.29 7.51 7.54 7.57 7.64 7.367 7.501-503 7.506 7.511 7.606-649 7.700-702 7.704-749"
+    ),
+    Cause.QUOTA: "1.90 5.4.5 7.232 7.233 7.236",
+    Cause.RATE: "4.5 5.3 7.28 7.508 4.7.500-699 4.7.850-899",
+    Cause.SYSTEM: "1.9 7.5 7.321-325",
+}
+_BY_SUBJECT: Final = {
+    "1": Cause.UNAVAILABLE,
+    "2": Cause.UNAVAILABLE,
+    "3": Cause.SYSTEM,
+    "4": Cause.SYSTEM,
+    "5": Cause.CONTENT,
+    "6": Cause.CONTENT,
+    "7": Cause.CONTENT,
+}
+"""For codes that are not in the table."""
 
 
 def cause_of(text: str, status: str = "", *, after_body: bool = False) -> Cause | None:
@@ -72,3 +112,27 @@ def _despite(code: str, reply: str, named: Cause, *, is_own: bool) -> Cause | No
     if code[2:] in _FOR_ANYTHING and phrases.is_unmistakable(reply):
         return Cause.UNAVAILABLE if named is Cause.GONE else named
     return Cause.BUSY if named is Cause.FULL else None  # whoever's quota it is, a retry may succeed
+
+
+def _listed() -> Iterator[tuple[str, Cause]]:
+    for cause, codes in _CODES.items():
+        for code in codes.split():
+            subject, _, details = code.rpartition(".")
+            first, _, last = details.partition("-")
+            for detail in range(int(first), int(last or first) + 1):
+                yield f"{subject}.{detail}", cause
+
+
+_CAUSES: Final = dict(_listed())
+
+
+def cause_of_code(code: str) -> Cause | None:
+    """The cause for an enhanced code such as `5.1.1`. None for X.0.X, which has no specific meaning."""
+    _, _, detail = code.partition(".")
+    subject = detail.partition(".")[0]
+    return _CAUSES.get(code) or _CAUSES.get(detail) or _BY_SUBJECT.get(subject)
+
+
+def code_in(text: str) -> str:
+    """The first specific enhanced code in a text; empty if there is none."""
+    return next(filter(cause_of_code, ENHANCED.findall(text)), "")

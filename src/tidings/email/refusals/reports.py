@@ -5,9 +5,8 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from tidings.email.refusals.causes import Cause
-from tidings.email.refusals.codes import ENHANCED, code_in
 from tidings.email.refusals.phrases import cause_in, names_no_domain, without_label
-from tidings.email.refusals.reading import NO_DOMAIN_CODES, cause_of
+from tidings.email.refusals.reading import ENHANCED, NO_DOMAIN_CODES, cause_of, code_in
 
 _REPLY = re.compile(r"(?<![\w.])[45][0-5]\d(?=[ -])")
 _REJECTED = re.compile(r"(?<![\w.])5\d\d[ -](?:5\.\d{1,3}\.\d{1,3} )?<?([^\s<>@]{1,256}@)")

@@ -12,8 +12,7 @@ from itertools import islice
 
 from tidings.contracts.email import MAX_TEXT_CHARS
 from tidings.intake.mime.charsets import text_of
-from tidings.intake.mime.images import with_own_ids
-from tidings.intake.mime.markup import hides_what_follows
+from tidings.intake.mime.markup import hides_what_follows, with_own_ids
 from tidings.intake.mime.parts import (
     MAX_ALL_HEADS_BYTES,
     MAX_DEPTH,

@@ -18,8 +18,7 @@ from tidings.lab.simulator.faults import Faults
 from tidings.lab.simulator.pages.api import page_routes
 from tidings.lab.simulator.pages.render import InboxPages
 from tidings.lab.simulator.phones import api as phones
-from tidings.lab.simulator.phones.messages import ReplyJournal, SmsJournal
-from tidings.lab.simulator.phones.opt_outs import OptOuts
+from tidings.lab.simulator.phones.messages import OptOuts, ReplyJournal, SmsJournal
 from tidings.lab.simulator.providers.apns.server import serve_apns
 from tidings.lab.simulator.providers.aws import sns
 from tidings.lab.simulator.providers.chat.responder import ChatResponder

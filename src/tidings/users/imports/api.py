@@ -33,11 +33,10 @@ from tidings.users.imports.answers import (
 )
 from tidings.users.imports.batches import MAX_ROWS, MAX_TABLE_ROWS, Report, Stored, import_rows
 from tidings.users.imports.columns import OtherColumns
-from tidings.users.imports.forecasts import ImportForecast
 from tidings.users.imports.formats import Options, read_csv, read_ndjson
 from tidings.users.imports.headers import outline, read_corrections
 from tidings.users.imports.lines import XLSX, Chunks, Line, csv_lines, read_lines
-from tidings.users.imports.overlaps import Overlaps
+from tidings.users.imports.overlaps import ImportForecast, Overlaps
 from tidings.users.imports.phones import ImportedPhones
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.suppressed import SuppressionRow

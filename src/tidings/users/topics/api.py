@@ -1,12 +1,15 @@
 """Followers and mutes over HTTP."""
 
+import re
 from collections.abc import Iterator, Mapping
 from operator import attrgetter
 from typing import Annotated
 
 import msgspec
 from litestar.di import NamedDependency
+from litestar.enums import ScopeType
 from litestar.params import JSONBody, PathParameter, QueryParameter
+from litestar.types import ASGIApp, Receive, Scope, Send
 
 from tidings.contracts.audiences import MemberChanges
 from tidings.contracts.followers import (
@@ -33,8 +36,7 @@ from tidings.users.categories.store import CategoryStore
 from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.people.api import UserInPath
 from tidings.users.people.store import UserStore
-from tidings.users.topics.followers import FollowerStore
-from tidings.users.topics.mutes import MuteStore, key_of
+from tidings.users.topics.store import FollowerStore, MuteStore, key_of
 from tidings.users.validation import check_member_changes, refuse
 
 TOPIC = "workspace:4/issue:17"
@@ -57,6 +59,8 @@ routes = Routes(
     tags=["topics"],
     errors={422: "`invalid_request`"},
 )
+
+_TOPIC = re.compile(rb"(?<=^/topics/).+(?=/followers/?$)")
 
 
 @routes.post(
@@ -247,3 +251,14 @@ def _position_of(cursor: str | None) -> tuple[str, str, str]:
         return key_of(msgspec.msgpack.decode(bytes.fromhex(cursor), type=Mute))
     except (ValueError, msgspec.DecodeError) as error:
         raise bad_cursor() from error
+
+
+def whole_topics(app: ASGIApp) -> ASGIApp:
+    """Middleware that encodes the slashes that callers write in a topic, so the router sees one segment."""
+
+    async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] == ScopeType.HTTP:
+            scope["raw_path"] = _TOPIC.sub(lambda topic: topic[0].replace(b"/", b"%2F"), scope["raw_path"])
+        await app(scope, receive, send)
+
+    return middleware

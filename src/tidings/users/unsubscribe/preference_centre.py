@@ -29,7 +29,7 @@ from tidings.users.opt_outs.rules import Choice, chosen, staying_with
 from tidings.users.people.store import UserStore, erased_user
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.senders.store import SenderStore
-from tidings.users.topics.mutes import MuteStore
+from tidings.users.topics.store import MuteStore
 from tidings.users.unsubscribe.rules import PageSender, Submitted, frequencies, mute_id, turned
 from tidings.users.unsubscribe.words import language_for, named
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tidings.gateway.sending.broadcasts.rules import room_for
-from tidings.gateway.sending.broadcasts.running.speed import WorkerSpeed
+from tidings.gateway.sending.broadcasts.running.sender import WorkerSpeed
 
 ASLEEP, DOWN = ("parked", "quiet_hours"), ("retrying", "provider_unavailable")
 

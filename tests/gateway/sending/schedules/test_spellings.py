@@ -2,8 +2,7 @@
 
 import pytest
 
-from tidings.gateway.sending.schedules.rule import parse_rule
-from tidings.gateway.sending.schedules.spellings import normal_rule
+from tidings.gateway.sending.schedules.rule import normal_rule, parse_rule
 
 
 @pytest.mark.parametrize(

@@ -11,10 +11,9 @@ from tidings.cli.output import counted, exit_unless
 from tidings.cli.templates.convert.exports import Export, ExportedText, read_exports
 from tidings.cli.templates.files.content import files_of
 from tidings.cli.templates.files.faults import Faulty, FileFault
-from tidings.cli.templates.files.folder import PARTIALS, Folder
+from tidings.cli.templates.files.folder import PARTIALS, Folder, folder_option
 from tidings.cli.templates.files.names import ABOUT
 from tidings.cli.templates.local_template import LocalTemplate
-from tidings.cli.templates.options import folder_option
 from tidings.cli.templates.printer import Printer
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent

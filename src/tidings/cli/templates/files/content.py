@@ -7,9 +7,8 @@ from typing import Any, TypeVar
 import msgspec
 
 from tidings.cli.templates.files import front_matter
-from tidings.cli.templates.files.faults import Faulty, FileFault
+from tidings.cli.templates.files.faults import Faulty, FileFault, convert, parse
 from tidings.cli.templates.files.names import ABOUT, FORMS, forms_of, locale_of, short_channel, short_file
-from tidings.cli.templates.files.validation import convert, parse
 from tidings.cli.templates.files.yaml_text import dump, line_of
 from tidings.contracts.base import Incoming, Locale, Slug, default_of
 from tidings.contracts.codes import Channel, WhenAmbiguous

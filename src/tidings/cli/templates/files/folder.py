@@ -4,6 +4,8 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import click
+
 from tidings.cli.errors import CannotContinue
 from tidings.cli.templates.files.content import content_of
 from tidings.cli.templates.files.faults import Faulty, FileFault
@@ -15,6 +17,16 @@ from tidings.kit.text_files import decode_text
 PARTIALS = "partials"
 _LEFT_BEHIND = ("thumbs.db", "desktop.ini", "~")
 """Ends of the names of files that Windows and editors create, in lower case."""
+
+folder_option = click.option(
+    "--folder",
+    type=click.Path(path_type=Path, file_okay=False),
+    default="./templates",
+    show_default=True,
+    help="Folder with the files: a subfolder for each template, and `partials`.",
+)
+only_argument = click.argument("only", nargs=-1, metavar="[ID]...")
+"""The ids of templates. Without ids, a command uses all templates."""
 
 
 @dataclass(frozen=True, slots=True)

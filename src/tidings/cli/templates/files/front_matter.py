@@ -3,8 +3,7 @@
 import re
 from typing import Any
 
-from tidings.cli.templates.files.faults import Faulty, FileFault
-from tidings.cli.templates.files.validation import parse
+from tidings.cli.templates.files.faults import Faulty, FileFault, parse
 from tidings.cli.templates.files.yaml_text import dump, line_of
 
 _BLOCK = re.compile(r"---[ \t]*\n(?P<yaml>(?:.*\n)*?)---[ \t]*(?:\n|\Z)")

@@ -3,10 +3,9 @@
 from collections.abc import Mapping
 
 from tidings.cli.templates.files import front_matter
-from tidings.cli.templates.files.faults import FileFault
+from tidings.cli.templates.files.faults import FileFault, steps
 from tidings.cli.templates.files.folder import Contents
 from tidings.cli.templates.files.names import ABOUT, forms_of
-from tidings.cli.templates.files.validation import steps
 from tidings.cli.templates.files.yaml_text import line_of
 from tidings.rendering.faults import in_partial, without_place
 

@@ -10,14 +10,12 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.options import run_async
 from tidings.cli.output import counted, exit_unless
 from tidings.cli.target import Target, target_options
-from tidings.cli.templates.files.folder import Contents, Folder
-from tidings.cli.templates.options import folder_option, only_argument
+from tidings.cli.templates.files.folder import Contents, Folder, folder_option, only_argument
 from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.changes import show_change
 from tidings.cli.templates.sync.pull import TemplatePull
 from tidings.cli.templates.sync.push import TemplatePush
-from tidings.cli.templates.sync.server import ServerTemplates, read_server
-from tidings.cli.templates.sync.synced import Synced
+from tidings.cli.templates.sync.server import ServerTemplates, Synced, read_server
 from tidings.client.api.authoring import AuthoringClient
 
 

@@ -6,8 +6,7 @@ from tidings.cli.templates.files.content import files_of, normal_lines, same_mea
 from tidings.cli.templates.files.faults import Faulty, FileFault
 from tidings.cli.templates.files.folder import PARTIALS, Folder
 from tidings.cli.templates.files.names import stands_alone
-from tidings.cli.templates.sync.server import ServerTemplates
-from tidings.cli.templates.sync.synced import Synced
+from tidings.cli.templates.sync.server import ServerTemplates, Synced
 from tidings.contracts.templates import TemplateContent
 
 

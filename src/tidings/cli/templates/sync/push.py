@@ -10,8 +10,7 @@ from tidings.cli.templates.files.folder import PARTIALS, Contents
 from tidings.cli.templates.files.places import fault_at
 from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.changes import Change, Kind, changes, show_change
-from tidings.cli.templates.sync.server import ServerTemplates
-from tidings.cli.templates.sync.synced import Synced
+from tidings.cli.templates.sync.server import ServerTemplates, Synced
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import RemoteProblem
 from tidings.contracts.templates import NewTemplate

@@ -9,9 +9,8 @@ from typing import Final
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.email.refusals.causes import Affected, Blame, Cause
-from tidings.email.refusals.codes import cause_of_code, code_in
 from tidings.email.refusals.phrases import cause_in
-from tidings.email.refusals.reading import cause_of
+from tidings.email.refusals.reading import cause_of, cause_of_code, code_in
 from tidings.email.refusals.reports import RemoteRefusal
 
 CLOSING: Final = 421

@@ -1,21 +1,43 @@
 """The HTTP API for reading the content of a notification, and sending it again."""
 
+from uuid import UUID
+
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import JSONBody
 
 from tidings.contracts.contents import NotificationContent
+from tidings.contracts.email import HeaderField, RenderedEmail
 from tidings.contracts.notifications import NewRepeat, Repeated
 from tidings.gateway.access.limits.middleware import usage_of
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
-from tidings.gateway.sending.resend import examples
 from tidings.gateway.sending.resend.origins import OF_ORIGIN
 from tidings.gateway.sending.resend.resender import Resender
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
+
+_ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")
+
+CONTENT = NotificationContent(
+    template_id="welcome",
+    template_version=3,
+    email=RenderedEmail(
+        subject="Welcome, Ada",
+        html="<p>Hello Ada, good to have you.</p>",
+        text="Hello Ada, good to have you.",
+    ),
+    headers=[
+        HeaderField(name="From", value="Example <hello@mail.example.com>"),
+        HeaderField(name="To", value="Ada Lovelace <ada@example.com>"),
+        HeaderField(name="Subject", value="Welcome, Ada"),
+        HeaderField(name="Message-ID", value=f"<{_ID}@mail.example.com>"),
+    ],
+)
+NEW_REPEAT = NewRepeat(reason="She deleted the first one")
+REPEATED = Repeated(id=UUID("01990c5e-1f00-7b3c-9d21-4e6a8c0b2f73"), replay_of=_ID)
 
 GONE = "`redacted_notification`: The content was deleted"
 
@@ -33,7 +55,7 @@ routes = Routes(
 @routes.get(
     "/content",
     summary="Read the content of a notification",
-    operation_class=example_of(answer=examples.CONTENT),
+    operation_class=example_of(answer=CONTENT),
     errors={
         409: "`content_lost`: The template, the user or a file was deleted",
         503: "`database_unavailable` or `channel_unavailable`",
@@ -50,7 +72,7 @@ async def read_notification_content(
     "/repeat",
     status_code=202,
     summary="Send a notification again",
-    operation_class=example_of(request=examples.NEW_REPEAT, answer=examples.REPEATED),
+    operation_class=example_of(request=NEW_REPEAT, answer=REPEATED),
     errors={
         409: f"`content_lost`: An attachment was deleted. `already_sent`, {OF_ORIGIN}",
         403: SENDER_NOT_ALLOWED,

@@ -22,7 +22,7 @@ from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.schedules import examples
 from tidings.gateway.sending.schedules.planner import Planner
-from tidings.gateway.sending.schedules.spellings import respelled_schedule
+from tidings.gateway.sending.schedules.rule import respelled_schedule
 from tidings.gateway.sending.schedules.store import MOST_SCHEDULES, ScheduleStore, StoredSchedule
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict

@@ -1,15 +1,30 @@
-"""Reads recurrence rules of iCalendar (RFC 5545, section 3.3.10)."""
+"""Reads recurrence rules of iCalendar (RFC 5545, section 3.3.10).
+
+Schedules are converted to the standard spelling, so that every process can read them.
+"""
 
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, time
 from enum import IntEnum
 from functools import partial
 from typing import Any
 
+import msgspec
+
+from tidings.contracts.schedules import NewSchedule
+from tidings.kit.wall_clock import zone_named
+
 MAX_INTERVAL = 1_000
 MAX_COUNT = 1_000
+
+_DAY_NAMES = ("MONDAY", "TUESDAY", "WEDNESDAY", "THURSDAY", "FRIDAY", "SATURDAY", "SUNDAY")
+_MONTH_NAMES = (
+    *("JANUARY", "FEBRUARY", "MARCH", "APRIL", "MAY", "JUNE", "JULY"),
+    *("AUGUST", "SEPTEMBER", "OCTOBER", "NOVEMBER", "DECEMBER"),
+)
 
 
 class RuleFrequency(IntEnum):
@@ -162,4 +177,56 @@ _READERS: Mapping[str, tuple[str, Callable[[str, str], object]]] = {
     "BYMINUTE": ("minutes", partial(_numbers, least=0, most=59)),
     "BYSETPOS": ("positions", partial(_numbers, most=366, signed=True)),
     "WKST": ("week_start", _weekday),
+}
+
+
+def respelled_schedule(new: NewSchedule) -> NewSchedule:
+    """The schedule with its rule and its time zone in the standard spelling.
+
+    Invalid values do not change; the planner rejects them.
+    """
+    zone = new.time_zone
+    if zone is not None:
+        with suppress(ValueError):
+            zone = zone_named(zone).key
+    return msgspec.structs.replace(new, rrule=normal_rule(new.rrule), time_zone=zone)
+
+
+def normal_rule(text: str) -> str:
+    """`RRULE:FREQ=weekly; BYDAY=Monday;` is `FREQ=WEEKLY;BYDAY=MO`."""
+    rule = text.strip().upper().removeprefix("RRULE:").strip("; ")
+    return ";".join(_normal_part(*part.partition("=")) for part in rule.split(";"))
+
+
+def _normal_part(name: str, equals: str, value: str) -> str:
+    respell = _SPELLINGS.get(name.strip(), str)
+    return name.strip() + equals + ",".join(respell(one.strip()) for one in value.split(","))
+
+
+def _normal_day(text: str) -> str:
+    name = text.lstrip("+-0123456789")
+    known = _named(name, _DAY_NAMES, least=2)
+    return text if known is None else text.removesuffix(name) + _DAY_NAMES[known][:2]
+
+
+def _normal_month(text: str) -> str:
+    known = _named(text, _MONTH_NAMES, least=3)
+    return text if known is None else str(known + 1)
+
+
+def _named(text: str, names: Sequence[str], *, least: int) -> int | None:
+    """The only name that begins with this text, if it is long enough to be unambiguous."""
+    return next((n for n, name in enumerate(names) if len(text) >= least and name.startswith(text)), None)
+
+
+def _normal_until(text: str) -> str:
+    bare = re.sub(r"[-:]", "", text).replace(" ", "T")
+    return re.sub(r"(?<=T[0-9]{4})(?=Z?$)", "00", bare)
+
+
+_SPELLINGS: Mapping[str, Callable[[str], str]] = {
+    "BYDAY": _normal_day,
+    "WKST": _normal_day,
+    "BYMONTH": _normal_month,
+    "UNTIL": _normal_until,
 }

@@ -13,6 +13,7 @@ from tidings.kit.http.routes import Routes
 from tidings.lab.simulator.journal import Cursor, Limit
 from tidings.lab.simulator.phones.messages import (
     ArrivedSms,
+    OptOuts,
     ReceivedSms,
     ReplyJournal,
     SmsProvider,
@@ -21,7 +22,6 @@ from tidings.lab.simulator.phones.messages import (
     digits,
     read_sms,
 )
-from tidings.lab.simulator.phones.opt_outs import OptOuts
 
 LONGEST_WAIT = 20.0
 

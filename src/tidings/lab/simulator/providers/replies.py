@@ -12,6 +12,7 @@ from tidings.kit.errors import Conflict, NotFound
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 from tidings.lab.simulator.phones.messages import (
+    OptOuts,
     ReplyJournal,
     SmsProvider,
     SmsReply,
@@ -19,7 +20,6 @@ from tidings.lab.simulator.phones.messages import (
     digits,
     is_number,
 )
-from tidings.lab.simulator.phones.opt_outs import OptOuts
 from tidings.lab.simulator.providers.aws.sns import Sns
 from tidings.lab.simulator.providers.aws_sms.webhook import aws_sms_reply
 from tidings.lab.simulator.providers.sms import SmsEvent, SmsResponder

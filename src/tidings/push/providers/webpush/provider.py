@@ -33,8 +33,7 @@ from tidings.push.providers.webpush.encryption import (
     read_receiver,
 )
 from tidings.push.providers.webpush.errors import refusal
-from tidings.push.providers.webpush.keys import read_private_key
-from tidings.push.providers.webpush.vapid import Vapid
+from tidings.push.providers.webpush.keys import Vapid, read_private_key
 
 MAX_REPLY_BYTES = 16 * 1024
 MAX_RECEIVERS = 10_000

@@ -3,6 +3,7 @@
 This way, a pause, a stop and opt-outs take effect within seconds, and tables and queues stay small.
 """
 
+from collections import deque
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -38,13 +39,16 @@ from tidings.gateway.sending.broadcasts.rules import (
 from tidings.gateway.sending.broadcasts.running.auto_pause import WATCHED
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks, Unfit
 from tidings.gateway.sending.broadcasts.running.ending import UNCHECKED_SECONDS, BroadcastEnding
-from tidings.gateway.sending.broadcasts.running.speed import WorkerSpeed
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.warm_up import read_room
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
 from tidings.kit.telemetry import trace_headers
+
+LATELY_SECONDS: Final = 4.0
+SHORTEST_WAIT: Final = 0.2
+LONGEST_WAIT: Final = 1.0
 
 NEXT_SENDING: Final = "select min(due_at) from broadcasts where status = 'running'"
 WHILE_RUNNING: Final = """
@@ -59,6 +63,30 @@ IDLE_SECONDS: Final = 0.5
 MOST_MEASURED: Final = 1_000
 
 log = structlog.get_logger(__name__)
+
+
+class WorkerSpeed:
+    """The recent speed of the workers, from the counts that the steps of this gateway have read."""
+
+    def __init__(self) -> None:
+        self._seen: deque[tuple[float, int]] = deque()
+        self._seconds = 0.0
+        self.per_second = 0.0
+
+    def note(self, tried: int, *, at: float) -> None:
+        """Note how many notifications the workers had tried `at` this second."""
+        self._seen.append((at, tried))
+        while len(self._seen) > 1 and self._seen[1][0] < at - LATELY_SECONDS:
+            self._seen.popleft()
+        since, before = self._seen[0]
+        self._seconds = at - since
+        self.per_second = max(0, tried - before) / self._seconds if self._seconds else 0.0
+
+    def wait_for(self, count: int) -> float:
+        """Seconds until it is worth asking whether the workers have taken so many more."""
+        needed = count / self.per_second if self.per_second else LONGEST_WAIT
+        # The first reports come late, so a short measurement makes the workers look slow.
+        return max(SHORTEST_WAIT, min(needed, self._seconds / 4, LONGEST_WAIT))
 
 
 class _Request(msgspec.Struct, frozen=True):

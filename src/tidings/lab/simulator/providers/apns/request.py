@@ -3,19 +3,22 @@
 https://developer.apple.com/documentation/usernotifications/handling-notification-responses-from-apns
 """
 
+import os
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import timedelta
+from pathlib import Path
 from typing import Any
 from uuid import UUID
 
 import jwt
 import msgspec
+from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from tidings.kit.ids import now, uuid_of
-from tidings.lab.simulator.providers.apns.key import KEY_ID, TEAM_ID
+from tidings.kit.settings import SettingsError
 
 MAX_PAYLOAD_BYTES = 4096
 MAX_COLLAPSE_BYTES = 64
@@ -49,6 +52,9 @@ REASONS = {
 
 _PATH = re.compile(r"/3/device/(.*)")
 _TOKEN = re.compile(r"([0-9a-fA-F]{2}){32,100}")
+
+TEAM_ID = "SIMULATORS"
+KEY_ID = "SIMULATOR1"
 
 
 class ApnsRejection(Exception):
@@ -156,3 +162,34 @@ def _payload(body: bytes) -> dict[str, Any]:
     if not isinstance(payload.get("aps"), dict):
         raise ApnsRejection(400, "PayloadEmpty")
     return payload
+
+
+def open_signing_key(path: Path) -> ec.EllipticCurvePublicKey:
+    """The public key for the signing key in `path`. If the file is missing, it is created.
+
+    It is the key of the simulated team, in a file like the one from Apple's developer site.
+
+    Raises:
+        SettingsError: the file contains something else, and is not changed.
+    """
+    if not path.exists():
+        pem = ec.generate_private_key(ec.SECP256R1()).private_bytes(
+            serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+        )
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+            file.write(pem)
+    try:
+        key = serialization.load_pem_private_key(path.read_bytes(), password=None)
+    except ValueError as error:
+        raise _foreign(path) from error
+    if not isinstance(key, ec.EllipticCurvePrivateKey):
+        raise _foreign(path)
+    return key.public_key()
+
+
+def _foreign(path: Path) -> SettingsError:
+    return SettingsError(
+        f"{path} is not a signing key from the simulator. Name another file in "
+        "TIDINGS_SIMULATOR_APNS_KEY_FILE, or move this one away and a new one is made."
+    )

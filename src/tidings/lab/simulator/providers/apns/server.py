@@ -14,8 +14,7 @@ from tidings.kit.settings import SettingsError
 from tidings.lab.simulator.faults import BaseFault, Faults, Status
 from tidings.lab.simulator.journal import Journal
 from tidings.lab.simulator.providers.apns.connection import ApnsAnswer, ApnsConnection, ConnectionEnd
-from tidings.lab.simulator.providers.apns.key import open_signing_key
-from tidings.lab.simulator.providers.apns.request import ApnsRejection, check, device_of
+from tidings.lab.simulator.providers.apns.request import ApnsRejection, check, device_of, open_signing_key
 from tidings.lab.simulator.pushes import ArrivedPush
 from tidings.lab.simulator.settings import SimulatorSettings
 

@@ -10,8 +10,7 @@ from typing import Any, Final
 from uuid import UUID, uuid4
 
 from tidings.kit.ids import now
-from tidings.lab.simulator.phones.messages import ArrivedSms, SmsOutcome, SmsReply, outcome_of
-from tidings.lab.simulator.phones.opt_outs import OptOuts
+from tidings.lab.simulator.phones.messages import ArrivedSms, OptOuts, SmsOutcome, SmsReply, outcome_of
 from tidings.lab.simulator.phones.parts import parts_of
 from tidings.lab.simulator.providers.aws.sns import Sns, SnsTarget
 from tidings.lab.simulator.providers.events import EventPosting, EventTarget

@@ -16,8 +16,7 @@ from msgspec import Meta
 
 from tidings.kit.ids import now
 from tidings.lab.simulator.faults import SmsFault
-from tidings.lab.simulator.phones.messages import OWN_NUMBER, ArrivedSms
-from tidings.lab.simulator.phones.opt_outs import OptOuts
+from tidings.lab.simulator.phones.messages import OWN_NUMBER, ArrivedSms, OptOuts
 from tidings.lab.simulator.providers.events import EventPosting, EventTarget
 from tidings.lab.simulator.providers.http import (
     API_KEY,

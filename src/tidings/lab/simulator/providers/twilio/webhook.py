@@ -12,8 +12,7 @@ from urllib.parse import urlencode
 from uuid import uuid4
 
 from tidings.kit.ids import now
-from tidings.lab.simulator.phones.messages import SmsReply, outcome_of
-from tidings.lab.simulator.phones.opt_outs import OptOuts
+from tidings.lab.simulator.phones.messages import OptOuts, SmsReply, outcome_of
 from tidings.lab.simulator.phones.parts import parts_of
 from tidings.lab.simulator.providers.events import EventPosting, EventTarget
 from tidings.lab.simulator.providers.http import API_KEY

@@ -1,13 +1,19 @@
-"""Finds plain texts that were left behind when their email was changed."""
+"""Finds mistakes in the texts of a template.
+
+A plain text can be left behind when its email is changed. Text outside the blocks that fill a layout is
+never shown.
+"""
 
 import re
 from collections.abc import Iterator, Mapping
 from html import unescape
 from typing import Final
 
+from tidings.console.templates.fields import SourceFault
 from tidings.console.templates.languages import language_name
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
+from tidings.rendering.tags import TAGS, Statement
 
 MOST_QUOTED: Final = 80
 MOST_COMPARED: Final = 100
@@ -16,6 +22,11 @@ _NOT_TEXT: Final = re.compile(
     r"<(?:mj-)?style\b[^<>]*+>[^<]*+|(?:<[^<>]*?\shref=\"([^\"<>]*+)\"[^<>]*+>|<[^<>]*+>)|\{%[^%]*+%\}"
 )
 """Styles, tags and statements. The address of a link is kept, because plain texts contain it too."""
+
+MOST_UNSHOWN = 40
+_HOLDERS = frozenset({"block", "macro", "set"})
+"""Statements whose text is shown elsewhere."""
+_MARKUP = re.compile(r"<[^<>]*+>")
 
 
 def outdated_plain_texts(old: Mapping[str, LocalContent], new: Mapping[str, LocalContent]) -> Iterator[str]:
@@ -44,3 +55,33 @@ def _texts(email: EmailContent) -> dict[str, None]:
 
 def _tidy(text: str) -> str:
     return " ".join(text.split())
+
+
+def unshown_in(content: Mapping[str, LocalContent]) -> Iterator[SourceFault]:
+    """Each email with such text, with its line."""
+    for locale, local in content.items():
+        fields = local.email.fields() if local.email else {}
+        for name in ("html", "mjml"):
+            found = _text_outside(fields.get(name) or "")
+            if found:
+                line, text = found
+                message = f"“{text}” is outside of the blocks, so it is never shown. Move it into a block"
+                yield SourceFault(f"{locale}.email.source", message, line)
+
+
+def _text_outside(source: str) -> tuple[int, str] | None:
+    """The first text outside of all blocks, with its line; None if the source extends no layout."""
+    depth, position, extends, found = 0, 0, False, None
+    for number, part in enumerate(TAGS.split(source)):
+        if number % 2:
+            tag = Statement(part)
+            extends = extends or tag.word == "extends"
+            if tag.word in _HOLDERS and not (tag.word == "set" and "=" in tag.rest):
+                depth += 1
+            elif tag.word.removeprefix("end") in _HOLDERS and tag.word.startswith("end"):
+                depth -= 1
+        elif depth == 0 and found is None and (text := " ".join(_MARKUP.sub(" ", part).split())):
+            line = source.count("\n", 0, position + len(part) - len(part.lstrip())) + 1
+            found = line, text[:MOST_UNSHOWN]
+        position += len(part)
+    return found if extends else None

@@ -1,4 +1,4 @@
-"""`tidings audiences …`."""
+"""`tidings audiences`: groups of users, and who is in them."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -8,16 +8,15 @@ from typing import IO, Any
 import click
 import msgspec
 
-from tidings.cli.audiences.tables import show_audience, show_list, show_membership
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import json_option
-from tidings.cli.output import answer, exit_unless, out
+from tidings.cli.output import answer, counted, exit_unless, out, table
 from tidings.cli.target import with_client
 from tidings.cli.users import change_in_parts, file_option, user_argument, users_argument
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.sdk import Tidings
-from tidings.contracts.audiences import NewAudience
+from tidings.contracts.audiences import Audience, FilterPreview, Membership, NewAudience
 
 audience_argument = click.argument("audience_id", metavar="ID")
 
@@ -120,3 +119,29 @@ def _filter(text: str) -> dict[str, Any]:
     except msgspec.DecodeError as error:
         advice = 'Write it in single quotes, such as --filter \'{"field": "locale", "is": "de"}\''
         raise CannotContinue(f"The filter is not a JSON object: {error}. {advice}") from error
+
+
+def show_list(audiences: Sequence[Audience]) -> None:
+    table([("ID", "NAME", "FILTER"), *((one.id, one.name, _filter_text(one)) for one in audiences)])
+
+
+def show_audience(preview: FilterPreview) -> None:
+    out(("" if preview.exact else "at least ") + counted(preview.count, "user"))
+    rows = [(str(one.id), one.external_id or "-", one.name or one.email or "-") for one in preview.sample]
+    if rows:
+        table([("NEWEST", "EXTERNAL ID", "NAME"), *rows])
+    show_warnings(preview.warnings)
+
+
+def show_membership(membership: Membership) -> None:
+    out(f"{membership.user_id} is {'' if membership.member else 'not '}in the audience")
+    for one in membership.conditions:
+        out(f"  {'met    ' if one.met else 'not met'}  {one.path}  {_json(one.condition)}")
+
+
+def _filter_text(audience: Audience) -> str:
+    return "- (a list)" if audience.filter is None else _json(audience.filter)
+
+
+def _json(value: object) -> str:
+    return msgspec.json.encode(value).decode()

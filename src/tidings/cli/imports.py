@@ -1,4 +1,4 @@
-"""`tidings users import`."""
+"""`tidings users import`, and its result for people."""
 
 import re
 from collections.abc import Sequence
@@ -10,9 +10,8 @@ from typing import IO, Unpack
 import click
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.imports.tables import NO_HEADER, as_options, show_result
 from tidings.cli.options import EnumChoice, json_option
-from tidings.cli.output import answer, counted, exit_unless
+from tidings.cli.output import answer, counted, exit_unless, out, table
 from tidings.cli.target import with_client
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.imports import Imported, TableOptions
@@ -20,9 +19,25 @@ from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import NewAudience
 from tidings.contracts.base import is_slug, slug_of
 from tidings.contracts.readings import DateOrder, DecimalMark
+from tidings.contracts.users import ImportColumn, ImportFault
 from tidings.kit.spreadsheets import table_text
 
 PROGRESS_SECONDS = 1.0
+
+MOST_SHOWN = 20
+NO_HEADER = "The file has no header"
+
+_OPTIONS = {
+    r"\?other_columns=(\w+)(?: to the URL)?": r"--other-columns \1",
+    r"\?sheet=": "--sheet",
+    r"Content-Type: text/csv; charset=": "--encoding ",
+    r"text/csv; charset=": "--encoding ",
+    r"date_order=": "--date-order ",
+    r"decimal_mark=": "--decimal-mark ",
+    r"phone_country=": "--phone-country ",
+    r"Send an \.xlsx file with Content-Type: \S+ Save other kinds": "Its format is not supported. Save it",
+    rf"({NO_HEADER}.*)": r"\1. Or say what a column contains, such as --column 1=external_id",
+}
 
 
 @click.group()
@@ -161,3 +176,39 @@ def _write(path: Path, result: Imported) -> None:
     except OSError as error:
         raise CannotContinue(f"Cannot write the rejected lines to {path}: {error.strerror}.") from error
     click.echo(f"{counted(len(result.rejected) - 1, 'line')} to correct written to {path}", err=True)
+
+
+def as_options(message: str) -> str:
+    """A message of the API, with the command's options instead of the API's parameters."""
+    for pattern, words in _OPTIONS.items():
+        message = re.sub(pattern, words, message)
+    return message
+
+
+def show_result(result: Imported, *, dry_run: bool) -> None:
+    """Print the columns of a dry run, the first problems, and the counts."""
+    if result.columns:
+        table([("COLUMN", "READ AS", "FIRST CELLS"), *map(_column, result.columns)])
+    ended = result.ended_by
+    _show_faults(result.warnings, "warning", "yellow")
+    _show_faults(result.errors[:-1] if ended else result.errors, "error", "red")
+    _show_faults([ended] if ended else [], "error", "red")
+    counts = [f"{result.created:,} added", f"{result.updated:,} updated", f"{result.failed:,} rejected"]
+    others = {"opted out": result.opted_out, "suppressed": result.suppressed}
+    counts += [f"{count:,} {words}" for words, count in others.items() if count]
+    counts += [f"{counted(count, noun)} {words}" for count, noun, words in result.adjusted]
+    end = ". This was a dry run, so nothing was stored" if dry_run else ""
+    out(f"{counted(result.lines, 'line')}: {', '.join(counts)}{end}")
+
+
+def _column(column: ImportColumn) -> tuple[str, str, str]:
+    meaning = ", ".join(filter(None, [*column.fields, column.consent])) or "ignored"
+    kind = ", ".join(filter(None, (column.kind, column.date_order)))
+    return column.name, f"{meaning} ({kind})" if kind else meaning, ", ".join(map(repr, column.examples))
+
+
+def _show_faults(faults: Sequence[ImportFault], noun: str, style: str) -> None:
+    for fault in faults[:MOST_SHOWN]:
+        out(f"Line {fault.line}, {noun}: {as_options(fault.message)}", style=style)
+    if more := len(faults[MOST_SHOWN:]):
+        out(f"And {counted(more, f'more {noun}')}. To see all, add --json", style=style)

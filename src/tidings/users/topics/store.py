@@ -1,5 +1,6 @@
-"""SQL for the followers of topics."""
+"""SQL for the followers of topics, and for mutes."""
 
+from collections.abc import Sequence
 from uuid import UUID
 
 import msgspec
@@ -7,20 +8,25 @@ import msgspec
 from tidings.contracts.audiences import MemberChanges
 from tidings.contracts.followers import (
     MOST_FOLLOWERS,
+    MOST_MUTES,
     ChangedFollowers,
+    ChangedMutes,
     FollowedTopic,
     Follower,
+    MuteChanges,
     ParticipantQuery,
     Participants,
 )
-from tidings.contracts.topics import prefixes_of
+from tidings.contracts.topics import Mute, prefixes_of
 from tidings.kit.audit.store import record
+from tidings.kit.database import Database
 from tidings.kit.errors import Conflict
 from tidings.kit.stores import SqlStore
 from tidings.users.pairs import paired_with
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.identities import find_users, ids_of
 from tidings.users.people.placeholders import end_placeholders
+from tidings.users.people.store import Forget, lock_user
 from tidings.users.people.topics import ALTOGETHER, MUTES, range_of, topics_of
 from tidings.users.plans import by_key
 
@@ -50,13 +56,24 @@ _FOLLOWERS = f"""
         select user_id, since from followers where topic = $1 and user_id > $3 order by user_id limit $4
     ) as page join users on id = user_id
     order by user_id
-"""  # noqa: S608 - a constant of ours
+"""
 _ALL = f"""
     select array(select user_id from followers where topic = $1 order by user_id), array(
         select id from followers join users on id = user_id
         where topic = $1 and (select true from {MUTES} and topic = any($2) limit 1)
     )
-"""  # noqa: S608 - the same
+"""
+
+_GIVEN = "unnest($2::text[], $3::text[], $4::text[])"
+_ADD_MUTES = f"insert into mutes select $1::uuid, * from {_GIVEN} on conflict do nothing returning true"
+_REMOVE_MUTES = f"""
+    delete from mutes
+    where (user_id, topic, category, channel) in (select * from unnest($1::uuid[]) as ids, {_GIVEN})
+    returning topic, category, channel
+"""
+_COUNT_MUTES = "select count(*) from mutes where user_id = $1"
+# This makes a placeholder an ordinary user, so it is not deleted with its mutes.
+_TOUCH = "update users set updated_at = now() where id = $1"
 
 
 class FollowerStore(SqlStore):
@@ -126,3 +143,49 @@ class FollowerStore(SqlStore):
                 _ALL, query.topic, [query.topic, *prefixes_of(query.topic)]
             )
         return msgspec.structs.replace(known, followers=followers, muting=muting)
+
+
+class MuteStore:
+    """Changes mutes. They are read as a part of the user's contact."""
+
+    def __init__(self, database: Database, forget: Forget) -> None:
+        self._database = database
+        self._forget = forget
+
+    async def change(self, user_id: UUID, changes: MuteChanges, *, actor: str) -> ChangedMutes:
+        """Add mutes, and then remove others. Removing a mute does not remove narrower or wider ones.
+
+        A mute is also removed from paired users, because theirs count for this user.
+
+        Raises:
+            NotFound: there is no such user.
+            Gone: the user is erased.
+            Conflict: `too_many_mutes`.
+        """
+        async with by_key(self._database) as connection:
+            await lock_user(connection, user_id)
+            pair = [user_id, *await paired_with(connection, user_id)]
+            added = len(await connection.fetch(_ADD_MUTES, user_id, *_columns(changes.add)))
+            removed = len(set(await connection.fetch(_REMOVE_MUTES, pair, *_columns(changes.remove))))
+            if added and await connection.fetchval(_COUNT_MUTES, user_id) > MOST_MUTES:
+                message = (
+                    f"A user can have up to {MOST_MUTES:,} mutes, so nothing was changed. Remove some, or "
+                    "replace them with a mute of their prefix"
+                )
+                raise Conflict(message, code="too_many_mutes")
+            if added or removed:
+                await connection.execute(_TOUCH, user_id)
+                # No topics, because the audit log outlives the user.
+                detail = {"added": added, "removed": removed}
+                await record(connection, actor, "mutes.changed", str(user_id), detail)
+                await self._forget(connection, pair)
+        return ChangedMutes(added=added, removed=removed)
+
+
+def key_of(mute: Mute) -> tuple[str, str, str]:
+    """The columns of a mute, by which mutes are sorted."""
+    return mute.topic, mute.category or "", mute.channel or ""
+
+
+def _columns(mutes: Sequence[Mute]) -> list[list[str]]:
+    return [[key_of(mute)[position] for mute in mutes] for position in range(3)]

@@ -1,4 +1,4 @@
-"""`tidings topics …`."""
+"""`tidings topics`: followers and mutes."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -8,12 +8,12 @@ import click
 
 from tidings.cli.notifications.options import CHANNELS
 from tidings.cli.options import json_option
-from tidings.cli.output import answer, counted, out
+from tidings.cli.output import answer, counted, moment, out, table
 from tidings.cli.target import with_client
-from tidings.cli.topics.tables import show_followed, show_followers, show_mutes
 from tidings.cli.users import change_in_parts, file_option, user_argument, users_argument
 from tidings.client.sdk import Tidings
-from tidings.contracts.topics import Mute
+from tidings.contracts.followers import FollowedTopic, Follower
+from tidings.contracts.topics import Mute, StoredMute
 
 topic_argument = click.argument("topic", metavar="TOPIC")
 category_option = click.option("--category", metavar="ID", help="Only this category.")
@@ -113,3 +113,21 @@ async def unmute(*, user: str, client: Tidings, **muted: Any) -> None:  # noqa: 
 async def mutes(*, user: str, as_json: bool, client: Tidings) -> None:
     """List the mutes of a user."""
     answer([one async for one in client.topics.mutes(user)], show_mutes, as_json=as_json)
+
+
+def show_followers(followers: Sequence[Follower]) -> None:
+    rows = [(str(one.user_id), one.external_id or "-", one.name or "-", *_state(one)) for one in followers]
+    table([("ID", "EXTERNAL ID", "NAME", "SINCE", "MUTED"), *rows])
+
+
+def show_followed(topics: Sequence[FollowedTopic]) -> None:
+    table([("TOPIC", "SINCE", "MUTED"), *((one.topic, *_state(one)) for one in topics)])
+
+
+def show_mutes(mutes: Sequence[StoredMute]) -> None:
+    rows = [(one.topic, one.category or "all", one.channel or "all") for one in mutes]
+    table([("MUTED", "CATEGORY", "CHANNEL"), *rows])
+
+
+def _state(one: Follower | FollowedTopic) -> tuple[str, str]:
+    return moment(one.since), "yes" if one.muted else "no"

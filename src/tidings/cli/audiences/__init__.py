@@ -1,1 +1,0 @@
-"""`tidings audiences`: groups of users, and who is in them."""

@@ -1,1 +1,0 @@
-"""`tidings users import`."""

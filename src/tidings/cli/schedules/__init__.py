@@ -1,1 +1,0 @@
-"""`tidings schedules`: creates, lists, pauses and ends recurring notifications."""

@@ -1,1 +1,0 @@
-"""`tidings topics`: followers and mutes."""
