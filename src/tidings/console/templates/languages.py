@@ -1,6 +1,6 @@
 """Names of languages, and what a template lacks in each of them."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
@@ -8,7 +8,7 @@ from typing import Final
 from babel import Locale, UnknownLocaleError, localedata
 
 from tidings.console.layout.words import OTHERS
-from tidings.console.templates.fields import Fields, SourceFault, locales_in
+from tidings.console.templates.fields import Fields, locales_in
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,7 +18,6 @@ class TemplateLanguage:
     code: str
     name: str
     lacks: str
-    faults: int
 
 
 _COMMON: Final = (
@@ -63,7 +62,7 @@ def _own() -> dict[str, str]:
     return {name.casefold(): code for name, code in names if name}
 
 
-def languages_in(fields: Fields, faults: Sequence[SourceFault] = ()) -> list[TemplateLanguage]:
+def languages_in(fields: Fields) -> list[TemplateLanguage]:
     """The languages in the form, the default one first."""
     parts = {code: set(_parts(fields, code)) for code in locales_in(fields)}
     most = list(dict.fromkeys(part for code in parts for part in _parts(fields, code)))
@@ -72,7 +71,6 @@ def languages_in(fields: Fields, faults: Sequence[SourceFault] = ()) -> list[Tem
             code=code,
             name=language_name(code),
             lacks=" and ".join(f"no {part}" for part in most if part not in parts[code]),
-            faults=sum(fault.field.startswith(f"{code}.") for fault in faults),
         )
         for code in parts
     ]
