@@ -18,7 +18,7 @@ from tidings.cli.init.folder import SecretsFolder, folder_option
 from tidings.cli.options import SecretOption, run_async
 from tidings.cli.output import table
 from tidings.cli.ports import STORING
-from tidings.cli.setup.database import connect
+from tidings.cli.setup.database import connected
 from tidings.cli.setup.roles import address_of, with_login, without_login
 from tidings.kit.database_urls import connect as open_connection
 from tidings.kit.database_urls import is_verified
@@ -137,15 +137,13 @@ class DatabaseInit:
 
         Without `plain`, only a server that needs them and has proven its identity gets the passwords.
         """
-        connection = await connect(self._url)
-        try:
-            await self._create(connection, plain=plain)
-        except asyncpg.InsufficientPrivilegeError as error:
-            raise CannotContinue(self._without_rights(error)) from error
-        except asyncpg.PostgresError as error:
-            raise CannotContinue(str(error)) from error
-        finally:
-            await connection.close()
+        async with connected(self._url) as connection:
+            try:
+                await self._create(connection, plain=plain)
+            except asyncpg.InsufficientPrivilegeError as error:
+                raise CannotContinue(self._without_rights(error)) from error
+            except asyncpg.PostgresError as error:
+                raise CannotContinue(str(error)) from error
         for login in self._logins:
             await self._check(login)
         self._show()
