@@ -118,7 +118,7 @@ def why_skipped(counts: Mapping[str, int]) -> list[tuple[str, int, str]]:
 def lasting(count: int, rate: float) -> str:
     """The time for this number of dead letters, at a rate per second."""
     seconds = round(count / rate)
-    for size, unit in ((3_600, "hour"), (60, "minute"), (1, "second")):
-        if seconds >= size * 1.5 or size == 1:
-            return plural(max(1, round(seconds / size)), unit)
-    raise AssertionError("a second is the smallest")  # pragma: no cover
+    for size, unit in ((3_600, "hour"), (60, "minute")):
+        if seconds >= size * 1.5:
+            return plural(round(seconds / size), unit)
+    return plural(max(1, seconds), "second")

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Literal
 from uuid import uuid4
@@ -66,14 +67,13 @@ async def serve_apns(
         return
     if settings.apns_key_file is None:
         raise SettingsError("TIDINGS_SIMULATOR_APNS_PORT needs TIDINGS_SIMULATOR_APNS_KEY_FILE beside it")
-    responder = _Responder(
-        pushes, faults, await asyncio.to_thread(open_signing_key, Path(settings.apns_key_file))
-    )
+    key = await asyncio.to_thread(open_signing_key, Path(settings.apns_key_file))
+    answer = partial(_answer, pushes, faults, key)
     loop = asyncio.get_running_loop()
     connections: set[ApnsConnection] = set()
     try:
         server = await loop.create_server(
-            lambda: ApnsConnection(responder.answer, connections), settings.host, settings.apns_port
+            lambda: ApnsConnection(answer, connections), settings.host, settings.apns_port
         )
     except OSError as error:
         raise SettingsError(f"TIDINGS_SIMULATOR_APNS_PORT cannot be used: {error}") from error
@@ -86,37 +86,37 @@ async def serve_apns(
         await server.wait_closed()
 
 
-class _Responder:
-    def __init__(self, pushes: Journal[ArrivedPush], faults: Faults, key: ec.EllipticCurvePublicKey) -> None:
-        self._pushes = pushes
-        self._faults = faults
-        self._key = key
-
-    async def answer(self, headers: Mapping[str, str], body: bytes) -> ApnsAnswer | ConnectionEnd:
-        """The response to a request, or the end of its connection."""
-        try:
-            fault = self._faults.strike(ApnsFault, [device_of(headers.get(":path", ""))])
-            end = None if fault is None else await suffer(fault)
-            if end is not None:
-                return end
-            graceful = fault is not None and fault.goaway == "graceful"
-            push = check(headers, body, self._key)
-        except ApnsRejection as refused:
-            return _refusal(refused, headers.get("apns-id"))
-        apns_id = push.apns_id or str(uuid4()).upper()
-        stored = ArrivedPush(
-            provider="apns",
-            project=push.headers["apns-topic"],
-            token=push.token,
-            name=apns_id,
-            message={"headers": dict(push.headers), "payload": push.payload},
-        )
-        self._pushes.add(stored)
-        if fault is not None and fault.drop_response:
-            return ConnectionEnd.ABORT
-        if fault is not None and fault.goaway == "processed":
-            return ConnectionEnd.GOAWAY_PROCESSED
-        return ApnsAnswer(200, {"apns-id": apns_id}, farewell=graceful)
+async def _answer(
+    pushes: Journal[ArrivedPush],
+    faults: Faults,
+    key: ec.EllipticCurvePublicKey,
+    headers: Mapping[str, str],
+    body: bytes,
+) -> ApnsAnswer | ConnectionEnd:
+    """The response to a request, or the end of its connection."""
+    try:
+        fault = faults.strike(ApnsFault, [device_of(headers.get(":path", ""))])
+        end = None if fault is None else await suffer(fault)
+        if end is not None:
+            return end
+        graceful = fault is not None and fault.goaway == "graceful"
+        push = check(headers, body, key)
+    except ApnsRejection as refused:
+        return _refusal(refused, headers.get("apns-id"))
+    apns_id = push.apns_id or str(uuid4()).upper()
+    stored = ArrivedPush(
+        provider="apns",
+        project=push.headers["apns-topic"],
+        token=push.token,
+        name=apns_id,
+        message={"headers": dict(push.headers), "payload": push.payload},
+    )
+    pushes.add(stored)
+    if fault is not None and fault.drop_response:
+        return ConnectionEnd.ABORT
+    if fault is not None and fault.goaway == "processed":
+        return ConnectionEnd.GOAWAY_PROCESSED
+    return ApnsAnswer(200, {"apns-id": apns_id}, farewell=graceful)
 
 
 def _refusal(refused: ApnsRejection, apns_id: str | None) -> ApnsAnswer:
