@@ -204,3 +204,18 @@ async def test_role_only_sees_its_own_schema(url: str, service_database: Service
                 await neighbour.execute(statement)
     finally:
         await neighbour.close()
+
+
+async def test_plans_by_key_end_with_their_use(url):
+    """A connection reads no whole table `by_key`, even after a rollback, and may do so in its next use."""
+    plan = "explain select * from books where id = 1"
+    async with open_database(
+        url, schema="bookshop", package="kit.bookshop", pool_size=1, patience=PATIENCE
+    ) as database:
+        await database.execute("analyze books")
+        with pytest.raises(asyncpg.DivisionByZeroError):
+            async with database.transaction(by_key=True) as connection:
+                await connection.execute("select 1 / 0")
+        async with database.connection(by_key=True) as connection:
+            assert "Index Scan" in await connection.fetchval(plan)
+        assert "Seq Scan" in await database.fetchval(plan)

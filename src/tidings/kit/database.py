@@ -74,10 +74,14 @@ class Database:
         self._patience = patience
 
     @asynccontextmanager
-    async def connection(self, *, limit: float = DATABASE_TIMEOUT) -> AsyncIterator[Connection]:
+    async def connection(
+        self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
+    ) -> AsyncIterator[Connection]:
         """A connection for at most `limit` seconds, or `patience` if longer.
 
-        `limit` is at most `LONGEST_USE`. Each statement is committed separately.
+        `limit` is at most `LONGEST_USE`. Each statement is committed separately. `by_key` is for frequent
+        statements that find each row by a key: they get one plan, which stays good while their tables grow.
+        They must never run without it, because the connection would keep that plan too.
 
         Raises:
             Unavailable: PostgreSQL cannot be reached, hangs or cannot do it now (a deadlock, a full disk), or
@@ -90,6 +94,7 @@ class Database:
                 abandon = connection.abandon  # type: ignore[attr-defined] # the proxy passes it on
                 timer = SteadyTimer(seconds, lambda: abandoning.append(asyncio.create_task(abandon())))
                 try:
+                    await connection.choose_plans(by_key=by_key)  # type: ignore[attr-defined] # the same
                     yield connection
                 finally:
                     timer.cancel()
@@ -112,14 +117,16 @@ class Database:
             ) from error
 
     @asynccontextmanager
-    async def transaction(self, *, limit: float = DATABASE_TIMEOUT) -> AsyncIterator[Connection]:
+    async def transaction(
+        self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
+    ) -> AsyncIterator[Connection]:
         """A connection as above, in one transaction: everything is committed, or nothing.
 
         Raises:
             Unavailable: as for `connection`. If the connection was lost during the commit, it may have
                 succeeded.
         """
-        async with self.connection(limit=limit) as connection, connection.transaction():
+        async with self.connection(limit=limit, by_key=by_key) as connection, connection.transaction():
             yield connection
 
     async def fetch(

@@ -142,7 +142,8 @@ class NotificationStore:
 
     async def _look_up(self, keys: list[tuple[str, str]]) -> Sequence[AcceptReceipt | None]:
         owners, names = [owner for owner, _ in keys], [key for _, key in keys]
-        rows = await self._database.fetch(_READ_KEYS + " where k.expires_at > $3", owners, names, now())
+        async with self._database.connection(by_key=True) as connection:
+            rows = await connection.fetch(_READ_KEYS + " where k.expires_at > $3", owners, names, now())
         found = _by_key(rows)
         return [found.get(key) for key in keys]
 
