@@ -135,7 +135,9 @@ def refuse(faults: list[FieldFault]) -> None:
 def unstorable(struct: msgspec.Struct) -> list[FieldFault]:
     """The fields that contain U+0000 at any depth, which PostgreSQL cannot store."""
     fields = msgspec.structs.asdict(struct).items()
-    return [FieldFault(field=f"$.{name}", message=NO_NUL) for name, value in fields if _holds_nul(value)]
+    return [
+        FieldFault(field=f"$.{name}", message=NO_NUL) for name, value in fields if value and _holds_nul(value)
+    ]
 
 
 def _holds_nul(value: object) -> bool:
@@ -143,8 +145,9 @@ def _holds_nul(value: object) -> bool:
     waiting = [value]
     while waiting:
         match waiting.pop():
-            case str(text) if "\0" in text:
-                return True
+            case str(text):
+                if "\0" in text:
+                    return True
             case msgspec.Struct() as struct:
                 waiting += msgspec.structs.astuple(struct)
             case dict(members):

@@ -18,6 +18,10 @@ MAX_ADDRESS_BYTES: Final = 254
 """RFC 5321, section 4.5.3.1.3: a path of 256 octets with its angle brackets."""
 
 _NAMED = re.compile(r'(?:"((?:[^"\\]++|\\.)*+)"\s*+|([^<>]*+))<([^<>]+)>')
+_PLAIN = re.compile(r"([a-z0-9_+-]++(?:\.[a-z0-9_+-]++)*+)@([A-Za-z0-9.-]++)")
+"""An address whose part before the @ is valid, and in its normal form."""
+_MAX_PLAIN_CHARS = 64
+"""An address of this length is not too long, however its domain is written."""
 _NEEDS_QUOTES = re.compile(r"[()<>\[\]:;@\\,.\"]")
 _INVISIBLE = re.compile(r"[\u200b\u202a-\u202e\u2060-\u206f\ufeff]")
 _BLANK = re.compile(r"[\u115f\u1160\u17b4\u17b5\u180e\u2800\u3164\uffa0\ufffc\U0001d159]")
@@ -39,8 +43,20 @@ def normal_email(address: str) -> str:
     Raises:
         ValueError: the address is not valid. The message is for the caller.
     """
-    # Names below `test` cannot be registered (RFC 6761), so they are rejected, except the sandbox's domain.
     address = address.strip()
+    # The check of a domain costs most, and many users share one.
+    if len(address) <= _MAX_PLAIN_CHARS and (plain := _PLAIN.fullmatch(address)):
+        return f"{plain[1]}@{_normal_domain(plain[2])}"
+    return _validated(address)
+
+
+@lru_cache(maxsize=4_096)
+def _normal_domain(domain: str) -> str:
+    return _validated(f"a@{domain}").removeprefix("a@")
+
+
+def _validated(address: str) -> str:
+    # Names below `test` cannot be registered (RFC 6761), so they are rejected, except the sandbox's domain.
     pretended = address.lower().endswith(f"@{SANDBOX_DOMAIN}")
     try:
         return validate_email(address, check_deliverability=False, test_environment=pretended).normalized
