@@ -111,6 +111,24 @@ async def test_change_counts_while_redis_refuses(system, refusal, change):
     assert (await system.worker.contact(system.user_id)).email == email
 
 
+async def test_recipient_is_cached_for_the_worker(system):
+    """The look-up of an unchanged user caches the contact. A change after that counts immediately."""
+    key, email = contact_key(system.user_id), (await system.worker.contact(system.user_id)).email
+    await system.redis.delete(key)
+    await send_to(system, email)
+    await eventually(lambda: system.redis.get(key))
+    await patch(system, email := fresh_address())
+    assert (await system.worker.contact(system.user_id)).email == email
+
+
+async def test_unchanged_recipient_costs_no_write(system):
+    """The row of a user who is named with the stored details is neither locked nor written."""
+    read = "select email, xmin::text, xmax::text from users where id = $1"
+    before = await system.database.fetchrow(read, system.user_id)
+    await send_to(system, before["email"])
+    assert await system.database.fetchrow(read, system.user_id) == before
+
+
 @pytest.mark.parametrize("refusal", ["full", "closed"])
 async def test_contact_is_barred_without_a_pause(system, refusal):
     """A full Redis and a closed connection do not turn the cache off."""

@@ -1,6 +1,7 @@
-"""Followers, mutes and lists right after an import, when PostgreSQL still takes the tables for small."""
+"""Recipients, followers, mutes and lists after an import, when PostgreSQL takes the tables for small."""
 
 from functools import partial
+from uuid import uuid4
 
 import asyncpg
 import httpx
@@ -12,8 +13,8 @@ from tidings.users.app import open_app
 USERS, NAMED = 5_000, 1_000
 TABLES = ["users", "followers", "mutes", "audience_members"]
 FILL = """
-    insert into users (id, external_id)
-    select gen_random_uuid(), 'user-' || n from generate_series($1::int, $2) n
+    insert into users (id, external_id, email)
+    select gen_random_uuid(), 'user-' || n, n || '@example.com' from generate_series($1::int, $2) n
 """
 MUTE = "insert into mutes select id, 'other', '', '' from users on conflict do nothing"
 READ = "select sum(seq_tup_read + idx_tup_fetch) from pg_stat_user_tables where relname = any($1)"
@@ -26,7 +27,11 @@ ALONE = """
 async def use_all(users: httpx.AsyncClient, count: int) -> None:
     names = [f"user-{number}" for number in range(count)]
     mutes = [{"topic": name} for name in names]
+    known = [{"external_id": name} for name in names[:100]]
+    new = [{"external_id": uuid4().hex, "email": f"{uuid4().hex}@example.com"} for _ in known]
+    recipients = [{"to": to, "actor": "test"} for to in known + new]
     answers = [
+        await users.post("/recipients", json={"recipients": recipients}),
         await users.post("/topics/a/followers", json={"add": names}),
         await users.post("/participants", json={"topic": "a", "actor": names[0]}),
         await users.get("/topics/a/followers", params={"limit": 200}),

@@ -100,7 +100,7 @@ class ContactStore:
 
     async def contacts(self, user_ids: Collection[UUID]) -> dict[UUID, Contact]:
         """The contacts of those users that exist and are not erased, in one statement."""
-        async with self._database.connection() as connection:
+        async with self._database.connection(by_key=True) as connection:
             found = await self.read(connection, user_ids)
             await end_placeholders(connection, [one for one, its in found.items() if not its.addresses])
         return found

@@ -41,7 +41,7 @@ _MEANT = f"""
         )
     ) limit 1) as users
 """  # noqa: S608 - the same
-_FIND = _MEANT.format("users.*")
+_FIND = _MEANT.format("users.*, exists (select from placeholders where user_id = users.id) as is_placeholder")
 _FIND_IDS = _MEANT.format("users.id, users.external_id")
 LOCK = "select * from users where id = any($1) and erased_at is null order by id for no key update"
 
@@ -90,7 +90,7 @@ Devices = Sequence[DeviceName | None]
 async def find_rows(
     connection: Connection, people: Sequence[NewUser], devices: Devices
 ) -> dict[int, dict[str, Any]]:
-    """The row of each user who is stored, by the user's place in the list."""
+    """The row of each user who is stored, with `is_placeholder`, by the user's place in the list."""
     rows = await connection.fetch(_FIND, *_identifiers(people, devices))
     return {row["place"] - 1: dict(row) for row in rows}
 

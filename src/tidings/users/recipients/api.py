@@ -1,9 +1,12 @@
 """Recipients over HTTP, for the gateway alone."""
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from uuid import UUID
 
+from litestar import Response
+from litestar.background_tasks import BackgroundTask
 from litestar.di import NamedDependency
 from litestar.params import FromQuery, JSONBody
 
@@ -11,9 +14,10 @@ from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.recipients import FoundRecipient, FoundRecipients, RecipientFault, RecipientQuery
 from tidings.contracts.users import Contact
 from tidings.kit.auth import only_services, requires
-from tidings.kit.errors import FieldFault
+from tidings.kit.errors import FieldFault, Unavailable
 from tidings.kit.http.routes import Routes
 from tidings.kit.http.service import MAX_BODY_BYTES
+from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.pause import take_wait
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.recipients.rules import Found, Named, read_recipient
@@ -27,47 +31,59 @@ async def find_recipients(
     data: JSONBody[RecipientQuery],
     recipient_store: NamedDependency[RecipientStore],
     phone_numbers: NamedDependency[PhoneNumbers],
+    contact_finder: NamedDependency[ContactFinder],
     *,
     for_token: FromQuery[bool] = False,
     skip_locked: FromQuery[bool] = False,
-) -> FoundRecipients:
+) -> Response[FoundRecipients]:
     """Find the users for these recipients. New users are stored, and changed details are updated.
 
+    The contacts of unchanged users are cached while the gateway commits, so that workers need not ask.
     `for_token` and `skip_locked` are in the query, where earlier releases ignore them.
     """
     read = [read_recipient(one, phone_numbers) for one in data.recipients]
     store = replace(recipient_store, skip_locked=skip_locked)
     while True:
         try:
-            return await _find(read, store, dry_run=data.dry_run, for_token=for_token)
+            found, unchanged = await _find(read, store, dry_run=data.dry_run, for_token=for_token)
+            break
         except NotStored as error:  # the others come from other requests, and must not fail
             for one, faults in read:
                 if one.key in error.keys and not faults and (error.fault is LOCKED or one.person.attributes):
                     faults.append(error.fault)
+    # A changed user is barred from the cache, and a suppression that is being committed cannot see a new one.
+    return Response(
+        found, background=BackgroundTask(_cache, contact_finder, unchanged) if unchanged else None
+    )
+
+
+async def _cache(finder: ContactFinder, user_ids: set[UUID]) -> None:
+    with suppress(Unavailable):  # the worker asks for a contact that is missing
+        await finder.find(user_ids)
 
 
 async def _find(
     read: list[tuple[Named, list[FieldFault]]], store: RecipientStore, *, dry_run: bool, for_token: bool
-) -> FoundRecipients:
+) -> tuple[FoundRecipients, set[UUID]]:
     named = [one for one, faults in read if not faults]
     contacts: Mapping[UUID, Contact] = {}
     placeholders: set[UUID] = set()
+    unchanged: set[UUID] = set()
     refused: Refused = {}
     if for_token:
         found, placeholders = await store.find_for_tokens(named)
     elif dry_run:
         found, contacts, refused = await store.dry_run(named)
     else:
-        found = await store.find(named)
+        found, unchanged = await store.find(named)
     if not dry_run:
         refused = await store.add_destinations(named, found)
-    return FoundRecipients(
-        wait_seconds=0 if for_token else take_wait(),  # a send would take a late response for an outage
-        recipients=[
-            _answer(one, faults or refused.get(one.key, []), found, contacts, placeholders)
-            for one, faults in read
-        ],
-    )
+    recipients = [
+        _answer(one, faults or refused.get(one.key, []), found, contacts, placeholders)
+        for one, faults in read
+    ]
+    wait = 0 if for_token else take_wait()  # a send would take a late response for an outage
+    return FoundRecipients(recipients=recipients, wait_seconds=wait), unchanged
 
 
 def _answer(

@@ -89,18 +89,19 @@ class RecipientStore:
     destinations: DestinationStore
     skip_locked: bool = False
 
-    async def find(self, named: Sequence[Named]) -> Found:
+    async def find(self, named: Sequence[Named]) -> tuple[Found, set[UUID]]:
         """Find the ids of recipients by their keys. New users are stored, and changed ones updated.
 
-        A new recipient without an address or a device is not stored, and gets None.
+        A new recipient without an address or a device is not stored, and gets None. The set has the users for
+        whom nothing was stored.
         """
-        async with self.database.connection() as connection:
-            await settle_placeholders(connection, (one.person for one in each_once(named).values()))
+        async with self.database.connection(by_key=True) as connection:
             found, left = await _known(connection, named)
+        stored: Found = {}
         if left:
-            async with self.database.transaction() as connection:
-                found |= await self._store(connection, left)
-        return found
+            async with self.database.transaction(by_key=True) as connection:
+                stored = await self._store(connection, left)
+        return found | stored, {one for key, one in found.items() if one and key not in stored}
 
     async def add_destinations(self, named: Sequence[Named], found: Found) -> Refused:
         """Give users who were found their destinations; returns the errors of recipients."""
@@ -111,8 +112,8 @@ class RecipientStore:
 
     async def find_for_tokens(self, named: Sequence[Named]) -> tuple[Found, set[UUID]]:
         """The same for tokens of inboxes, with the users who are placeholders."""
-        async with self.database.transaction() as connection:
-            found, left = await _known(connection, named)
+        async with self.database.transaction(by_key=True) as connection:
+            found, left = await _known(connection, named, for_token=True)
             found |= (
                 await self._store(connection, [replace(one, for_token=True) for one in left]) if left else {}
             )
@@ -120,11 +121,10 @@ class RecipientStore:
 
     async def dry_run(self, named: Sequence[Named]) -> tuple[Found, dict[UUID, Contact], Refused]:
         """The result that `find` would have, with the contacts of users that it would store or update."""
-        async with self.database.connection() as connection:
+        async with self.database.connection(by_key=True) as connection:
             transaction = connection.transaction()
             await transaction.start()
             try:
-                await settle_placeholders(connection, (one.person for one in each_once(named).values()))
                 found, left = await _known(connection, named)
                 stored = await self._store(connection, left) if left else {}
                 found |= stored
@@ -241,10 +241,16 @@ class RecipientStore:
         await self.forget(connection, differences)
 
 
-async def _known(connection: Connection, named: Sequence[Named]) -> tuple[Found, list[Named]]:
+async def _known(
+    connection: Connection, named: Sequence[Named], *, for_token: bool = False
+) -> tuple[Found, list[Named]]:
     """Separate the recipients that are already stored with the same details from all others."""
     wanted = each_once(named)
-    found = _settled(await _look(connection, wanted), wanted)
+    known = await _look(connection, wanted)
+    if not for_token and any(row["is_placeholder"] for row in known.values()):
+        await settle_placeholders(connection, (one.person for one in wanted.values()))
+        known = await _look(connection, wanted)
+    found = _settled(known, wanted)
     lacking = {one.key for _, one in await _missing_devices(connection, named, found)}
     left = [one for one in named if one.key not in found or one.key in lacking]
     return found, left
