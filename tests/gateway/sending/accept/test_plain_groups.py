@@ -69,6 +69,26 @@ async def test_waiting_requests_hold_up_no_others(open_gateway: OpenGateway, new
         assert {answer.status_code for answer in await asyncio.gather(*sending)} == {202}
 
 
+async def test_hanging_look_ups_hold_up_no_others(open_gateway, new_body, admin):
+    """While requests with own ids wait for the user service, the gateway goes on with other requests."""
+    hanging = []
+    async with (
+        await asyncio.start_server(lambda _, writer: hanging.append(writer), "127.0.0.1", 0) as users,
+        open_gateway(users_url=f"http://127.0.0.1:{users.sockets[0].getsockname()[1]}") as gateway,
+    ):
+        bodies = [new_body(user_id=None, to={"external_id": f"customer-{number}"}) for number in range(3)]
+        sending = asyncio.create_task(send_together(gateway, bodies))
+        await eventually(lambda: bool(hanging))
+        other = await gateway.post("/v1/notifications", json=new_body(template_id="no-such-template"))
+        assert other.json()["code"] == "unknown_template"
+        assert not sending.done()
+        users.close()
+        for writer in hanging:
+            writer.close()
+        assert {answer.json()["code"] for answer in await sending} == {"users_unavailable"}
+    assert not await stored(admin, bodies)
+
+
 async def test_deeply_nested_variables(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
     """A request that can be read but not written again gets its own error, and its group stays together."""
     await gateway.post("/v1/notifications", json=new_body())  # the user and the template are known

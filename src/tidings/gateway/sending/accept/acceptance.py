@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
+from cachetools import TTLCache
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Channel, Priority, Status
@@ -35,6 +36,7 @@ from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unavailable, Un
 from tidings.kit.fair_queuing import URGENT, FairSemaphore, Flow, current_flow
 from tidings.kit.ids import in_one_form
 from tidings.kit.telemetry import add_log_ids, log_ids
+from tidings.kit.timeouts import is_set_within
 from tidings.kit.tracing.spans import span
 
 ACCEPTED = Counter("tidings_accepted_total", "Notifications committed", ["channel"])
@@ -44,6 +46,11 @@ REPLAYED = Counter("tidings_replayed_total", "Repeated requests that got the fir
 KEY_REUSED = "idempotency_key_reused"
 QUICK_BYTES = 64 * 1024
 """Attachments up to this size get their digests in 0.2 ms. Larger ones need a thread."""
+PATIENCE = 0.05
+"""How many seconds requests wait for the look-ups of others that arrived with them, to share their commit."""
+SLOW_SECONDS = 1.0
+"""How long no request waits for a flow that has used up that patience."""
+MOST_SLOW_FLOWS = 500
 
 RANKS: Mapping[str, int] = {Priority.CRITICAL: URGENT, Priority.NORMAL: 0, Priority.BULK: 1}
 """The rank of each priority's flows. Work for no caller has 0."""
@@ -134,6 +141,7 @@ class Acceptance:
         self._dispatcher = dispatcher
         self._resolver = resolver
         self._tasks: set[asyncio.Task[None]] = set()
+        self._slow: TTLCache[Flow, None] = TTLCache(MOST_SLOW_FLOWS, SLOW_SECONDS)
         self.large_batch = FairSemaphore(1)
         """Held by the large batch that is being accepted, so that others wait and small requests do not."""
         self.room = resolver.room
@@ -165,14 +173,16 @@ class Acceptance:
         return await self._finish(submissions)
 
     async def accept_promptly(self, submissions: Sequence[Submission], respond: Respond) -> None:
-        """Accept requests together, but let those that have to wait finish alone, after this has returned.
+        """Accept requests together. Those that need more than `PATIENCE` finish after this has returned.
 
         One task resolves the requests in turn, because a task for each would cost as much as resolving. If it
-        has to stay with one request, the remaining requests get a task each.
+        has to wait for one request, the remaining requests get a task each, and share their look-ups.
         """
         current_flow.set(Flow(URGENT))  # the next requests wait for the common steps, whatever their priority
         await self._admit(submissions)
         unresolved, is_late = deque(submissions), False
+        awaited = {one for one in submissions if not self._slow or one.flow not in self._slow}
+        all_resolved = asyncio.Event()
         ready: list[Submission] = []
 
         async def resolve_in_turn() -> None:
@@ -181,6 +191,9 @@ class Acceptance:
                 current_flow.set(one.flow)
                 await self._find_repeated([one])
                 await self._resolve(one)
+                awaited.discard(one)
+                if not awaited:
+                    all_resolved.set()
                 if is_apart := self._store.is_apart(flow := Flow(URGENT, one.caller.owner)):
                     current_flow.set(flow)  # its commit may fail again, so no other request waits for it
                 # Attachments wait for transactions of their own, and the warnings of a repeated request may
@@ -196,6 +209,8 @@ class Acceptance:
             for _ in unresolved:
                 self._start(resolve_in_turn())
             await asyncio.sleep(0)
+        if awaited and not await is_set_within(all_resolved, PATIENCE):
+            self._slow.update(dict.fromkeys({one.flow for one in awaited}))
         is_late = True
         await self._finish_and_respond(ready, respond)
 
