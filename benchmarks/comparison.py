@@ -5,19 +5,23 @@ texts: Tidings; Django with Celery, as a Python team would build it; and FastAPI
 that a good engineer would write, which promises nothing. The two are in `peers`. Each is started alone,
 warmed up, measured, and stopped before the next. A round takes some two minutes.
 
-Everybody has the same 32 connections of the same client, and a PostgreSQL that waits for the disk at each
+Each request names a different stored user by the caller's own id, address and name, as an application does.
+Each system stores new and changed users.
+
+Every system has the same 32 connections of the same client, and a PostgreSQL that waits for the disk at each
 commit. How many processes each has is its own affair: as many as make it fastest on two cores.
 """
 
 import argparse
 import sys
 from collections.abc import Mapping
+from itertools import cycle
 from pathlib import Path
 from statistics import median
 
 import msgspec
 import uvloop
-from end_to_end import Run, run_through
+from end_to_end import CUSTOMERS, Run, run_through
 from engines import Engines, running_engines
 from machine import Machine, this_machine
 from peers_running import ASYNCIO, CELERY, Peer, install_peers
@@ -62,16 +66,19 @@ def main() -> None:
 
 async def _measure(result: Comparison, rounds: int, engines: Engines, sink: Sink, home: Path) -> None:
     systems: Mapping[str, Tidings | Peer] = {
-        "tidings": Tidings(engines, sink, home),
+        "tidings": Tidings(engines, sink, home, users=CUSTOMERS),
         "celery": Peer(engines, sink, CELERY),
         "asyncio": Peer(engines, sink, ASYNCIO),
     }
+    customers = {name: cycle(range(CUSTOMERS)) for name in systems}
     for number in range(1, rounds + 1):
         result.runs.append({})
         for name, system in systems.items():
             async with system.running() as running:
-                await run_through(running, sink, WARM_UP)
-                result.runs[-1][name] = await run_through(running, sink, result.notifications)
+                await run_through(running, sink, WARM_UP, customers[name])
+                result.runs[-1][name] = await run_through(
+                    running, sink, result.notifications, customers[name]
+                )
         _show(f"round {number}", result.runs[-1:])
     if rounds > 1:
         _show("median", result.runs)
@@ -106,7 +113,7 @@ def _show_tables(rounds: list[Round]) -> None:
         rate, cpu = median(run.per_second for run in runs), median(run.cpu_us for run in runs)
         print_row(called, f"{rate:,.0f}", f"{cpu:,.0f} µs")
     print_head("Part", "CPU for each")
-    for part in ("email", "gateway", "PostgreSQL", "RabbitMQ", "Valkey"):
+    for part in ("email", "gateway", "users", "PostgreSQL", "RabbitMQ", "Valkey"):
         print_row(part, f"{median(one['tidings'].by_process[part] for one in rounds):,.0f} µs")
 
 

@@ -1,10 +1,10 @@
 """From the request to the mail server and the record of it: notifications a second, and the CPU they take."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from itertools import count
+from itertools import count, islice
 from time import perf_counter
 from urllib.parse import urlsplit
 
@@ -16,6 +16,9 @@ from sink import Sink
 CALLERS = 32
 """At each address."""
 PEOPLE = 1_000
+"""How many users get all notifications in turn, if requests name them by Tidings' ids."""
+CUSTOMERS = 30_000
+"""How many users a system has if requests name them by their own ids."""
 TEMPLATE_ID = "welcome-again"
 MOST_SECONDS = 150.0
 
@@ -27,11 +30,11 @@ class System:
     """What takes notifications, at one or several addresses, and sends them.
 
     `cpu` has the seconds that each of its processes, engines included, has used so far; `sent` tells how
-    many of those accepted since a moment it has recorded as sent.
+    many of those accepted since a moment it has recorded as sent. `people` are Tidings' ids of users.
     """
 
     urls: list[str]
-    people: list[str]
+    people: Sequence[str] = ()
     cpu: Callable[[], Cpu]
     sent: Callable[[datetime], Awaitable[int]]
     key: str = ""
@@ -49,17 +52,31 @@ class Run(msgspec.Struct, frozen=True):
     by_process: dict[str, float]
 
 
-async def run_through(system: System, sink: Sink, notifications: int) -> Run:
+def customer(number: int) -> dict[str, str]:
+    """A user as an application names them."""
+    return {"external_id": f"comparison-{number}", "email": f"ada{number}@example.com", "name": "Ada"}
+
+
+async def run_through(
+    system: System, sink: Sink, notifications: int, customers: Iterator[int] | None = None
+) -> Run:
     """Request so many, one by one, and wait until the last is sent and recorded.
+
+    Each request names the next of the `customers`. Without them, the system's `people` take turns.
 
     Raises:
         TimeoutError: that took longer than two and a half minutes.
         ValueError: a request was refused.
     """
+    if customers is None:
+        recipients = [{"user_id": person} for person in system.people]
+    else:
+        recipients = [{"to": customer(number)} for number in islice(customers, notifications)]
+    jobs = _jobs(system, notifications, recipients)
     sink.reset()
     started, before = datetime.now(UTC), _cpu_of(system, sink)
     async with asyncio.timeout(MOST_SECONDS):
-        results = await asyncio.gather(*map(run_job, _jobs(system, notifications)))
+        results = await asyncio.gather(*map(run_job, jobs))
         if any(set(result.statuses) != {"202"} for result in results):
             raise ValueError(f"The answers were {[result.statuses for result in results]}")
         await until_recorded(system, sink, notifications, started)
@@ -93,17 +110,17 @@ def cpu_for_each(before: Cpu, after: Cpu, notifications: int) -> dict[str, float
     return {name: (used - before[name]) / notifications * 1e6 for name, used in after.items()}
 
 
-def _jobs(system: System, notifications: int) -> list[Job]:
+def _jobs(system: System, notifications: int, recipients: Sequence[Mapping[str, object]]) -> list[Job]:
     """For each address a client of its own, with its part of the notifications."""
     bodies = [
         {
             "request_id": "benchmark-@N@",
             "channel": "email",
-            "user_id": person,
+            **recipient,
             "template_id": TEMPLATE_ID,
             "variables": {"name": "Ada @N@", "link": "https://example.com/start"},
         }
-        for person in system.people
+        for recipient in recipients
     ]
     return [
         Job(

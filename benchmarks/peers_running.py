@@ -11,11 +11,10 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
-from uuid import UUID
 
 import asyncpg
 import msgspec
-from end_to_end import PEOPLE, System
+from end_to_end import CUSTOMERS, System, customer
 from engines import Cpu, Engines, used_by_family
 from sink import Sink
 
@@ -80,7 +79,6 @@ class Peer:
             )
             yield System(
                 urls=[f"http://127.0.0.1:{port}"],
-                people=[str(_person(number)) for number in range(PEOPLE)],
                 cpu=lambda: (
                     {name: used_by_family(one.pid) for name, one in processes.items()} | self._engines.cpu()
                 ),
@@ -156,15 +154,11 @@ async def _peer_database(engines: Engines) -> str:
     connection = await asyncpg.connect(url)
     try:
         await connection.execute((PEERS / "tables.sql").read_text())
-        people = [(_person(number), f"ada{number}@example.com") for number in range(PEOPLE)]
+        people = [tuple(customer(number).values()) for number in range(CUSTOMERS)]
         await connection.copy_records_to_table("person", records=people)
     finally:
         await connection.close()
     return url
-
-
-def _person(number: int) -> UUID:
-    return UUID(int=number + 1, version=4)
 
 
 @asynccontextmanager

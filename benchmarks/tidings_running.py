@@ -10,7 +10,7 @@ from uuid import UUID
 import aiohttp
 import asyncpg
 import msgspec
-from end_to_end import PEOPLE, TEMPLATE_ID, System
+from end_to_end import PEOPLE, TEMPLATE_ID, System, customer
 from engines import Cpu, Engines, used_by
 from peers.content import HTML, SUBJECT, TEXT
 from sink import Sink
@@ -37,8 +37,8 @@ class RunningTidings(System):
 class Tidings:
     """Tidings as `tidings up` starts it, with the engines given; `home` keeps its keys between two starts."""
 
-    def __init__(self, engines: Engines, sink: Sink, home: Path) -> None:
-        self._engines, self._sink, self._home = engines, sink, home
+    def __init__(self, engines: Engines, sink: Sink, home: Path, *, users: int = PEOPLE) -> None:
+        self._engines, self._sink, self._home, self._users = engines, sink, home, users
         self._people: list[str] = []
 
     @asynccontextmanager
@@ -52,7 +52,9 @@ class Tidings:
         try:
             async with asyncpg.create_pool(self._engines.database, min_size=1, max_size=1) as database:
                 if not self._people:
-                    self._people = await add_content(stack.gateway, stack.ready["api_key"], database)
+                    self._people = await add_content(
+                        stack.gateway, stack.ready["api_key"], database, self._users
+                    )
                 yield RunningTidings(
                     stack=stack,
                     settings=settings,
@@ -75,19 +77,15 @@ def _services(stack: Stack) -> Cpu:
     return cpu
 
 
-async def add_content(gateway: str, key: str, database: asyncpg.Pool) -> list[str]:
-    """Publish the template and import the people; returns their ids."""
+async def add_content(gateway: str, key: str, database: asyncpg.Pool, users: int = PEOPLE) -> list[str]:
+    """Publish the template and import so many users; returns their ids."""
     email = {"subject": SUBJECT, "text": TEXT, "html": HTML}
     template = {"id": TEMPLATE_ID, "category": "transactional", "content": {"en": {"email": email}}}
-    people = [
-        {"external_id": f"comparison-{number}", "name": "Ada", "email": f"ada{number}@example.com"}
-        for number in range(PEOPLE)
-    ]
     headers = {"Authorization": f"Bearer {key}"}
     async with aiohttp.ClientSession(gateway, headers=headers, raise_for_status=True) as http:
         async with http.post("/v1/templates", json=template):
             pass
-        lines = b"\n".join(msgspec.json.encode(person) for person in people)
+        lines = b"\n".join(msgspec.json.encode(customer(number)) for number in range(users))
         async with http.post("/v1/users/import", data=lines, headers=NDJSON) as response:
             await response.read()  # An import stops if its caller leaves.
     rows = await database.fetch("select id from users.users where external_id like 'comparison-%'")

@@ -1,9 +1,9 @@
-create table person (id uuid primary key, email text not null);
+create table person (id text primary key, email text not null, name text not null);
 
 create table notification (
     id uuid primary key,
     request_id text not null unique,
-    user_id uuid not null,
+    user_id text not null,
     channel text not null,
     template_id text not null,
     variables jsonb not null,

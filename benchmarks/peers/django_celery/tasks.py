@@ -1,4 +1,4 @@
-"""The worker's side: look up, render, send, record."""
+"""The worker's side: render, send, record."""
 
 import os
 from functools import cache
@@ -27,10 +27,7 @@ _subject, _text, _html = (_engine.from_string(source) for source in (SUBJECT, TE
 
 
 @app.task(bind=True, max_retries=5)
-def send_email(task: Task, notification_id: str, user_id: str, variables: dict[str, str]) -> None:
-    with connection.cursor() as cursor:
-        cursor.execute("select email from person where id = %s", [user_id])
-        (address,) = cursor.fetchone()
+def send_email(task: Task, notification_id: str, address: str, variables: dict[str, str]) -> None:
     plain, marked_up = Context(variables, autoescape=False), Context(variables)
     email = EmailMultiAlternatives(_subject.render(plain), _text.render(plain), SENDER, [address])
     email.attach_alternative(_html.render(marked_up), "text/html")

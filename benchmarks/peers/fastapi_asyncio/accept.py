@@ -1,20 +1,34 @@
-"""The entrance: one insert, one confirmed publish, 202. If it dies between the two, the email is lost."""
+"""The entrance: one statement, one confirmed publish, 202. If it dies between them, the email is lost."""
 
 import json
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from uuid import UUID, uuid4
+from uuid import uuid4
 
 import aio_pika
 import asyncpg
 from fastapi import FastAPI, Request
 from pydantic import BaseModel
 
+# An unchanged user costs no write.
 _ACCEPT = """
+with stored as (
+    insert into person select $3, $7, $8
+    where not exists (select from person where (id, email, name) = ($3, $7, $8))
+    on conflict (id) do update set email = excluded.email, name = excluded.name
+)
 insert into notification (id, request_id, user_id, channel, template_id, variables)
 values ($1, $2, $3, $4, $5, $6) on conflict (request_id) do nothing
 """
+
+
+class Recipient(BaseModel):
+    """A user, with the caller's own id."""
+
+    external_id: str
+    email: str
+    name: str
 
 
 class Wanted(BaseModel):
@@ -22,7 +36,7 @@ class Wanted(BaseModel):
 
     request_id: str
     channel: str
-    user_id: UUID
+    to: Recipient
     template_id: str
     variables: dict[str, str]
 
@@ -50,12 +64,14 @@ async def notify(wanted: Wanted, request: Request) -> dict[str, str]:
         _ACCEPT,
         notification_id,
         wanted.request_id,
-        wanted.user_id,
+        wanted.to.external_id,
         wanted.channel,
         wanted.template_id,
         json.dumps(wanted.variables),
+        wanted.to.email,
+        wanted.to.name,
     )
-    task = {"id": str(notification_id), "user_id": str(wanted.user_id), "variables": wanted.variables}
+    task = {"id": str(notification_id), "address": wanted.to.email, "variables": wanted.variables}
     message = aio_pika.Message(json.dumps(task).encode(), delivery_mode=aio_pika.DeliveryMode.PERSISTENT)
     await state.channel.default_exchange.publish(message, "emails")
     return {"id": str(notification_id), "status": "accepted"}

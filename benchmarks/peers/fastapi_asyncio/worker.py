@@ -1,4 +1,4 @@
-"""The worker: look up, render, build, send, record, acknowledge. No retries, no ledger, no preferences."""
+"""The worker: render, build, send, record, acknowledge. No retries, no ledger, no preferences."""
 
 import asyncio
 import json
@@ -40,8 +40,7 @@ async def main() -> None:
 
     async def send(message: AbstractIncomingMessage) -> None:
         task = json.loads(message.body)
-        address = await pool.fetchval("select email from person where id = $1", UUID(task["user_id"]))
-        email = letter(address, task["variables"])
+        email = letter(task["address"], task["variables"])
         server = await idle.get()
         try:
             await server.send_message(email)
