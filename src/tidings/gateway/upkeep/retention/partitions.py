@@ -124,7 +124,7 @@ class PartitionStore(SqlStore):
         count: int = await self._database.fetchval(_COUNT_OUTSIDE, most, limit=CREATE_TIMEOUT)
         return count
 
-    async def count_kept(self, partition: Partition, *, unchanged_since: datetime) -> int:
+    async def count_kept(self, partition: Partition, unchanged_since: datetime) -> int:
         """The number of notifications that wait or have changed since then; exact up to `MOST_KEPT`."""
         async with self._database.transaction(limit=LONGEST_USE) as connection:
             return len(await _kept(connection, partition, unchanged_since))

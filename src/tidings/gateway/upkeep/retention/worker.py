@@ -26,7 +26,7 @@ TRY_AGAIN_SECONDS: Final = 5.0
 """Delay if the tables were in use."""
 SMALL_WEEK: Final = 64_000
 LONGEST_ROW: Final = 3_000
-"""Bytes. PostgreSQL stores the rest of a longer row elsewhere."""
+"""Bytes. A week is only replaced if it is larger than its replacement can be, so this is not repeated."""
 BATCH: Final = 500
 FILES_BATCH: Final = 20
 """A small batch, because each file can have 10 MiB."""
@@ -79,8 +79,7 @@ class RetentionWorker:
             steps.append(self._removal("attachments", Week.of(oldest).monday, FILES_BATCH))
         for counts in (self._outcomes, self._results):
             steps.append(partial(_to_the_end, REMOVED.labels("counts"), counts.remove, now() - COUNTS_KEPT))
-        if False in await _run_all(steps):
-            self.wakeup.wake_in(TRY_AGAIN_SECONDS)
+        await _run_all(steps)
 
     async def redact(self) -> None:
         """Redact everything that is old enough, and delete shared content that is no longer used."""
@@ -101,18 +100,16 @@ class RetentionWorker:
             steps.append(self._removal("shared_parts", now() - min(terms)))
         await _run_all(steps)
 
-    async def make_partitions(self) -> bool:
-        """Create the partitions of this week and the next four; returns False if that has to wait.
-
-        Meanwhile, new rows go to the default partition and are moved later.
-        """
+    async def make_partitions(self) -> None:
+        """Create the partitions of this week and the next four. Until then, rows go to the default one."""
         weeks = [*Week.of(now()).following(WEEKS_AHEAD)]
         try:
             made = await self._partitions.make(weeks)
             outside = await self._partitions.rows_outside(COUNTED_OUTSIDE)
         except (Busy, Unavailable, asyncpg.PostgresError) as error:
             log.warning("partitions_wait", error=str(error))
-            return False
+            self.wakeup.wake_in(TRY_AGAIN_SECONDS)
+            return
         OUTSIDE.set(outside)
         MADE_UNTIL.set((weeks[-1].monday + WEEK).timestamp())
         if made:
@@ -123,36 +120,31 @@ class RetentionWorker:
                 count=outside,
                 advice="ids are made from the time, so compare the clocks of the machines",
             )
-        return True
 
-    async def _retain(self, partition: Partition, oldest: datetime) -> bool:
-        """Delete the old notifications of a partition; returns False if it is in use."""
-        if partition.end is None or partition.end > first_id_at(oldest):
-            # A week is only dropped once all of it is old, but the default partition is not a week.
-            if partition.first is None:
-                await self._remove_rows(partition, oldest)
-            return True
-        kept = await self._partitions.count_kept(partition, unchanged_since=oldest)
-        if not kept or (kept <= MOST_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
-            return await self._drop(partition, oldest)
-        if kept > MOST_KEPT:
+    async def _retain(self, partition: Partition, oldest: datetime) -> None:
+        """Delete the old notifications of a partition, if possible by dropping it."""
+        if partition.end is not None and partition.end <= first_id_at(oldest):
+            count_kept = partial(self._partitions.count_kept, partition)
+            kept, monday = await count_kept(oldest), Week.of(oldest).monday + WEEK
+            if not kept or (kept <= MOST_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
+                await self._drop(partition, oldest)
             # Deleting rows costs as much as writing them, so wait if a drop is possible within a week.
-            monday = Week.of(oldest).monday + WEEK
-            if await self._partitions.count_kept(partition, unchanged_since=monday) <= MOST_KEPT:
-                return True
-        await self._remove_rows(partition, oldest)
-        return True
+            elif kept <= MOST_KEPT or await count_kept(monday) > MOST_KEPT:
+                await self._remove_rows(partition, oldest)
+        elif partition.first is None:
+            # A week is only dropped once all of it is old, but the default partition is not a week.
+            await self._remove_rows(partition, oldest)
 
-    async def _drop(self, partition: Partition, oldest: datetime) -> bool:
+    async def _drop(self, partition: Partition, oldest: datetime) -> None:
         try:
             count = await self._partitions.drop(partition, unchanged_since=oldest)
         except Busy as error:
             log.info("partition_in_use", partition=partition.suffix, error=str(error))
-            return False
-        DROPPED.inc()
-        REMOVED.labels("notifications").inc(count)
-        log.info("partition_dropped", partition=partition.suffix, notifications=count)
-        return True
+            self.wakeup.wake_in(TRY_AGAIN_SECONDS)
+        else:
+            DROPPED.inc()
+            REMOVED.labels("notifications").inc(count)
+            log.info("partition_dropped", partition=partition.suffix, notifications=count)
 
     async def _remove_rows(self, partition: Partition, oldest: datetime) -> None:
         after: UUID | None = _NIL
@@ -169,17 +161,16 @@ class RetentionWorker:
         return partial(_to_the_end, REMOVED.labels(table), remove, oldest, size)
 
 
-async def _run_all(steps: Iterable[Step]) -> list[object]:
-    """Run each step, even if others fail, and return their results. The first error is raised at the end."""
-    results: list[object] = []
+async def _run_all(steps: Iterable[Step]) -> None:
+    """Run each step, even if others fail. The first error is raised at the end."""
+    errors = []
     for step in steps:
         try:
-            results.append(await step())
+            await step()
         except Exception as error:  # noqa: BLE001 - raised below
-            results.append(error)
-    if errors := [one for one in results if isinstance(one, Exception)]:
+            errors.append(error)
+    if errors:
         raise errors[0]
-    return results
 
 
 async def _to_the_end(
