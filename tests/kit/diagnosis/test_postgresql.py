@@ -11,7 +11,9 @@ from support.polling import eventually
 from support.postgres import PostgresNode
 from support.postgres_replica import PostgresReplica
 from support.servers import create_database, open_schema, provision
-from tidings.kit.diagnosis.postgresql import look_at_database
+from tidings.kit.broker.postgres.schema import ensure_schema
+from tidings.kit.database_urls import connected
+from tidings.kit.diagnosis.postgresql import look_at_database, look_at_dead_messages
 from tidings.kit.errors import Unavailable
 
 
@@ -41,6 +43,32 @@ async def test_missing_index_is_named(primary):
         tables, _ = look_at_database(database, url, schema="users", production=True)
         (finding,) = await tables.examine()
     assert (finding.severity, finding.detail.endswith(": audit_log_by_correlation")) == ("warning", True)
+
+
+async def test_old_transaction_slows_the_broker(postgres_admin_url):
+    """The warning names the transaction while it keeps many deleted messages, and ends with it."""
+    admin_url = await create_database(postgres_admin_url)
+    url = await provision(admin_url, "broker")
+    check = look_at_dead_messages(url)
+    async with connected(url) as broker, connected(admin_url) as backup:
+        await ensure_schema(broker)
+        async with backup.transaction(isolation="repeatable_read"):
+            pid = await backup.fetchval("select pg_backend_pid()")
+            await broker.execute(
+                "do $$ begin for n in 0..1000 loop perform pg_current_xact_id(); commit; end loop; end $$"
+            )
+            assert await check.examine() == []
+            await broker.execute(
+                """
+                insert into broker.message (queue, id, body, headers)
+                select 'email.queue', n, '', '{}' from generate_series(0, 50000) as n;
+                delete from broker.message; select pg_stat_force_next_flush()
+                """
+            )
+            await broker.execute("select")
+            (finding,) = await check.examine()
+        assert (finding.severity, f"pid {pid}," in finding.detail) == ("warning", True)
+        assert await check.examine() == []
 
 
 async def test_standby_is_not_used(primary, replica, tmp_path):

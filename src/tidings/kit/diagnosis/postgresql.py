@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 import asyncpg
 
 from tidings.kit.database import NO_WRITES, Database
+from tidings.kit.database_urls import connected
 from tidings.kit.diagnosis.clocks import compare_clock
 from tidings.kit.diagnosis.configuration import fault_and_remedy
 from tidings.kit.diagnosis.examination import DiagnosticCheck
@@ -61,6 +62,23 @@ def look_at_database(
     return DiagnosticCheck(tables, migrations), DiagnosticCheck(server, settings, quick=True)
 
 
+def look_at_dead_messages(broker_url: str) -> DiagnosticCheck:
+    """A check for a transaction that keeps deleted messages in the table of the PostgreSQL broker."""
+    subject = Subject(Area.BROKER, "deleted messages")
+
+    async def examine() -> Iterable[Finding]:
+        try:
+            async with connected(broker_url) as connection:
+                holder = await connection.fetchval(_KEEPS_DEAD_MESSAGES)
+        except (OSError, ValueError, asyncpg.PostgresError):
+            return []  # the check of the connection reports this
+        message = f"Sending is slower, because an old transaction ({holder}) keeps deleted messages"
+        remedy = "If it is a backup, wait for its end. Otherwise end it with `pg_terminate_backend`"
+        return [subject.warning(message, remedy)] if holder else []
+
+    return DiagnosticCheck(subject, examine)
+
+
 def _judge_replicas(row: asyncpg.Record) -> Iterable[Finding]:
     """Data that a failover would lose. Without `pg_read_all_stats`, roles only see that a replica exists."""
     subject, count = Subject(Area.DATABASE, "postgresql replicas"), row["replicas"]
@@ -107,4 +125,11 @@ from (
         select active_pid from pg_replication_slots where slot_type = 'logical' and active_pid is not null
     )
 ) as standbys
+"""
+# Only privileged roles see when a transaction began, so its age is a number of later transactions.
+_KEEPS_DEAD_MESSAGES = """
+select concat_ws(', ', 'pid ' || pid, 'role ' || usename, nullif(application_name, '')) from pg_stat_activity
+where coalesce(datname = current_database(), true) and greatest(age(backend_xmin), age(backend_xid)) > 1000
+    and pg_stat_get_dead_tuples(to_regclass('broker.message')) > 50000
+order by greatest(age(backend_xmin), age(backend_xid)) desc limit 1
 """

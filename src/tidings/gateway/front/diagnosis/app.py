@@ -18,7 +18,7 @@ from tidings.gateway.parts import Connections
 from tidings.kit.diagnosis.configuration import look_at_settings
 from tidings.kit.diagnosis.examination import Examination, known_finding
 from tidings.kit.diagnosis.findings import Area, Subject
-from tidings.kit.diagnosis.postgresql import look_at_database
+from tidings.kit.diagnosis.postgresql import look_at_database, look_at_dead_messages
 from tidings.kit.diagnosis.queues import look_at_broker, look_at_queues
 from tidings.kit.http.service import Check
 
@@ -52,6 +52,8 @@ def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagno
         detail = "Its policies, free disk and copies of queues were not checked"
         remedy = "Set TIDINGS_GATEWAY_RABBITMQ_API_URL"
         own.append(known_finding(Subject(Area.BROKER, "rabbitmq").unknown(detail, remedy)))
+    else:
+        own.append(look_at_dead_messages(settings.broker_url))
     if "email" in services:
         own.append(look_at_senders(services["users"], services["email"]))
     if INBOX in services and settings.public_url:
