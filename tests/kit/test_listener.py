@@ -5,10 +5,10 @@ from urllib.parse import unquote, urlsplit
 
 from support.polling import eventually
 from support.relay import relay_to
-from support.servers import PATIENCE
-from tidings.kit.database_urls import connect
-from tidings.kit.jobs import Jobs
-from tidings.kit.listener import listening
+from support.servers import PATIENCE, create_database
+from tidings.kit.database_urls import connect, connected
+from tidings.kit.jobs import Jobs, Wakeup
+from tidings.kit.listener import is_heard, listening
 
 
 async def test_silently_dropped_connection(postgres_admin_url: str) -> None:
@@ -17,15 +17,68 @@ async def test_silently_dropped_connection(postgres_admin_url: str) -> None:
     folder = unquote(urlsplit(postgres_admin_url).query.partition("host=")[2])
     async with relay_to(Path(folder, ".s.PGSQL.5432")) as (address, relay):
         url = f"postgresql://postgres@127.0.0.1:{urlsplit(address).port}/postgres?sslmode=disable"
-        job = listening(url, "news", heard.append, name="listener", check_seconds=0.5)
+        (wakeup := Wakeup()).wake()
+        job = listening(
+            url,
+            "news",
+            heard.append,
+            name="listener",
+            wakeup=wakeup,
+            is_wanted=lambda: True,
+            check_seconds=0.5,
+        )
         async with Jobs("test", [job]).running():
-            await eventually(lambda: len(heard) > 0)
+            await eventually(lambda: len(heard) > 1)
             relay.silence()
             connection = await connect(postgres_admin_url, timeout=PATIENCE)
 
-            async def is_heard() -> bool:
+            async def has_arrived() -> bool:
                 await connection.execute("notify news, 'again'")
-                return heard[1:2] == [None] and "again" in heard
+                return heard[2:3] == [None] and "again" in heard
 
-            await eventually(is_heard)
+            await eventually(has_arrived)
             await connection.close()
+
+
+async def test_listener_only_stays_while_wanted(postgres_admin_url: str) -> None:
+    """Writers have to notify from its wake-up until it is no longer wanted, and again after the next one."""
+    url, wakeup, wanted = await create_database(postgres_admin_url), Wakeup(), []
+    job = listening(
+        url,
+        "news",
+        lambda _: None,
+        name="listener",
+        wakeup=wakeup,
+        is_wanted=lambda: bool(wanted),
+        check_seconds=0.2,
+    )
+    async with connected(url, timeout=PATIENCE) as writer, Jobs("test", [job]).running():
+        assert not await writer.fetchval(f"select {is_heard('listener')}")
+        for _ in range(2):
+            wanted.append("a stream")
+            wakeup.wake()
+            await eventually(lambda: writer.fetchval(f"select {is_heard('listener')}"))
+            wanted.clear()
+            await eventually(lambda: writer.fetchval(f"select not {is_heard('listener')}"))
+
+
+async def test_new_listener_waits_for_silent_writers(postgres_admin_url: str) -> None:
+    """A listener learns of the commit of a writer that began before it, and so did not notify."""
+    url, wakeup, heard = await create_database(postgres_admin_url), Wakeup(), []
+    job = listening(
+        url,
+        "news",
+        heard.append,
+        name="listener",
+        wakeup=wakeup,
+        is_wanted=lambda: True,
+        check_seconds=PATIENCE,
+    )
+    waits = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
+    async with connected(url, timeout=PATIENCE) as writer, Jobs("test", [job]).running():
+        async with writer.transaction():
+            assert not await writer.fetchval(f"select {is_heard('listener')}")
+            wakeup.wake()
+            await eventually(lambda: writer.fetchval(waits))
+            assert heard == [None]
+        await eventually(lambda: heard == [None, None])

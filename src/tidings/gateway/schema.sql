@@ -860,7 +860,12 @@ CREATE FUNCTION announce_events() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
 begin
-    perform pg_notify('tidings_events', '');
+    if (case when pg_try_advisory_xact_lock_shared(hashtext('tidings-gateway-events')) then exists (
+        select from pg_stat_get_activity(null) where application_name = 'tidings-gateway-events'
+            and datid = (select oid from pg_database where datname = current_database())
+    ) else true end) then
+        perform pg_notify('tidings_events', '');
+    end if;
     return null;
 end
 $$;

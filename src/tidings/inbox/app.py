@@ -15,7 +15,7 @@ from tidings.inbox.arrivals.provider import InboxConfig, InboxProvider
 from tidings.inbox.arrivals.store import ArrivalStore
 from tidings.inbox.engagement.store import NEXT_REPORT, EngagementStore, ReportsDue
 from tidings.inbox.items.store import ItemStore
-from tidings.inbox.people import NEWS
+from tidings.inbox.people import LISTENER, NEWS
 from tidings.inbox.retention.store import NEXT_EXPIRY, NEXT_STRAGGLERS, RetentionStore
 from tidings.inbox.retention.worker import Trimmer, delete_old, follow_erasures
 from tidings.inbox.routes import API
@@ -84,7 +84,9 @@ def _jobs(
     old = partial(delete_old, store, days=settings.retention_days)
     erasures = partial(follow_erasures, store, given.users)
     jobs = [
-        listening(url, NEWS, changes.receive, name="tidings-inbox-changes"),
+        listening(
+            url, NEWS, changes.receive, name=LISTENER, wakeup=changes.listener, is_wanted=changes.has_feeds
+        ),
         Job("reports", reports, due=NEXT_REPORT, wakeup=due, retry=2, waits="reports_wait"),
         Job("trim", trimmer.trim, wakeup=trimmer.wakeup, waits="inboxes_not_trimmed"),
         Job("expired_messages", store.hide_expired, due=NEXT_EXPIRY, pause=1, waits="expired_messages_stay"),

@@ -3,8 +3,11 @@
 from typing import Final, NamedTuple
 from uuid import UUID
 
+from tidings.kit.listener import is_heard
+
 NEWS: Final = "tidings_inbox"
 """The PostgreSQL channel that names the people whose inboxes have changed."""
+LISTENER: Final = "tidings-inbox-changes"
 
 
 class Person(NamedTuple):
@@ -28,8 +31,9 @@ def people_in(payload: str) -> list[Person]:
     return [Person(UUID(user_id), sandbox == "true") for user_id, _, sandbox in named]
 
 
-NOTIFY: Final = f"pg_notify('{NEWS}', string_agg(concat(user_id, '/', sandbox::text), ' '))"
-"""SQL that announces whose inboxes have changed. PostgreSQL sends the notification with the commit.
+NOTIFY: Final = f"""case when {is_heard(LISTENER)}
+    then pg_notify('{NEWS}', string_agg(concat(user_id, '/', sandbox::text), ' ')) end"""
+"""SQL that announces whose inboxes have changed, with the commit, if a process listens.
 
 A notification has less than 8,000 bytes, so there can be up to 180 people.
 """

@@ -24,39 +24,50 @@ _LOST: Final = (
 )
 
 
+def is_heard(name: str) -> str:
+    """SQL for whether a writer has to notify the listeners with this name. Such commits take turns.
+
+    Listeners of all releases show their name in PostgreSQL. A new one waits for the lock, and so for the
+    writers that have not seen it.
+    """
+    return f"""case when pg_try_advisory_xact_lock_shared(hashtext('{name}')) then exists (
+        select from pg_stat_get_activity(null) where application_name = '{name}'
+            and datid = (select oid from pg_database where datname = current_database())
+    ) else true end"""  # noqa: S608 - our own name
+
+
 def listening(
     url: str,
     channel: str,
     receive: Callable[[str | None], None],
     *,
     name: str,
-    wakeup: Wakeup | None = None,
+    wakeup: Wakeup,
+    is_wanted: Callable[[], bool],
     check_seconds: float = CHECK_SECONDS,
 ) -> Job:
     """A job that calls `receive` with each payload, and with None if notifications may have been missed.
 
-    `name` identifies the connection in PostgreSQL. With a `wakeup`, it only connects once it is woken.
+    `name` identifies the connection in PostgreSQL. It connects when woken, and stays while it is wanted.
     """
-    if wakeup is None:
-        (wakeup := Wakeup()).wake()
 
     async def listen() -> None:
-        await _listen(url, channel, receive, name, check_seconds)
+        if not is_wanted():
+            return
+        lost = asyncio.Event()
+        connection = await connect(url, timeout=5, command_timeout=check_seconds)
+        try:
+            connection.add_termination_listener(lambda _connection: lost.set())
+            await connection.add_listener(channel, lambda *arguments: receive(str(arguments[-1])))
+            # A statement, because poolers may ignore the parameters of a connection.
+            await connection.execute(f"set application_name = '{name}'")
+            receive(None)
+            await connection.execute(f"select pg_advisory_xact_lock(hashtext('{name}'))")
+            receive(None)
+            while not await is_set_within(lost, check_seconds) and is_wanted():
+                await connection.execute("select 1")
+        finally:
+            connection.terminate()
         wakeup.wake_in(RECONNECT_SECONDS)
 
     return Job("listen", listen, wakeup=wakeup, endless=True, waits="events_not_heard", outages=_LOST)
-
-
-async def _listen(
-    url: str, channel: str, receive: Callable[[str | None], None], name: str, check_seconds: float
-) -> None:
-    lost = asyncio.Event()
-    connection = await connect(url, timeout=5, server_settings={"application_name": name})
-    try:
-        connection.add_termination_listener(lambda _connection: lost.set())
-        await connection.add_listener(channel, lambda *arguments: receive(str(arguments[-1])))
-        receive(None)
-        while not await is_set_within(lost, check_seconds):
-            await connection.execute("select 1", timeout=check_seconds)
-    finally:
-        connection.terminate()

@@ -1,6 +1,6 @@
 """Client of the inbox service, for gateways."""
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, Sequence
 
 import msgspec
 
@@ -41,7 +41,7 @@ class InboxesClient(HttpClient):
                 return messages
             query["before"] = page.next
 
-    async def changes(self) -> AsyncIterator[ChangedInboxes]:
+    async def changes(self) -> AsyncGenerator[ChangedInboxes, None]:
         """Changes from now on, until the connection ends. The first one says that any may have changed.
 
         Raises:

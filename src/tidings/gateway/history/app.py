@@ -67,7 +67,12 @@ def event_streams(feed: Feed, url: str) -> list[Job]:
     """The jobs that follow the events in the database at `url`, and send them to the open streams."""
     return [
         listening(
-            url, CHANNEL, lambda _: feed.wakeup.wake(), name="tidings-gateway-events", wakeup=feed.listener
+            url,
+            CHANNEL,
+            lambda _: feed.wakeup.wake(),
+            name="tidings-gateway-events",
+            wakeup=feed.listener,
+            is_wanted=feed.has_streams,
         ),
         Job(
             "events",

@@ -1,6 +1,6 @@
 """Tells gateways which inboxes have changed. The gateways hold the streams of the browsers.
 
-PostgreSQL notifies every process of this service, so a gateway needs a connection to only one of them.
+PostgreSQL notifies every process that listens, so a gateway needs a connection to only one of them.
 """
 
 import asyncio
@@ -18,6 +18,7 @@ from tidings.inbox.items.store import ItemStore
 from tidings.inbox.people import Part, Person, people_in
 from tidings.kit.auth import only_services, requires
 from tidings.kit.http.routes import Routes
+from tidings.kit.jobs import Wakeup
 from tidings.kit.timeouts import is_set_within
 
 HEARTBEAT_SECONDS: Final = 5.0
@@ -63,6 +64,10 @@ class InboxChanges:
     def __init__(self) -> None:
         self._feeds: set[GatewayFeed] = set()
         self._stopped = False
+        self.listener = Wakeup()
+
+    def has_feeds(self) -> bool:
+        return bool(self._feeds)
 
     def receive(self, payload: str | None) -> None:
         """Process a notification. None means that some may have been missed."""
@@ -82,6 +87,7 @@ class InboxChanges:
         """The lines for a gateway, until the process stops."""
         feed = GatewayFeed()
         self._feeds.add(feed)
+        self.listener.wake()
         try:
             while not (feed.ended or self._stopped):
                 yield await feed.take()

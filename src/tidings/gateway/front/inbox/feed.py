@@ -7,7 +7,7 @@ many with one request.
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import aclosing, contextmanager
 from typing import Final
 
 import msgspec
@@ -73,7 +73,7 @@ class CountFeed:
         self._stopped = False
         self.wakeup = Wakeup()
         self.follower = Wakeup()
-        """A gateway only contacts the inbox service once it has had a stream."""
+        """A gateway only contacts the inbox service while it has streams."""
 
     def admit(self, owner: InboxOwner) -> None:
         """Check that the person can open another stream.
@@ -120,10 +120,13 @@ class CountFeed:
             await stream.check()
 
     async def follow(self) -> None:
-        """Receive changes until the connection ends."""
-        if self._inboxes is not None:
-            async for changed in self._inboxes.changes():
-                self._mark_due(list(self._streams) if changed.all else changed.owners)
+        """Receive changes until the connection ends, or one arrives while there are no streams."""
+        if self._inboxes is not None and self._streams:
+            async with aclosing(self._inboxes.changes()) as changes:
+                async for changed in changes:
+                    if not self._streams:
+                        return
+                    self._mark_due(list(self._streams) if changed.all else changed.owners)
             self.follower.wake_in(DOWN_SECONDS)
 
     async def send_some(self) -> bool:

@@ -110,7 +110,10 @@ class Feed:
         self._stopped = False
         self.wakeup = Wakeup()
         self.listener = Wakeup()
-        """A gateway only listens to PostgreSQL once it has had a stream."""
+        """A gateway only listens to PostgreSQL while it has streams."""
+
+    def has_streams(self) -> bool:
+        return bool(self._streams)
 
     def take_slot(self, owner: str) -> StreamSlot:
         """Count a stream of `owner` until it leaves its slot.
