@@ -97,7 +97,7 @@ services:
   valkey:
     image: docker.io/valkey/valkey:8
     restart: unless-stopped
-    command: [valkey-server, --appendonly, "yes", --maxmemory-policy, noeviction, --requirepass, "${STORAGE_PASSWORD}"]
+    command: [valkey-server, --appendonly, "yes", --maxmemory-policy, noeviction, --hash-max-listpack-value, "512", --requirepass, "${STORAGE_PASSWORD}"]
     environment:
       REDISCLI_AUTH: ${STORAGE_PASSWORD}
     volumes: ["production-valkey:/data"]

@@ -282,7 +282,7 @@ services:
   valkey:
     image: docker.io/valkey/valkey:8
     restart: unless-stopped
-    command: [valkey-server, --appendonly, "yes", --maxmemory-policy, noeviction]
+    command: [valkey-server, --appendonly, "yes", --maxmemory-policy, noeviction, --hash-max-listpack-value, "512"]
     volumes: ["valkey:/data"]
     healthcheck:
       <<: *health
