@@ -27,6 +27,7 @@ from support.servers import SERVICE_SECRET, ValkeyNode, create_database, provisi
 from support.serving import SERVICE_PROCESSES
 from support.skips import NoSilentSkips
 from support.systems import EndingSystems, system_in
+from support.valkeys import Valkeys, running_valkeys
 from tidings.kit.auth import ServiceTokens
 from tidings.kit.http.process import COLLECT_EVERY
 
@@ -235,6 +236,19 @@ def valkey_url() -> Iterator[str]:
     node = ValkeyNode(hz="1")
     yield node.url
     node.stop()
+
+
+@pytest.fixture(scope="session")
+async def cluster() -> AsyncIterator[Valkeys]:
+    """A Valkey cluster. A test that kills its nodes runs its own, with `running_valkeys`."""
+    async with running_valkeys("cluster") as servers:
+        yield servers
+
+
+@pytest.fixture(scope="session", params=["single", "cluster"])
+def any_valkey_url(request: pytest.FixtureRequest, valkey_url: str, cluster: Valkeys) -> str:
+    """The URL of a single server, and then that of a cluster."""
+    return cluster.url if request.param == "cluster" else valkey_url
 
 
 @pytest.fixture(scope="session")

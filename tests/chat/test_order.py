@@ -6,18 +6,17 @@ from chat.posting import Posting, note
 from support.polling import eventually
 from support.servers import PATIENCE
 from tidings.chat.line import Lines
-from tidings.chat.settings import ChatSettings
 from tidings.contracts.codes import Priority, Status
 from tidings.contracts.messages import DeliveryMessage
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import new_id
 
 
-async def test_free_destination_waits_for_a_parked_message(chat_settings: ChatSettings) -> None:
+async def test_free_destination_waits_for_a_parked_message(any_valkey_url: str) -> None:
     """While the oldest message is in the broker, only a higher priority passes it."""
     key = str(new_id())
     first, parked, later, critical = note(key), note(key), note(key), note(key, Priority.CRITICAL)
-    async with open_redis(chat_settings.cache_url, seconds=PATIENCE) as redis:
+    async with open_redis(any_valkey_url, seconds=PATIENCE) as redis:
         lines = Lines(redis, seconds=600, hold=1)
 
         async def ask(message: DeliveryMessage) -> str:

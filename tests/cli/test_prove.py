@@ -12,9 +12,13 @@ import pytest
 from redis.asyncio import Redis
 
 from support.commands import folder_for_homes, output_of, start_command
+from support.polling import eventually
 from support.postgres import PostgresNode
 from support.servers import ValkeyNode
-from tidings.kit.redis_servers import check_writes
+from support.valkeys import running_valkeys
+from tidings.cli.errors import CannotContinue
+from tidings.kit.cache import open_redis
+from tidings.kit.redis_slots import check_writes, primaries
 from tidings.lab.prove.isolation import own_keys
 
 pytestmark = pytest.mark.journey
@@ -109,6 +113,18 @@ async def test_proof_of_digests(folder: Path) -> None:
     assert report["summary"] in (folder / "report.html").read_text()
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("cache", "servers"), [("sentinel", 5), ("cluster", 6)])
+async def test_proof_with_failovers(folder: Path, cache: str, servers: int) -> None:
+    """With every server of Sentinel or a cluster killed too, all notifications arrive."""
+    code, shown = await prove(folder, "--cache", cache, *FEW, *ON_DATABASE, "--kills", "1")
+    assert code == 0, shown
+    report = report_of(folder)
+    assert sum(one.startswith(("valkey-", "sentinel-")) for one in killed(report)) == servers
+    assert report["findings"]["arrived"] == 120
+    assert report["summary"] in (folder / "report.html").read_text()
+
+
 async def test_proof_of_the_outbox(folder: Path) -> None:
     """With the application, its database and the relay killed too, its orders agree with the emails."""
     code, shown = await prove(folder, "--outbox", *FEW, *ON_DATABASE, "--kills", "1")
@@ -171,6 +187,22 @@ async def test_proof_removes_the_keys_of_health_checks() -> None:
             assert await redis.keys() == []
     finally:
         valkey.stop()
+
+
+async def test_proof_uses_only_an_empty_cluster() -> None:
+    """The keys of all primaries count, and ours are removed from all of them."""
+    async with running_valkeys("cluster") as servers, open_redis(servers.url) as redis:
+
+        async def is_empty() -> bool:
+            return not any([await node.dbsize() for node in await primaries(redis)])
+
+        await eventually(is_empty)
+        async with own_keys(servers.url):
+            for key in ("delivery:{a}", "{gateway:limits:}b", "{sms-limits}:c", "somebody's"):
+                await redis.set(key, "1")
+        with pytest.raises(CannotContinue, match=r"contains 1 key\."):
+            async with own_keys(servers.url):
+                raise AssertionError("it was accepted")
 
 
 async def names_on(dsn: str) -> list[str]:

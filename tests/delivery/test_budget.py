@@ -17,10 +17,10 @@ from tidings.kit.cache import open_redis
 
 
 @pytest.fixture
-async def workers(valkey_url: str) -> AsyncIterator[list[Budgets]]:
+async def workers(any_valkey_url: str) -> AsyncIterator[list[Budgets]]:
     """The budgets in three worker processes. The time limit is long, so slow responses also count."""
     async with AsyncExitStack() as stack:
-        connections = [await stack.enter_async_context(open_redis(valkey_url)) for _ in range(3)]
+        connections = [await stack.enter_async_context(open_redis(any_valkey_url)) for _ in range(3)]
         yield [Budgets(redis, Channel.EMAIL) for redis in connections]
 
 

@@ -17,7 +17,7 @@ from support.reports import Reports
 from support.servers import ValkeyNode
 from support.world import World
 from tidings.contracts.codes import Channel, Status, Verdict
-from tidings.contracts.ledger import WORKERS_HERE
+from tidings.contracts.ledger import LEDGER_TAG, WORKERS_HERE
 from tidings.contracts.users import FrequencyCap
 from tidings.delivery.frequency import FrequencyCaps
 from tidings.delivery.ledger import Ledger, open_ledger
@@ -27,15 +27,23 @@ from tidings.gateway.sending.cancel.ledger import AT_ONCE, CancelLedger
 from tidings.kit.broker.port import Acknowledge, Delay
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
+from tidings.kit.redis_slots import tagged
 
 TAKEN = ProviderAccepted(provider="smtp", at=now())
 
 
 @pytest.fixture(scope="module")
-async def redis(world: World) -> AsyncIterator[Redis]:
-    """A client of the workers' Redis server."""
-    async with open_redis(world.cache_url) as redis:
+async def redis(any_valkey_url: str) -> AsyncIterator[Redis]:
+    """A client of a single server, and then of a cluster."""
+    async with open_redis(any_valkey_url) as redis:
         yield redis
+
+
+@pytest.fixture
+async def gateway_of_handler(world: World) -> AsyncIterator[CancelLedger]:
+    """The ledger in a gateway that uses the Redis of the pipeline."""
+    async with open_redis(world.cache_url) as redis:
+        yield CancelLedger(redis)
 
 
 @pytest.fixture
@@ -128,7 +136,7 @@ async def test_cancel_is_kept_for_weeks(redis: Redis, ledger: Ledger, gateway: C
     notification_id = uuid4()
     await gateway.bar([notification_id])
     await ledger.claim(notification_id, "email", "smtp")
-    assert await redis.ttl(f"delivery:{notification_id}") > 29 * 86_400
+    assert await redis.ttl(tagged(redis, f"delivery:{notification_id}", LEDGER_TAG)) > 29 * 86_400
 
 
 @pytest.mark.usefixtures("ledger")
@@ -147,7 +155,7 @@ async def test_cancel_fails_without_ledger_of_workers(
 async def test_cancelled_message_is_not_sent(
     *,
     handler: EmailHandler,
-    gateway: CancelLedger,
+    gateway_of_handler: CancelLedger,
     simulator: Simulator,
     reports: Reports,
     new_message: NewMessage,
@@ -156,7 +164,7 @@ async def test_cancelled_message_is_not_sent(
 ) -> None:
     """Its message, new or repeated, is acknowledged and reported as cancelled, but never sent."""
     message = new_message()
-    await gateway.bar([message.notification_id])
+    await gateway_of_handler.bar([message.notification_id])
     assert await handler.deliver(message, attempt=attempt) == Acknowledge()
     event = await reports.settled(message.notification_id)
     assert (event.status, event.attempt, event.reason) == (Status.CANCELLED, 0, None)
@@ -166,7 +174,7 @@ async def test_cancelled_message_is_not_sent(
 async def test_retry_of_cancelled_notification_is_dropped(
     *,
     handler: EmailHandler,
-    gateway: CancelLedger,
+    gateway_of_handler: CancelLedger,
     simulator: Simulator,
     reports: Reports,
     new_message: NewMessage,
@@ -176,7 +184,7 @@ async def test_retry_of_cancelled_notification_is_dropped(
     message = new_message()
     await misbehave(simulator, {"smtp_code": 451, "times": 1, "match": address})
     assert isinstance(await handler.deliver(message), Delay)
-    assert await gateway.bar([message.notification_id]) == {message.notification_id: True}
+    assert await gateway_of_handler.bar([message.notification_id]) == {message.notification_id: True}
     lost = msgspec.structs.replace(message, user_id=str(uuid4()))
     assert await handler.deliver(lost, attempt=2) == Acknowledge()
     assert (await reports.settled(message.notification_id)).status is Status.CANCELLED

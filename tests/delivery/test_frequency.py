@@ -15,9 +15,9 @@ from tidings.kit.cache import open_redis
 
 
 @pytest.fixture
-async def caps(valkey_url: str) -> AsyncIterator[FrequencyCaps]:
+async def caps(any_valkey_url: str) -> AsyncIterator[FrequencyCaps]:
     """The frequency caps in a worker, with a long time limit, because slow responses also count here."""
-    async with open_redis(valkey_url) as redis:
+    async with open_redis(any_valkey_url) as redis:
         yield FrequencyCaps(redis)
 
 

@@ -10,21 +10,23 @@ from redis.asyncio import Redis
 
 from support.polling import eventually
 from support.servers import PATIENCE, ValkeyNode
+from tidings.contracts.ledger import LEDGER_TAG
 from tidings.delivery.ledger import Change, Ledger, LedgerUnavailable, open_ledger, place_of
 from tidings.delivery.ledger_entries import Abandoned, Claim, UnconfirmedSend
 from tidings.delivery.ledger_script import KEPT_SECONDS
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
+from tidings.kit.redis_slots import primaries, tagged
 
 TAKEN = ProviderAccepted(provider="smtp", provider_ref="ref-7", detail="250 2.0.0 Ok: ü \ufffd", at=now())
 LIMIT_SECONDS = 20  # far above the ledger's own limits, to detect a missing response
 
 
 @pytest.fixture(scope="module")
-async def redis(valkey_url: str) -> AsyncIterator[Redis]:
+async def redis(any_valkey_url: str) -> AsyncIterator[Redis]:
     """A client of the shared server."""
-    async with open_redis(valkey_url) as redis:
+    async with open_redis(any_valkey_url) as redis:
         yield redis
 
 
@@ -138,10 +140,12 @@ async def test_ledger_entries_expire(redis: Redis, ledgers: list[Ledger]) -> Non
     """Claims and records expire after a day, and a lease seconds after its owner's death."""
     notification_id = uuid4()
     await ledgers[0].claim(notification_id, "email", "smtp")
-    claimed = await redis.ttl(f"delivery:{notification_id}")
+    claimed = await redis.ttl(tagged(redis, f"delivery:{notification_id}", LEDGER_TAG))
     await ledgers[0].record(notification_id, "email", TAKEN)
-    recorded = await redis.ttl(f"delivery:{notification_id}")
-    leases = [await redis.ttl(key) async for key in redis.scan_iter("delivery-owner:*")]
+    recorded = await redis.ttl(tagged(redis, f"delivery:{notification_id}", LEDGER_TAG))
+    leases = [
+        await node.ttl(key) for node in await primaries(redis) for key in await node.keys("delivery-owner:*")
+    ]
     assert 0 < claimed <= KEPT_SECONDS
     assert 0 < recorded <= KEPT_SECONDS
     assert leases

@@ -14,9 +14,9 @@ LINK = "https://shop.example/reset?token=Zk3vQp9xTb2"
 
 
 @pytest.fixture
-async def redis(valkey_url):
+async def redis(any_valkey_url):
     """A client of the shared Valkey server."""
-    async with open_redis(valkey_url) as redis:
+    async with open_redis(any_valkey_url) as redis:
         yield redis
 
 

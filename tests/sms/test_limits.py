@@ -16,6 +16,7 @@ from tidings.contracts.sms import RenderedSms
 from tidings.delivery.outcome import Retry, Suppressed
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
+from tidings.kit.redis_slots import tagged
 from tidings.sms.composed_sms import ComposedSms
 from tidings.sms.limits import HOUR, WITHOUT_REDIS, SmsGuard, SmsLimits
 
@@ -24,10 +25,10 @@ LIMITS = SmsLimits({"GB"}, other_countries_per_day=100, number_per_hour=2)
 
 
 @pytest.fixture
-async def redis(valkey_url):
+async def redis(any_valkey_url):
     """A client of the shared Valkey server, without counts for other countries."""
-    async with open_redis(valkey_url) as redis:
-        await redis.delete("sms-limits:other-countries")
+    async with open_redis(any_valkey_url) as redis:
+        await redis.delete(tagged(redis, "sms-limits") + ":other-countries")
         yield redis
 
 
@@ -113,7 +114,9 @@ async def test_limits_keep_a_reserve_for_higher_priorities(redis, reason):
 async def test_forecast_for_other_countries(redis, per_day, canadians, hours, expected):
     """The forecast counts recipients in unlisted countries, and the messages of the day before the start."""
     guard = SmsGuard(redis, SmsLimits({"GB"}, per_day, 5))
-    await redis.zadd("sms-limits:other-countries", {"sent by an earlier release": now().timestamp()})
+    await redis.zadd(
+        tagged(redis, "sms-limits") + ":other-countries", {"sent by an earlier release": now().timestamp()}
+    )
     wanted = NewForecast(
         priority=Priority.BULK,
         recipients=500 + canadians,

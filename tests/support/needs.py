@@ -23,6 +23,7 @@ PROCESS = SYSTEM | {
     "service_process",
     "get_server",  # PostgreSQL
     "ValkeyServer",
+    "running_valkeys",
     "getfixturevalue",  # the test selects the fixture while it runs, and the fixture may start something
 }
 """Names in code that starts a process. If a test starts one in another way, it counts as quick, and

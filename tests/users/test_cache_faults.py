@@ -1,23 +1,26 @@
 """A confirmed change of a contact counts in every process, whatever Redis does."""
 
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 from types import SimpleNamespace
 from uuid import uuid4
 
 import msgspec
 import pytest
+from redis.exceptions import RedisError
 
 from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE, ValkeyNode, client_of, open_schema
 from support.serving import serving
+from support.valkeys import running_valkeys
 from support.world import fresh_address
 from tidings.client.http import ServiceHttp, open_session
 from tidings.client.internal.users import UsersClient
-from tidings.contracts.kept_contacts import GENERATION, contact_key
+from tidings.contracts.kept_contacts import CONTACT_TAG, GENERATION, contact_key
 from tidings.contracts.recipients import Recipient, WantedRecipient
 from tidings.kit.cache import open_redis, own_connection
+from tidings.kit.redis_slots import tagged
 from tidings.users.app import open_app
 from users.conftest import END_PAUSE
 
@@ -32,13 +35,25 @@ REFUSALS = {
 
 @pytest.fixture
 async def system(users_settings, service_token):
+    """The processes on a single server."""
+    node = ValkeyNode(appendonly="yes")
+    try:
+        async with open_redis(node.url) as redis:
+            await redis.execute_command("ACL SETUSER writer on nopass ~* +@all")
+            writers_url = node.url.replace("//", "//writer:any@")
+            async with processes(users_settings, service_token, node.url, writers_url) as found:
+                found.node, found.redis = node, redis
+                yield found
+    finally:
+        node.stop()
+
+
+@asynccontextmanager
+async def processes(users_settings, service_token, url, writers_url):
     """Two processes of the service and a worker, on their own Redis. It has the contact of one user."""
-    node, sign = ValkeyNode(appendonly="yes"), partial(service_token, "users")
+    sign = partial(service_token, "users")
     async with AsyncExitStack() as stack:
-        stack.callback(node.stop)
         enter = stack.enter_async_context
-        redis = await enter(open_redis(node.url))
-        await redis.execute_command("ACL SETUSER writer on nopass ~* +@all")
         database = await enter(open_schema(users_settings.database_url, "users"))
         stack.push_async_callback(database.execute, END_PAUSE)
 
@@ -48,12 +63,10 @@ async def system(users_settings, service_token):
             url = await enter(serving(app, free_port()))
             return app, ServiceHttp(await enter(open_session()), url, sign, seconds=PATIENCE)
 
-        app, writing = await process(node.url.replace("//", "//writer:any@"))
-        _, reading = await process(node.url)
-        own = await enter(own_connection(await enter(open_redis(node.url, deleting=GENERATION))))
+        app, writing = await process(writers_url)
+        _, reading = await process(url)
+        own = await enter(own_connection(await enter(open_redis(url, deleting=GENERATION))))
         found = SimpleNamespace(
-            node=node,
-            redis=redis,
             database=database,
             writer=await enter(client_of(app, sign)),
             gateway=UsersClient(writing),
@@ -148,6 +161,60 @@ async def test_change_counts_after_restart_with_older_data(system):
     system.node.crash(keep=before)
     assert (await system.worker.contact(system.user_id)).email == email
     assert (await system.writer.get(f"/users/{system.user_id}/contact")).json()["email"] == email
+
+
+@pytest.mark.parametrize("kind", ["sentinel", "cluster"])
+async def test_change_counts_after_a_failover_that_loses_it(users_settings, service_token, kind):
+    """If the replica has the contact from before a change, no process uses it, and the cache fills again."""
+    async with (
+        running_valkeys(kind) as servers,
+        open_redis(servers.url) as redis,
+        processes(users_settings, service_token, servers.url, servers.url) as system,
+    ):
+        # In a cluster, the generation must survive on another node.
+        while (primary := await servers.primary_of(key := key_of(redis, system))) is (
+            kind == "cluster" and await servers.primary_of(GENERATION)
+        ):
+            system.user_id = (await system.writer.post("/users", json={"email": fresh_address()})).json()[
+                "id"
+            ]
+        await eventually(lambda: reads_from_redis(system))
+        replica, email = await servers.stop_replication(primary), fresh_address()
+        await patch(system, email)
+        assert await primary.get(key) == b""
+        await servers.kill(primary)
+        await servers.promote(replica)
+
+        async def has_the_old_contact():
+            with suppress(RedisError):
+                return bool(await redis.get(key))
+            return False
+
+        await eventually(has_the_old_contact)
+        assert (await system.worker.contact(system.user_id)).email == email
+        assert (await system.writer.get(f"/users/{system.user_id}/contact")).json()["email"] == email
+        await eventually(lambda: reads_from_redis(system))
+
+
+@pytest.mark.parametrize("has_moved", [False, True])
+async def test_change_counts_while_its_slot_moves(users_settings, service_token, cluster, has_moved):
+    """The contact is barred on the node that has it, without a pause."""
+    async with (
+        open_redis(cluster.url) as redis,
+        processes(users_settings, service_token, cluster.url, cluster.url) as system,
+        cluster.moving(key := key_of(redis, system)) as move,
+    ):
+        if has_moved:
+            await move(key)
+        email = fresh_address()
+        await patch(system, email)
+        assert (await system.worker.contact(system.user_id)).email == email
+        assert await redis.get(key) == b""
+        assert await system.database.fetchval("select last_value from contact_cache_paused_until") == 1
+
+
+def key_of(redis, system):
+    return tagged(redis, contact_key(system.user_id), CONTACT_TAG)
 
 
 async def test_cache_is_used_again_after_a_pause(system):

@@ -11,6 +11,7 @@ from tidings.chat.targets import Pace
 from tidings.contracts.allowances import RANKED, share_of
 from tidings.contracts.messages import DeliveryMessage
 from tidings.kit.ids import now
+from tidings.kit.redis_slots import tagged
 
 NAP_SECONDS: Final = 1.0
 """The broker cannot delay a message more precisely than this, so a shorter wait is spent in the worker."""
@@ -140,6 +141,7 @@ class Lines:
     """
 
     def __init__(self, redis: Redis, *, seconds: float, hold: float) -> None:
+        self._redis = redis
         self._ask = redis.register_script(_SHARED + _ASK)
         self._end = redis.register_script(_SHARED + _END)
         self._keep = redis.register_script(_SHARED + _KEEP)
@@ -164,7 +166,8 @@ class Lines:
         return float(await self._run(self._end, key, own))
 
     async def _run(self, script: AsyncScript, key: str, own: Mapping[str, object]) -> bytes:
-        keys = [f"pace:chat:{key}:{part}" for part in ("state", "sent", "line", "due", "kept")]
+        name = tagged(self._redis, key)
+        keys = [f"pace:chat:{name}:{part}" for part in ("state", "sent", "line", "due", "kept")]
         return cast("bytes", await script(keys, [msgspec.json.encode({**own, "seconds": self.seconds})]))
 
 

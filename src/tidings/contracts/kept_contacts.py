@@ -15,6 +15,8 @@ GENERATION: Final = "users:contacts:generation"
 
 Readers delete it after a restart or a failover, because Redis may have come back with older data.
 """
+CONTACT_TAG: Final = slice(-1, None)
+"""The part of a key that chooses its slot in a cluster: the last digit, so any list has at most 16 slots."""
 LEASE_SECONDS: Final = 1.0
 """How long a worker uses the generation, the categories and the senders that the user service has named."""
 

@@ -23,6 +23,12 @@ CANCELLED_SECONDS: Final = 30 * 86_400
 """How long a cancel is kept: longer than any message waits in the broker."""
 WORKERS_HERE: Final = "delivery-ledger"
 """The key that workers which honour cancels keep in their Redis, so that a cancel is decided in no other."""
+LEDGER_TAG: Final = slice(len("delivery:"), len("delivery:01234567-89a"))
+"""The part of a key that chooses its slot in a cluster: the time in the id, in steps of 16 ms.
+
+Notifications that are sent together were mostly created together, so a list has few slots. A day fills all
+slots evenly, so each is small and moves quickly.
+"""
 
 
 def ledger_key(notification_id: UUID) -> str:

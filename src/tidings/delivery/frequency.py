@@ -7,19 +7,23 @@ from uuid import UUID
 from redis.asyncio import Redis
 
 from tidings.contracts.codes import Channel, Verdict
-from tidings.contracts.ledger import CANCELLED, ledger_key
+from tidings.contracts.ledger import CANCELLED, LEDGER_TAG, ledger_key
 from tidings.contracts.users import FrequencyCap
 from tidings.kit.ids import now
+from tidings.kit.redis_cluster import Cluster
 from tidings.kit.redis_outages import unless_redis_fails
+from tidings.kit.redis_slots import tagged
 
 WINDOWS = {"hour": timedelta(hours=1), "day": timedelta(days=1), "week": timedelta(days=7)}
 
 # A sorted set for each user and channel contains the permitted notifications, by time. One script decides and
 # writes, so two workers cannot both use the last place. Repeating a call with the same id changes nothing.
-# The last key is the ledger's. A cancelled notification ends at its claim, and must take no place until then.
+# A cancelled notification ends at its claim, and must take no place until then. So a single server also gets
+# the ledger's key. In a cluster, that key has another slot, and is read first.
 _ADMIT = f"""
 local at, member, kept, counts = tonumber(ARGV[1]), ARGV[2], tonumber(ARGV[3]), ARGV[4] == '1'
-if redis.call('HEXISTS', table.remove(KEYS), '{CANCELLED}') == 1 then return 1 end
+local ledger = table.remove(KEYS, {len(Channel) + 1})
+if ledger and redis.call('HEXISTS', ledger, '{CANCELLED}') == 1 then return 1 end
 for _, key in ipairs(KEYS) do
   if counts then redis.call('ZREMRANGEBYSCORE', key, '-inf', at - kept) end
 end
@@ -70,17 +74,21 @@ class FrequencyCaps:
         if not binding:
             return Verdict.SKIPPED
         others = [other for other in Channel if other is not channel]
-        keys = [_key_of(user_id, one, sandbox=sandbox) for one in (channel, *others)]
+        keys = [self._key_of(user_id, one, sandbox=sandbox) for one in (channel, *others)]
         limits = [
             part
             for cap in binding
             for part in (WINDOWS[cap.per].total_seconds(), cap.most, "one" if cap.channel else "all")
         ]
         longest = WINDOWS["week"].total_seconds()
-        answer = None
+        answer, ledger = None, ledger_key(notification_id)
         with unless_redis_fails("frequency_unchecked"):
+            if not isinstance(self._redis, Cluster):
+                keys.append(ledger)
+            elif await self._redis.hexists(tagged(self._redis, ledger, LEDGER_TAG), CANCELLED):
+                return Verdict.PASSED
             answer = await self._script(
-                keys=[*keys, ledger_key(notification_id)],
+                keys=keys,
                 args=[(at or now()).timestamp(), str(notification_id), longest, int(counts), *limits],
             )
         if answer is None:
@@ -92,8 +100,8 @@ class FrequencyCaps:
     ) -> None:
         """Forget a permitted notification that was not sent."""
         with unless_redis_fails("frequency_unchecked"):
-            await self._redis.zrem(_key_of(user_id, channel, sandbox=sandbox), str(notification_id))
+            await self._redis.zrem(self._key_of(user_id, channel, sandbox=sandbox), str(notification_id))
 
-
-def _key_of(user_id: UUID | str, channel: Channel, *, sandbox: bool) -> str:
-    return f"{'frequency:sandbox' if sandbox else 'frequency'}:{user_id}:{channel}"
+    def _key_of(self, user_id: UUID | str, channel: Channel, *, sandbox: bool) -> str:
+        user = tagged(self._redis, str(user_id))
+        return f"{'frequency:sandbox' if sandbox else 'frequency'}:{user}:{channel}"

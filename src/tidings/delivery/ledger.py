@@ -9,7 +9,7 @@ If the outcome of every send is unknown, the gateway may write `stopped`, which 
 
 Redis may lose its last writes, if it is killed while its disk is slow, or if a replica takes over. So each
 process remembers its own entries. The lease contains the number of calls that the process has made. If that
-number goes back, the process writes its entries again.
+number goes back, or a node of a cluster is replaced, the process writes its entries again.
 """
 
 import asyncio
@@ -30,7 +30,7 @@ from redis.asyncio import Redis
 from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import TimeoutError as RedisTimeoutError
 
-from tidings.contracts.ledger import CANCELLED, LEASES, REPLACED, WORKERS_HERE, ledger_key
+from tidings.contracts.ledger import CANCELLED, LEASES, LEDGER_TAG, REPLACED, WORKERS_HERE, ledger_key
 from tidings.delivery.ledger_entries import (
     REPLACED_BEFORE,
     Abandoned,
@@ -46,8 +46,10 @@ from tidings.delivery.ledger_script import LedgerScript, Step
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.background import background
 from tidings.kit.batching import Batcher
-from tidings.kit.cache import own_connection
-from tidings.kit.redis_servers import UNREACHABLE, check_writes, redis_reason
+from tidings.kit.cache import fails_over, own_connection
+from tidings.kit.redis_cluster import Cluster
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
+from tidings.kit.redis_slots import check_writes, tagged
 
 RENEW_SECONDS = 1.5
 LOOK_CLOSELY_SECONDS = 0.1
@@ -56,6 +58,8 @@ AT_RISK_SECONDS = 4.0
 """How long Redis can still lose an entry. Redis may write to the disk 2 s later, and replicas lag."""
 REDIS_TIMEOUT = 3.0
 """How long Redis may block, for example for a snapshot, or be down, before sends continue without it."""
+FAILOVER_SECONDS = 40.0
+"""How long sends wait for a replica to take over. By default, that takes Sentinel 30 s and a cluster 15 s."""
 LOOK_SECONDS = 0.1
 """How often a send that waits for its claim checks whether Redis is back."""
 REMEMBERED = 10_000
@@ -106,21 +110,23 @@ class WantedClaim(msgspec.Struct, frozen=True):
 class Ledger:
     """The ledger, as one worker process uses it. Simultaneous steps share a call and keep their order.
 
-    After a timeout, Redis is not called again until the lease could be renewed.
+    After a timeout, Redis is not called again until the lease could be renewed. With Sentinel or a cluster,
+    that also applies if a server is down, and claims wait for the failover in both cases.
     """
 
     def __init__(
-        self, redis: Redis, *, steps_redis: Redis | None = None, patience: float = REDIS_TIMEOUT
+        self, redis: Redis, *, steps_redis: Redis | None = None, patience: float | None = None
     ) -> None:
         self._redis = redis
-        self._patience = patience
+        self._fails_over = fails_over(redis)
+        self._patience = patience or (FAILOVER_SECONDS if self._fails_over else REDIS_TIMEOUT)
         self._owner: Final = secrets.token_hex(8)
         self._script = LedgerScript(steps_redis or redis, self._owner)
         self._steps: Batcher[Sequence[Step], Sequence[bytes]] = Batcher(self._apply, max_size=MOST_STEPS)
         self._histories: Batcher[UUID, dict[bytes, bytes]] = Batcher(self._read, max_size=MOST_STEPS)
         self._sending: set[Place] = set()
         self._own: OrderedDict[Place, Entry] = OrderedDict()
-        self._calls = 0
+        self._calls = self._new_servers = 0
         self._changed_at = self._present_at = -inf
         self._is_behind = False
         self._is_silent = False
@@ -154,7 +160,7 @@ class Ledger:
     async def _read(self, notification_ids: list[UUID]) -> Sequence[dict[bytes, bytes]]:
         async with self._redis.pipeline(transaction=False) as pipe:
             for one in notification_ids:
-                pipe.hgetall(ledger_key(one))
+                pipe.hgetall(tagged(self._redis, ledger_key(one), LEDGER_TAG))
             return cast("list[dict[bytes, bytes]]", await pipe.execute())
 
     async def exchange(
@@ -279,17 +285,19 @@ class Ledger:
     async def _ask(self, call: Callable[[], Awaitable[T]]) -> T:
         if self._is_silent:
             self._is_behind = True
-            raise LedgerUnavailable("Redis did not answer in time, and has not since")
+            raise LedgerUnavailable("Redis did not respond, and has not since")
         try:
             answer = await call()
         except UNREACHABLE as error:
             self._is_behind = True
-            self._is_silent = isinstance(error, _SILENT)
+            is_silent = isinstance(error, _SILENT)
             # A full Redis rejects writes for a long time, but still responds to reads. Do not wait for it.
-            is_away = isinstance(error, _AWAY) and not self._is_silent
+            is_away = self._fails_over if is_silent else isinstance(error, _AWAY)
+            self._is_silent = is_silent or (is_away and self._fails_over)
             self._away_since = (self._away_since or monotonic()) if is_away else None
             raise LedgerUnavailable(redis_reason(error)) from error
-        self._away_since = None
+        if not self._is_silent:  # another node of a cluster may have failed meanwhile
+            self._away_since = None
         return answer
 
     async def _apply(self, changes: list[Sequence[Step]]) -> Sequence[Sequence[bytes]]:
@@ -310,6 +318,8 @@ class Ledger:
             raise
         self._is_behind = self._is_behind or calls <= self._calls
         self._calls = calls
+        if isinstance(self._redis, Cluster) and self._redis.new_servers != self._new_servers:
+            self._is_behind, self._new_servers = True, self._redis.new_servers
         return answers
 
     async def _restore(self) -> None:
@@ -344,6 +354,8 @@ class Ledger:
     async def renew_lease(self) -> None:
         """Renew the lease of this process, and write entries again that Redis lacks."""
         with suppress(*UNREACHABLE):
+            if isinstance(self._redis, Cluster):  # the lease only shows the state of one node
+                await self.ping()
             await self._steps.submit([])
             self._is_silent, self._away_since = False, None
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
@@ -372,10 +384,11 @@ class Ledger:
 
 
 @asynccontextmanager
-async def open_ledger(redis: Redis, *, patience: float = REDIS_TIMEOUT) -> AsyncIterator[Ledger]:
+async def open_ledger(redis: Redis, *, patience: float | None = None) -> AsyncIterator[Ledger]:
     """A ledger whose lease is renewed for as long as the block runs.
 
-    If Redis cannot be reached, a send waits for at most `patience` seconds.
+    If Redis cannot be reached, a send waits for at most `patience` seconds; by default, as long as a
+    restart or a failover takes.
     """
     async with own_connection(redis) as steps_redis:
         ledger = Ledger(redis, steps_redis=steps_redis, patience=patience)

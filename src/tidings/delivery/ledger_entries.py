@@ -99,4 +99,4 @@ def response_in(answer: bytes) -> ClaimResponse:
     if answer.startswith(b"abandoned "):
         name = answer.removeprefix(b"abandoned ").decode()
         return Abandoned(name.removesuffix(_IN_BATCH), name.endswith(_IN_BATCH))
-    return Claim.__members__.get(answer.decode().upper(), Claim.GRANTED)
+    return Claim.__members__.get(answer.partition(b" ")[0].decode().upper(), Claim.GRANTED)

@@ -1,12 +1,13 @@
 """The script with which workers change the delivery ledger. Redis runs one call at a time."""
 
-from collections.abc import Sequence
-from typing import Final, Literal
+from collections.abc import Collection, Sequence
+from typing import Any, Final, Literal
 
 import msgspec
 from redis.asyncio import Redis
 
-from tidings.contracts.ledger import CANCELLED, LEASES, REPLACED, STOPPED
+from tidings.contracts.ledger import CANCELLED, LEASES, LEDGER_TAG, REPLACED, STOPPED
+from tidings.kit.redis_slots import ListScript, tagged
 
 LEASE_SECONDS = 6
 KEPT_SECONDS = 24 * 3600
@@ -14,15 +15,18 @@ KEPT_SECONDS = 24 * 3600
 # One call contains the steps of all current messages: a call for each would cost the worker more than 100 us.
 # Each command, table and function costs Redis time in each call, and so does a number that it must format.
 _APPLY = """
-local kept, leases, cancelled, replaced, stopped, lasts = @CONSTANTS@
-local call, sub, owner = redis.call, string.sub, ARGV[1]
+local kept, cancelled, replaced, stopped, lasts = @CONSTANTS@
+local call, sub, owner, dead = redis.call, string.sub, ARGV[1], ARGV[2]
 local mine = 'sending ' .. owner .. ' '
-local answers = {0}
+local answers = {}
 for index = 1, #KEYS do
-  local key, verb, target, text = KEYS[index], ARGV[3 * index - 1], ARGV[3 * index], ARGV[3 * index + 1]
+  local key, verb, target, text = KEYS[index], ARGV[3 * index], ARGV[3 * index + 1], ARGV[3 * index + 2]
   local entry, answer
   if verb == 'finish' then
     if call('HSET', key, target, text) == 1 then call('EXPIRE', key, kept) end
+  elseif verb == 'renew' then
+    answer = call('INCR', key)
+    call('EXPIRE', key, lasts)
   elseif verb == 'record' then entry = text
   elseif verb == 'bar' then
     if call('HLEN', key) == call('HEXISTS', key, target) then entry = text else answer = 'busy' end
@@ -35,7 +39,8 @@ for index = 1, #KEYS do
     elseif found[2] then answer = 'cancelled'
     elseif found[3] then answer = 'replaced'
     elseif found[4] then answer = 'stopped'
-    elseif before and before ~= owner and call('EXISTS', leases .. before) == 1 then answer = 'busy'
+    elseif before and before ~= owner and not string.find(dead, before, 1, true) then
+      answer = 'busy ' .. before
     else
       entry = mine .. text
       if before then answer = before == owner and 'kept' or 'abandoned ' .. doubted
@@ -56,13 +61,8 @@ for index = 1, #KEYS do
     call('HSET', key, target, entry)
     call('EXPIRE', key, kept)
   end
-  if answer then
-    answers[#answers + 1] = index - 1
-    answers[#answers + 1] = answer
-  end
+  answers[index] = answer or ''
 end
-answers[1] = call('INCR', leases .. owner)
-call('EXPIRE', leases .. owner, lasts)
 return answers
 """
 
@@ -86,10 +86,9 @@ class LedgerScript:
 
     def __init__(self, redis: Redis, owner: str) -> None:
         self._owner: Final = owner
-        constants = (
-            f"'{KEPT_SECONDS}', '{LEASES}', '{CANCELLED}', '{REPLACED}', '{STOPPED}', '{LEASE_SECONDS}'"
-        )
-        self._script = redis.register_script(_APPLY.replace("@CONSTANTS@", constants))
+        self._redis = redis
+        constants = f"'{KEPT_SECONDS}', '{CANCELLED}', '{REPLACED}', '{STOPPED}', '{LEASE_SECONDS}'"
+        self._script = ListScript(redis, _APPLY.replace("@CONSTANTS@", constants))
 
     async def __call__(self, steps: Sequence[Step]) -> tuple[list[bytes], int]:
         """Apply the steps in their order.
@@ -97,13 +96,22 @@ class LedgerScript:
         Returns the response to each step, and the number of calls that Redis remembers. The response is
         empty, unless a claim has met an earlier entry or a cancel.
         """
-        keys, arguments = [], [self._owner]
-        for step in steps:
-            keys.append(step.key)
-            arguments += step.verb, step.target, step.text
-        calls, *found = await self._script(keys, arguments)
-        answers = [b""] * len(keys)
-        while found:
-            answer, index = found.pop(), found.pop()
-            answers[index] = answer
+        *answers, calls = await self._run(steps)
+        # In a cluster, the script cannot see other leases, so it only names the owner of a claim.
+        if held := {index: one[5:].decode() for index, one in enumerate(answers) if one[:5] == b"busy "}:
+            leases = await self._redis.mget([LEASES + owner for owner in held.values()])
+            if again := [index for index, lease in zip(held, leases, strict=True) if lease is None]:
+                dead = {held[index] for index in again}
+                *found, _ = await self._run([steps[index] for index in again], dead)
+                for index, answer in zip(again, found, strict=True):
+                    answers[index] = answer
         return answers, calls
+
+    async def _run(self, steps: Sequence[Step], dead: Collection[str] = ()) -> list[Any]:
+        keys, own = [], list[str]()
+        for step in steps:
+            keys.append(tagged(self._redis, step.key, LEDGER_TAG))
+            own += step.verb, step.target, step.text
+        keys.append(LEASES + self._owner)
+        own += "renew", "", ""
+        return await self._script(keys, [self._owner, " ".join(dead)], own)

@@ -1,23 +1,36 @@
 """Redis or Valkey as a cache. Services are slower without it, but never wrong."""
 
 import asyncio
-import re
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 from typing import Any, cast
+from urllib.parse import unquote, urlsplit
 
 import hiredis
 import structlog
 from prometheus_client import Counter
-from redis.asyncio import BlockingConnectionPool, Connection, ConnectionPool, Redis
+from redis.asyncio import BlockingConnectionPool, Connection, ConnectionPool, Redis, SSLConnection
+from redis.asyncio.connection import parse_url
 from redis.driver_info import DriverInfo
-from redis.exceptions import RedisError, ResponseError
+from redis.exceptions import RedisError
 from redis.exceptions import TimeoutError as RedisTimeoutError
 from redis.maint_notifications import MaintNotificationsConfig
 
-from tidings.kit.redis_servers import UNREACHABLE, OnceMoreAfterFailover, redis_reason, refuse_cluster
+from tidings.kit.background import background
+from tidings.kit.redis_cluster import Cluster
+from tidings.kit.redis_sentinel import Primary, PrimaryConnection, PrimaryTlsConnection
+from tidings.kit.redis_servers import (
+    UNREACHABLE,
+    Address,
+    OnceMoreAfterFailover,
+    on_new_server,
+    redis_reason,
+    refuse_other_modes,
+)
+from tidings.kit.redis_slots import tagged
+from tidings.kit.settings import SettingsError
 
 CACHE_ERRORS = Counter(
     "tidings_cache_errors_total",
@@ -59,7 +72,7 @@ class Cache:
 
     def __init__(self, redis: Redis, prefix: str) -> None:
         self._redis = redis
-        self._prefix = prefix
+        self._prefix = tagged(redis, prefix)
 
     async def get_many(self, keys: Sequence[str]) -> list[bytes | None]:
         """The values in the order of `keys`; None for missing ones."""
@@ -99,18 +112,21 @@ class Cache:
 async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = None) -> AsyncIterator[Redis]:
     """A client with short time limits: a call fails after so many `seconds`.
 
-    The URL can set others, in seconds: `timeout` to wait for a free connection, `socket_connect_timeout` to
-    connect, and `socket_timeout` for a response. In a burst of more than 50 calls, some wait for a
+    The URL names one server, the Sentinels (`redis+sentinel://`), or nodes of a cluster (`redis+cluster://`).
+    It can set other limits, in seconds: `timeout` to wait for a free connection, `socket_connect_timeout`
+    to connect, and `socket_timeout` for a response. In a burst of more than 50 calls, some wait for a
     connection. This is not an outage.
 
     A connection to a new server first deletes the key `deleting`, and fails if it cannot. So the client never
     reads a value of that key from before a restart or a failover.
 
     Raises:
-        SettingsError: the server belongs to a Redis Cluster.
+        SettingsError: the URL cannot be read, or does not fit its server.
     """
-    pool: BlockingConnectionPool = BlockingConnectionPool.from_url(
-        url,
+    kind, servers, name, options = _read_url(url)
+    sentinel_login = {part: options.pop(f"sentinel_{part}", None) for part in ("username", "password")}
+    pool = partial(
+        BlockingConnectionPool,
         max_connections=50,
         timeout=seconds,
         socket_timeout=seconds,
@@ -119,27 +135,63 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
         driver_info=_DRIVER,
         # With these notifications, the pool would hand out connections that the server has closed.
         maint_notifications_config=MaintNotificationsConfig(enabled=False),
-        redis_connect_func=partial(_connect_and_delete, deleting, []) if deleting else None,
     )
-    redis: Redis = Redis.from_pool(pool)
-    try:
-        await refuse_cluster(redis, seconds=seconds)
+    pool = partial(pool, **options)
+    connect = on_new_server(partial(_delete, deleting)) if deleting else None
+    async with AsyncExitStack() as stack:
+
+        def closed_later(client: Redis) -> Redis:
+            stack.push_async_callback(_close, client)
+            return client
+
+        if kind == "cluster":
+            yield closed_later(Cluster(servers, pool, deleting))
+            return
+        if kind == "sentinel":
+            pools = [pool(host=host, port=port, db=0, **sentinel_login) for host, port in servers]
+            primary = Primary(name, [closed_later(Redis.from_pool(one)) for one in pools])
+            await stack.enter_async_context(background(primary.follow()))
+            has_tls = options.get("connection_class") is SSLConnection
+            pool = partial(
+                pool, primary=primary, connection_class=PrimaryTlsConnection if has_tls else PrimaryConnection
+            )
+        redis = closed_later(Redis.from_pool(pool(redis_connect_func=connect)))
+        await refuse_other_modes(redis, seconds=seconds)
         yield redis
-    finally:
-        with suppress(*UNREACHABLE):  # a slow server may not confirm the end of a TLS connection in time
-            await redis.aclose()
 
 
-async def _connect_and_delete(key: str, last_server: list[bytes], connection: Connection) -> None:
-    await connection.on_connect()
-    server = []
-    with suppress(ResponseError):  # a server that does not identify itself always counts as new
-        await connection.send_command("INFO")
-        server = re.findall(rb"\n(?:run_id|role|master_replid):(\w+)", await connection.read_response())
-    if len(server) < 3 or server != last_server:  # noqa: PLR2004 - the three fields
-        await connection.send_command("DEL", key)
-        await connection.read_response()
-        last_server[:] = server
+def fails_over(redis: Redis) -> bool:
+    """Whether a replica is known to take over if a server fails."""
+    return isinstance(redis, Cluster) or "primary" in redis.connection_pool.connection_kwargs
+
+
+def _read_url(url: str) -> tuple[str, list[Address], str, dict[str, Any]]:
+    """The word after `+` in the scheme, the servers, the primary's name, and the options of connections."""
+    scheme, _, kind = url.partition("://")[0].partition("+")
+    if not kind:
+        return "", [], "", dict(parse_url(url))
+    with suppress(ValueError):  # its text may quote a part of the password
+        parts = urlsplit(url)
+        login, _, hosts = parts.netloc.rpartition("@")
+        name, _, database = parts.path[1:].partition("/") if kind == "sentinel" else ("", "", parts.path[1:])
+        port = 26379 if kind == "sentinel" else 6379
+        named = [urlsplit(f"//{host}") for host in hosts.split(",")]
+        servers = [(one.hostname, one.port or port) for one in named if one.hostname]
+        options = dict(parse_url(f"{scheme}://{login}@/{database}?{parts.query}"))
+        if servers and (name if kind == "sentinel" else not options.get("db")):
+            return kind, servers, unquote(name), options
+    path = "/name, with the name of the primary" if kind == "sentinel" else ", without a database"
+    raise SettingsError(f"TIDINGS_CACHE_URL must have the form {scheme}+{kind}://host:port,host:port{path}")
+
+
+async def _close(redis: Redis) -> None:
+    with suppress(*UNREACHABLE):  # a slow server may not confirm the end of a TLS connection in time
+        await redis.aclose()
+
+
+async def _delete(key: str, connection: Connection) -> None:
+    await connection.send_command("DEL", key)
+    await connection.read_response()
 
 
 class _OwnConnection(Redis):
@@ -188,6 +240,9 @@ async def own_connection(redis: Redis) -> AsyncIterator[Redis]:
     Taking a connection from the pool for each call needs about as much of the processor as the call. The
     first call after the server closed the connection fails, and so does every call after the block.
     """
+    if isinstance(redis, Cluster):  # it has one connection to each node
+        yield redis
+        return
     own = _OwnConnection(redis.connection_pool)
     try:
         yield own

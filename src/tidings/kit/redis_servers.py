@@ -1,18 +1,28 @@
-"""Supports Redis servers that fail over behind their address, rejects clusters, and explains errors."""
+"""Supports Redis servers that fail over behind their address, recognises servers, and explains errors."""
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import Any, TypeVar
 
-from redis.asyncio import Redis
+from redis.asyncio import Connection, Redis
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
-from redis.exceptions import MasterDownError, NoScriptError, ReadOnlyError, RedisError, ResponseError
+from redis.exceptions import (
+    MasterDownError,
+    NoScriptError,
+    ReadOnlyError,
+    RedisError,
+    ResponseError,
+    TryAgainError,
+)
 
 from tidings.kit.failures import CallKind
 from tidings.kit.settings import SettingsError
 
 T = TypeVar("T")
+Address = tuple[str, int]
 
 UNREACHABLE = (RedisError, OSError, TimeoutError)
 """The errors of a call to Redis that has failed."""
@@ -20,15 +30,14 @@ REDIS_CALLS = CallKind(
     "cache",
     "redis calls",
     "Redis rejects calls, so notifications may be sent twice, and limits may not count",
-    "Give Redis free memory and disk space. TIDINGS_CACHE_URL must lead to a primary without shards, with a "
-    "user that can run scripts",
+    "Give Redis free memory and disk space. TIDINGS_CACHE_URL must lead to a primary, or begin with "
+    "redis+sentinel:// for Sentinel or redis+cluster:// for shards. Its user must be able to run scripts",
 )
-
-
-async def check_writes(redis: Redis) -> None:
-    """Raise unless Redis does what services need: it runs a script that writes keys of different slots."""
-    script = "for _, key in ipairs(KEYS) do redis.call('set', key, '1', 'ex', '1') end"
-    await redis.eval(script, 2, "check:first", "check:second")
+_OTHER_MODES = {
+    b"cluster": "a node of a Redis Cluster. Write it as redis+cluster://host:6379,host:6379",
+    b"sentinel": "a Sentinel, which stores no data. Write it as redis+sentinel://host:26379,host:26379/name, "
+    "with the name of the primary",
+}
 
 
 def redis_reason(error: Exception) -> str:
@@ -69,19 +78,41 @@ class OnceMoreAfterFailover(Retry):
         try:
             return await super().call_with_retry(do, fail, is_retryable, with_failure_count)
         except ResponseError as error:
-            if not isinstance(error, NoScriptError):  # the library then loads the script
-                REDIS_CALLS.failed(redis_reason(error), outage=_is_of_a_replica(error))
+            count_rejection(error)
             if not _is_of_a_replica(error):
                 raise
             await (fail(error, 1) if with_failure_count else fail(error))
         return await super().call_with_retry(do, fail, is_retryable, with_failure_count)
 
 
-async def refuse_cluster(redis: Redis, *, seconds: float) -> None:
-    """Return unless the server belongs to a cluster. Without a response, this is unknown, and it returns.
+def count_rejection(error: ResponseError) -> None:
+    """Count a rejected command for the doctor, unless the client only has to load a script or try again."""
+    if not isinstance(error, NoScriptError | TryAgainError):
+        REDIS_CALLS.failed(redis_reason(error), outage=_is_of_a_replica(error))
+
+
+def on_new_server(act: Callable[[Connection], Awaitable[None]]) -> Callable[[Connection], Awaitable[None]]:
+    """The `redis_connect_func` of a pool. It calls `act` unless it meets the same primary as before."""
+    last_server: list[bytes] = []
+
+    async def connect(connection: Connection) -> None:
+        await connection.on_connect()
+        server = []
+        with suppress(ResponseError):  # a server that does not identify itself always counts as new
+            await connection.send_command("INFO")
+            server = re.findall(rb"\n(?:run_id|role|master_replid):(\w+)", await connection.read_response())
+        if len(server) < 3 or server != last_server:  # noqa: PLR2004 - the three fields
+            await act(connection)
+            last_server[:] = server
+
+    return connect
+
+
+async def refuse_other_modes(redis: Redis, *, seconds: float) -> None:
+    """Return if the server is an ordinary one. Without a response, this is unknown, and it returns.
 
     Raises:
-        SettingsError: it is a cluster. Our scripts use keys of several slots, which a cluster rejects.
+        SettingsError: it is a Sentinel or a node of a cluster, which need another kind of URL.
     """
     try:
         async with asyncio.timeout(seconds):
@@ -89,12 +120,8 @@ async def refuse_cluster(redis: Redis, *, seconds: float) -> None:
     except UNREACHABLE:
         return
     fields = hello if isinstance(hello, dict) else dict(zip(hello[::2], hello[1::2], strict=False))
-    if fields.get(b"mode") == b"cluster":
-        raise SettingsError(
-            "TIDINGS_CACHE_URL leads to a Redis Cluster, which refuses calls about keys of several slots. "
-            "Name a single server, or one that fails over behind one address (`cluster mode disabled`, as "
-            "managed services call it)"
-        )
+    if other := _OTHER_MODES.get(fields.get(b"mode", b"")):
+        raise SettingsError(f"TIDINGS_CACHE_URL leads to {other}")
 
 
 def _is_of_a_replica(error: ResponseError) -> bool:

@@ -207,11 +207,12 @@ BrokerUrl = Annotated[
         extra=SHARED,
     ),
 ]
-CACHE_SCHEME = r"^(rediss?|unix)://"
+CACHE_SCHEME = r"^(rediss?(\+sentinel|\+cluster)?|unix)://"
 CacheUrl = Annotated[
     str,
     about(
-        "Redis or Valkey; with `?timeout=2&socket_timeout=2`, responses may take longer than half a second",
+        "Redis or Valkey, also as `redis+sentinel://` or `redis+cluster://`; "
+        "with `?timeout=2&socket_timeout=2`, responses may take longer than half a second",
         "redis://cache:6379/0",
         pattern=CACHE_SCHEME,
         extra=SHARED,

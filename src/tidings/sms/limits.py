@@ -27,6 +27,7 @@ from tidings.delivery.outcome import Retry, Suppressed
 from tidings.kit.phone_numbers import country_of
 from tidings.kit.redis_outages import unless_redis_fails
 from tidings.kit.redis_servers import UNREACHABLE, redis_reason
+from tidings.kit.redis_slots import tagged
 from tidings.sms.composed_sms import OutboundSms
 
 HOUR: Final = 3600
@@ -42,7 +43,6 @@ BLOCK_DIGITS: Final = 3
 """Numbers are neighbours if they differ only in this many of their last digits."""
 MOST_NAMED: Final = 5
 MANY_NEIGHBOURS: Final = 10
-_OTHER_COUNTRIES: Final = "sms-limits:other-countries"
 
 NEIGHBOURS = Counter(
     "tidings_sms_neighbours_total",
@@ -113,6 +113,8 @@ class SmsGuard:
 
     def __post_init__(self) -> None:
         self._script = self.redis.register_script(_ADMIT)
+        self._prefix = tagged(self.redis, "sms-limits")  # one slot, because all numbers share a limit
+        self._other_countries = f"{self._prefix}:other-countries"
         self._sent: deque[tuple[float, UUID, str]] = deque()
 
     async def refusal(
@@ -140,7 +142,7 @@ class SmsGuard:
         watched = priority is not Priority.BULK
         try:
             answer = await self._script(
-                keys=[*_counts_of(phone), f"sms-limits:block:{_digest(phone[:-BLOCK_DIGITS])}"],
+                keys=[*self._counts_of(phone), f"{self._prefix}:block:{_digest(phone[:-BLOCK_DIGITS])}"],
                 args=[
                     at.timestamp(),
                     str(message.notification_id),
@@ -172,7 +174,7 @@ class SmsGuard:
             share_of(self.limits.other_countries_per_day, wanted.priority),
         )
         try:
-            used = await self.redis.zcount(_OTHER_COUNTRIES, f"({wanted.at.timestamp() - DAY}", "+inf")
+            used = await self.redis.zcount(self._other_countries, f"({wanted.at.timestamp() - DAY}", "+inf")
         except UNREACHABLE:
             used = 0
         left = max(0, share - used)
@@ -199,9 +201,13 @@ class SmsGuard:
         self._sent = deque(one for one in self._sent if one[1] != notification_id)
         with unless_redis_fails("sms_limits_unchecked"):
             async with self.redis.pipeline(transaction=False) as pipe:
-                for key in _counts_of(outbound.target):
+                for key in self._counts_of(outbound.target):
                     pipe.zrem(key, str(notification_id))
                 await pipe.execute()
+
+    def _counts_of(self, phone: str) -> tuple[str, str]:
+        """The keys of the messages to this number, and of those to all countries that are not listed."""
+        return f"{self._prefix}:number:{_digest(phone)}", self._other_countries
 
     def _without_redis(
         self, outbound: OutboundSms, at: float, *, is_listed: bool, counts: bool
@@ -258,11 +264,6 @@ def _not_allowed(country: str | None) -> Suppressed:
 def _remedy(country: str | None) -> str:
     listing = f"To allow it, add {country} to TIDINGS_SMS_COUNTRIES, or" if country else "To allow it,"
     return f"{listing} raise TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY"
-
-
-def _counts_of(phone: str) -> tuple[str, str]:
-    """The keys of the messages to this number, and of those to all countries that are not listed."""
-    return f"sms-limits:number:{_digest(phone)}", _OTHER_COUNTRIES
 
 
 def _digest(phone: str) -> str:

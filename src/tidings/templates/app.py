@@ -18,7 +18,7 @@ from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Jobs
-from tidings.kit.redis_servers import check_writes
+from tidings.kit.redis_slots import check_writes
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.comparison import Comparison
 from tidings.templates.catalogue.leases import NewestLeases

@@ -21,7 +21,7 @@ from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Job, Jobs
-from tidings.kit.redis_servers import check_writes
+from tidings.kit.redis_slots import check_writes
 from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.slices import AudienceSlices
 from tidings.users.audiences.store import AudienceStore, empty_deleted_lists

@@ -85,7 +85,7 @@ async def test_sharded_redis_is_reported():
             (error,) = await errors_of(redis)
     finally:
         node.stop()
-    assert ("same slot" in error.detail, "without shards" in error.remedy) == (True, True)
+    assert ("same slot" in error.detail, "redis+cluster://" in error.remedy) == (True, True)
 
 
 async def test_closed_idle_connection_is_not_reported(node):

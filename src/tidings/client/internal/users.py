@@ -27,7 +27,7 @@ from tidings.contracts.audiences import (
 )
 from tidings.contracts.base import Incoming, is_slug
 from tidings.contracts.followers import ParticipantQuery, Participants
-from tidings.contracts.kept_contacts import GENERATION, LEASE_SECONDS, contact_key, kept_contact
+from tidings.contracts.kept_contacts import CONTACT_TAG, GENERATION, LEASE_SECONDS, contact_key, kept_contact
 from tidings.contracts.senders import Sender
 from tidings.contracts.users import (
     AddressedContactQuery,
@@ -49,6 +49,7 @@ from tidings.contracts.users import (
 from tidings.kit.batching import Batcher
 from tidings.kit.breaker import CallBreaker
 from tidings.kit.redis_servers import UNREACHABLE, redis_reason
+from tidings.kit.redis_slots import tagged
 
 MAX_IDS = 500
 SOURCE_CHARACTERS = 500
@@ -365,7 +366,7 @@ class UsersClient:
         leased = self._generation if monotonic() < self._shared_until else None
         if self._redis is None or leased is None or not self._redis_breaker.admits():
             return {}
-        keys = {user_id: contact_key(user_id) for user_id in user_ids}
+        keys = {user_id: tagged(self._redis, contact_key(user_id), CONTACT_TAG) for user_id in user_ids}
         try:
             generation, *values = await self._redis.mget([GENERATION, *keys.values()])
         except UNREACHABLE as error:

@@ -12,10 +12,13 @@ from tidings.kit.diagnosis.clocks import compare_clock
 from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.ids import now
-from tidings.kit.redis_servers import REDIS_CALLS, UNREACHABLE, check_writes, redis_reason
+from tidings.kit.redis_servers import REDIS_CALLS, UNREACHABLE, redis_reason, refuse_other_modes
+from tidings.kit.redis_slots import check_writes, primaries
+from tidings.kit.settings import SettingsError
 
 PERMISSIONS = "ACL SETUSER tidings +info +config|get"
 _FULL = 0.9
+_SECONDS = 2.0
 _TWICE = "notifications may be sent twice"
 
 
@@ -29,9 +32,17 @@ def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
             try:
                 await check_writes(redis)
             except ResponseError as error:
+                if "unknown command" in str(error):  # a Sentinel, which was down when the service started
+                    await refuse_other_modes(redis, seconds=_SECONDS)
                 found.append(server.error(_unusable(error), REDIS_CALLS.remedy))
             found.append(await compare_redis_clock(redis))
-            info = await redis.info()
+            nodes = await primaries(redis)
+            for node in nodes:
+                info, options = await node.info(), node.connection_pool.connection_kwargs
+                at = f" at {options['host']}:{options['port']}" if len(nodes) > 1 else ""
+                found += _memory(info, at), await _persistence(node, info, at, production=production)
+        except SettingsError as error:
+            return [server.error(_unusable(error), "Correct TIDINGS_CACHE_URL, and restart all services")]
         except NoPermissionError as error:
             remedy = f"Add the permissions: `{PERMISSIONS}`"
             return [*found, server.unknown(f"The doctor may not read the settings: {error}", remedy)]
@@ -41,7 +52,7 @@ def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
                 "in TIDINGS_CACHE_URL"
             )
             return [*found, server.error(_unusable(error), remedy)]
-        return [*found, _memory(info), await _persistence(redis, info, production=production)]
+        return found
 
     return DiagnosticCheck(server, examine)
 
@@ -56,8 +67,8 @@ def _unusable(error: Exception) -> str:
     return f"It cannot be used ({redis_reason(error).rstrip('.')}): {_TWICE}, and limits do not count"
 
 
-def _memory(info: Mapping[str, Any]) -> Finding:
-    subject = Subject(Area.CACHE, "redis memory")
+def _memory(info: Mapping[str, Any], at: str) -> Finding:
+    subject = Subject(Area.CACHE, f"redis memory{at}")
     policy, most, used = (
         str(info.get("maxmemory_policy")),
         info.get("maxmemory", 0),
@@ -74,8 +85,8 @@ def _memory(info: Mapping[str, Any]) -> Finding:
     return subject.ok("It does not evict keys, and has free memory")
 
 
-async def _persistence(redis: Redis, info: Mapping[str, Any], *, production: bool) -> Finding:
-    subject = Subject(Area.CACHE, "redis persistence")
+async def _persistence(redis: Redis, info: Mapping[str, Any], at: str, *, production: bool) -> Finding:
+    subject = Subject(Area.CACHE, f"redis persistence{at}")
     failed = [
         name for name in ("aof_last_write_status", "rdb_last_bgsave_status") if info.get(name, "ok") != "ok"
     ]

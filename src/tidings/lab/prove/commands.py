@@ -106,7 +106,10 @@ INTERRUPTED = 130
     "[default: embedded PostgreSQL]",
 )
 @click.option(
-    "--cache", metavar="URL", help="Address of an empty database, redis://… [default: embedded Valkey]"
+    "--cache",
+    metavar="URL",
+    help="Address of an empty database, redis://…, or the word `sentinel` or `cluster` for several embedded "
+    "servers that fail over. [default: embedded Valkey]",
 )
 @click.option(
     "--lose",

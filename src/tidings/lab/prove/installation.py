@@ -5,7 +5,7 @@ import os
 import secrets
 import shutil
 import tempfile
-from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -28,6 +28,7 @@ from tidings.lab.prove.channels import LIMITS, PROVIDERS, SETTINGS
 from tidings.lab.prove.isolation import own_database, own_keys, own_queues
 from tidings.lab.prove.receiving import ReceivingServer
 from tidings.lab.prove.records import STALL_SECONDS, STALL_SECONDS_ELSEWHERE
+from tidings.lab.prove.valkeys import GROUPS
 
 SERVICES_AT_WORK = ("gateway", "users", "templates")
 """These run beside the services of the channels."""
@@ -107,7 +108,12 @@ async def own_installation(
     stopper = ShutdownSequence(stack.broken)
     async with AsyncExitStack() as to_end:
         to_end.callback(_leave, home, console, keep=keep)
-        plan = await _plan(home, state, urls, ports, to_end)
+        first = ports.http["gateway"] + _ENGINES
+        free = filter(is_free, range(first, first + BLOCK))
+        group = GROUPS[urls.cache](home, state.cache_password, free) if urls.cache in GROUPS else None
+        if urls.cache and not group:
+            await to_end.enter_async_context(own_keys(urls.cache))
+        plan = await _plan(home, state, replace(urls, cache=group.url) if group else urls, free, to_end)
         environment = service_environment(home, state, ports, plan.engines, _variables(home, servers))
         home.save_state(state)
         to_end.push_async_callback(_stop, stack, plan)
@@ -121,6 +127,9 @@ async def own_installation(
                 progress=progress,
                 services=(*SERVICES_AT_WORK, *map(str, channels)),
             )
+            if group:
+                with progress.step("valkey"):
+                    await stopper.unless_stopped(group.start(stack))
             await stopper.unless_stopped(startup.run(ports))
         yield OwnInstallation(
             stack,
@@ -136,16 +145,12 @@ async def own_installation(
 
 
 async def _plan(
-    home: Home, state: HomeState, urls: EngineUrls, ports: Ports, to_end: AsyncExitStack
+    home: Home, state: HomeState, urls: EngineUrls, free: Iterator[int], to_end: AsyncExitStack
 ) -> EnginePlan:
     """Plan the backing services: new ones, or a separate area on existing ones."""
-    first = ports.http["gateway"] + _ENGINES
-    free = filter(is_free, range(first, first + BLOCK))
     database = broker = rabbitmq = None
     if urls.database:
         database = await to_end.enter_async_context(own_database(urls.database, state.installation))
-    if urls.cache:
-        await to_end.enter_async_context(own_keys(urls.cache))
     if urls.broker is None and rabbitmq_is_installed():
         rabbitmq = RabbitMQ(
             home.root / "rabbitmq",

@@ -1,14 +1,12 @@
 """Isolates a proof on shared backing services: a new database, and queues and keys without any other user."""
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from urllib.parse import urlsplit, urlunsplit
 
 import aio_pika
 import asyncpg
 from aio_pika.exceptions import CONNECTION_EXCEPTIONS, ChannelNotFoundEntity
-from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.output import counted
@@ -16,6 +14,10 @@ from tidings.cli.setup.database import connected
 from tidings.cli.setup.roles import OWNERS, role_name, without_login
 from tidings.contracts.queues import topology
 from tidings.kit.broker.rabbitmq.topology import Layout
+from tidings.kit.cache import open_redis
+from tidings.kit.redis_servers import UNREACHABLE
+from tidings.kit.redis_slots import primaries
+from tidings.kit.settings import SettingsError
 
 CONNECT_TIMEOUT = 5.0
 KEYS_AT_ONCE = 1_000
@@ -104,10 +106,11 @@ async def own_keys(url: str) -> AsyncIterator[None]:
     Raises:
         CannotContinue: Redis is not responding, or the database contains keys, which may be in use.
     """
-    async with Redis.from_url(url, socket_timeout=CONNECT_TIMEOUT) as redis:
+    async with AsyncExitStack() as stack:
         try:
-            keys = await redis.dbsize()
-        except (RedisError, OSError) as error:
+            redis = await stack.enter_async_context(open_redis(url, seconds=CONNECT_TIMEOUT))
+            keys = sum([await node.dbsize() for node in await primaries(redis)])
+        except (SettingsError, *UNREACHABLE) as error:
             raise CannotContinue(f"Redis at {without_login(url)} cannot be used: {error}") from error
         if keys:
             raise CannotContinue(
@@ -117,7 +120,10 @@ async def own_keys(url: str) -> AsyncIterator[None]:
         try:
             yield
         finally:
-            found = [key async for key in redis.scan_iter(count=KEYS_AT_ONCE)]
-            ours = [key for key in found if key.decode(errors="replace").startswith(_OUR_KEYS)]
-            for start in range(0, len(ours), KEYS_AT_ONCE):
-                await redis.unlink(*ours[start : start + KEYS_AT_ONCE])
+            for node in await primaries(redis):
+                found = [key.decode(errors="replace") async for key in node.scan_iter(count=KEYS_AT_ONCE)]
+                async with redis.pipeline(transaction=False) as pipe:
+                    for key in found:
+                        if key.replace("{", "").replace("}", "").startswith(_OUR_KEYS):
+                            pipe.unlink(key)
+                    await pipe.execute()

@@ -3,6 +3,7 @@
 import asyncio
 import random
 from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass
 from time import monotonic, time
 
@@ -24,7 +25,8 @@ class Kill:
 class ProcessKiller:
     """Kills each of the `components` that many times, over that many `seconds`.
 
-    The kills are independent of each other, so a worker may die while the broker is down.
+    The kills are independent of each other, so a worker may die while the broker is down. Only the servers of
+    a replicated Valkey take turns, because a failover needs the others.
     """
 
     def __init__(
@@ -32,6 +34,7 @@ class ProcessKiller:
     ) -> None:
         self.kills: list[Kill] = []
         self._stack = stack
+        self._valkeys = asyncio.Lock()
         self._moments = {
             component: sorted(draw.uniform(0.05, 0.95) * seconds for _ in range(times))
             for component in components
@@ -56,9 +59,11 @@ class ProcessKiller:
 
     async def _kill(self, component: str, moments: Sequence[float], started: float) -> None:
         for moment in moments:
-            await asyncio.sleep(max(AT_WORK_SECONDS, started + moment - monotonic()))
-            pid = self._stack.kill(component)
-            kill = Kill(component, time())
-            self.kills.append(kill)
-            await self._stack.until_replaced(component, pid)
-            kill.seconds = time() - kill.at
+            await asyncio.sleep(started + moment - AT_WORK_SECONDS - monotonic())
+            async with self._valkeys if component.startswith("valkey") else nullcontext():
+                await asyncio.sleep(AT_WORK_SECONDS)
+                pid = self._stack.kill(component)
+                kill = Kill(component, time())
+                self.kills.append(kill)
+                await self._stack.until_replaced(component, pid)
+                kill.seconds = time() - kill.at

@@ -26,6 +26,8 @@ COMPONENTS = {
     "postgresql": "stores all accepted notifications",
     "rabbitmq": "connects the services with queues",
     "valkey": "prevents duplicates (Redis)",
+    **{f"valkey-{number}": "prevents duplicates, as a primary or a replica" for number in range(1, 7)},
+    **{f"sentinel-{number}": "chooses the primary" for number in range(1, 4)},
 }
 
 

@@ -173,7 +173,7 @@ def _why_forgotten(sent_at: float, worker: Channel, kills: Sequence[Kill]) -> st
     """The reason why no process could know of the first send, if it was lost with Valkey and its worker."""
     for valkey in kills:
         back = valkey.at + (valkey.seconds or 0.0) + RESTORED_SECONDS
-        is_lost = valkey.component == "valkey" and valkey.at - WRITTEN_SECONDS <= sent_at <= back
+        is_lost = valkey.component.startswith("valkey") and valkey.at - WRITTEN_SECONDS <= sent_at <= back
         if is_lost and any(kill.component == worker and sent_at <= kill.at <= back for kill in kills):
             return "Valkey and the worker were killed just after the send, before its record was safe"
     return None

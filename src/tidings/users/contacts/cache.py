@@ -8,12 +8,20 @@ from uuid import UUID
 import msgspec
 from redis.asyncio import Redis
 
-from tidings.contracts.kept_contacts import BARRED, GENERATION, compact, contact_key, kept_contact
+from tidings.contracts.kept_contacts import (
+    BARRED,
+    CONTACT_TAG,
+    GENERATION,
+    compact,
+    contact_key,
+    kept_contact,
+)
 from tidings.contracts.senders import Sender
 from tidings.contracts.users import Category, Contact
 from tidings.kit.cache import count_error
 from tidings.kit.database import Connection, Database
 from tidings.kit.redis_servers import UNREACHABLE
+from tidings.kit.redis_slots import ListScript, tagged
 from tidings.users.contacts.pause import CachePause
 from tidings.users.contacts.store import ContactStore
 
@@ -77,6 +85,7 @@ class ContactCache:
 
     def __init__(self, redis: Redis, database: Database) -> None:
         self._redis = redis
+        self._keep, self._bar = ListScript(redis, _KEEP), ListScript(redis, _BAR)
         self._pause = CachePause(database, seconds=CONTACT_SECONDS + BARRED_SECONDS)
         self._resting_until = 0.0
 
@@ -85,7 +94,7 @@ class ContactCache:
         if monotonic() < self._resting_until or await self._pause.applies():
             return {}, None
         try:
-            generation, *values = await self._redis.mget([GENERATION, *map(contact_key, user_ids)])
+            generation, *values = await self._redis.mget([GENERATION, *self._keys(user_ids)])
             if not isinstance(generation, bytes):
                 new = secrets.token_hex(8).encode()
                 return {}, new if await self._redis.set(GENERATION, new, nx=True) else None
@@ -100,7 +109,7 @@ class ContactCache:
         if contacts and generation:
             values = [generation + msgspec.msgpack.encode(compact(one)) for one in contacts.values()]
             try:
-                await self._redis.eval(_KEEP, len(values), *map(contact_key, contacts), BARRED, *values)
+                await self._keep(self._keys(contacts), [BARRED], values)
             except UNREACHABLE as error:
                 self._rest("keep", error)
 
@@ -108,10 +117,13 @@ class ContactCache:
         """Bar contacts that are about to change from the cache. Call this before `connection` commits."""
         try:
             if user_ids:
-                await self._redis.eval(_BAR, len(user_ids), *map(contact_key, user_ids), BARRED)
+                await self._bar(self._keys(user_ids), [BARRED])
         except UNREACHABLE as error:
             self._rest("forget", error)
             await self._pause.begin(connection)
+
+    def _keys(self, user_ids: Collection[UUID]) -> list[str]:
+        return [tagged(self._redis, contact_key(one), CONTACT_TAG) for one in user_ids]
 
     def _rest(self, call: str, error: Exception) -> None:
         self._resting_until = monotonic() + REST_SECONDS

@@ -12,6 +12,7 @@ from support.servers import PATIENCE
 from tidings.gateway.access.limits.counters import Charge, Counters, LimitVerdict
 from tidings.gateway.access.limits.rules import Limit
 from tidings.kit.cache import open_redis
+from tidings.kit.redis_slots import primaries
 
 TEN = Limit("notifications", 10, 3_600, "things")
 TWO = Limit("requests", 2, 3_600, "things")
@@ -22,8 +23,8 @@ _keys = (f"key{number}" for number in count())
 
 
 @pytest.fixture
-async def redis(valkey_url: str) -> AsyncIterator[Redis]:
-    async with open_redis(valkey_url) as redis:
+async def redis(any_valkey_url: str) -> AsyncIterator[Redis]:
+    async with open_redis(any_valkey_url) as redis:
         yield redis
 
 
@@ -102,6 +103,6 @@ async def test_old_counters_expire(counters: Counters, redis: Redis) -> None:
     await verdict(counters, Charge(SHORT, key, 1))
 
     async def gone() -> bool:
-        return not await redis.keys(f"*:{key}")
+        return not any([await node.keys(f"*:*{key}") for node in await primaries(redis)])
 
     await eventually(gone)

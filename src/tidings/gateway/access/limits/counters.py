@@ -12,7 +12,8 @@ from redis.asyncio import Redis
 from tidings.gateway.access.limits.rules import Limit
 from tidings.kit.batching import Batcher
 from tidings.kit.breaker import CallBreaker
-from tidings.kit.redis_servers import UNREACHABLE, check_writes, redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
+from tidings.kit.redis_slots import check_writes, tagged
 
 REST_SECONDS = 1.0
 """How long Redis is skipped after a timeout. It is also how often that is logged."""
@@ -68,6 +69,7 @@ class Counters:
     def __init__(self, redis: Redis, *, patience: float) -> None:
         self._redis = redis
         self._script = redis.register_script(_COUNT)
+        self._prefix = tagged(redis, PREFIX)  # one slot, because a request counts for all its limits or none
         self._patience = patience
         # Open after the first failure, so that requests that waited for a failed call do not wait for
         # another.
@@ -102,7 +104,7 @@ class Counters:
         asked = [_wire(charges, keys) for charges in batch]
         try:
             reply = await self._within_patience(
-                self._script(keys=[PREFIX + key for key in keys], args=[msgspec.json.encode(asked)])
+                self._script(keys=[self._prefix + key for key in keys], args=[msgspec.json.encode(asked)])
             )
         except UNREACHABLE as error:
             self._breaker.failed()

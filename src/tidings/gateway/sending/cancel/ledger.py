@@ -1,18 +1,18 @@
 """The gateway's side of the delivery ledger. It bars notifications that no worker has begun to send."""
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, nullcontext
 from typing import Final
 from uuid import UUID
 
 import structlog
 from redis.asyncio import Redis
-from redis.commands.core import AsyncScript
 
 from tidings.contracts.ledger import (
     CANCELLED,
     CANCELLED_SECONDS,
     LEASES,
+    LEDGER_TAG,
     REPLACED,
     STOPPED,
     WORKERS_HERE,
@@ -20,6 +20,7 @@ from tidings.contracts.ledger import (
 )
 from tidings.kit.cache import open_redis
 from tidings.kit.redis_servers import UNREACHABLE, redis_reason
+from tidings.kit.redis_slots import ListScript, tagged
 
 AT_ONCE: Final = 100
 """Number of notifications in one call, so that no call blocks Redis for long."""
@@ -28,8 +29,7 @@ log = structlog.get_logger(__name__)
 
 # Any other field in the hash is an address or device that a worker is sending to, or has sent to.
 _BAR = """
-local here, cancelled, kept = unpack(ARGV)
-if redis.call('EXISTS', here) == 0 then return {} end
+local cancelled, kept = unpack(ARGV)
 local answers = {}
 for index, key in ipairs(KEYS) do
   if redis.call('HLEN', key) > redis.call('HEXISTS', key, cancelled) then
@@ -45,14 +45,17 @@ return answers
 # The claim of a worker that has died is a send with an unknown outcome, too. The entry of a replaced digest
 # only looks like one: that digest was never sent, and its events would be lost if it failed.
 _STOP = f"""
-local _, stopped, kept, leases = unpack(ARGV)
+local stopped, kept, dead = unpack(ARGV)
 local answers = {{}}
 for index, key in ipairs(KEYS) do
   answers[index] = redis.call('EXISTS', key) - redis.call('HEXISTS', key, '{REPLACED}')
   for _, entry in ipairs(redis.call('HVALS', key)) do
     local owner = string.match(entry, '^sending (%S+)')
-    local is_abandoned = owner and redis.call('EXISTS', leases .. owner) == 0
-    if not is_abandoned and string.sub(entry, 1, 7) ~= 'unsure ' then answers[index] = 0 end
+    if not owner then
+      if string.sub(entry, 1, 7) ~= 'unsure ' then answers[index] = 0 end
+    elseif not string.find(dead, owner, 1, true) then
+      answers[index] = (type(answers[index]) == 'string' and answers[index] or '') .. ' ' .. owner
+    end
   end
   if answers[index] == 1 then
     redis.call('HSET', key, stopped, 'unsure 0 ' .. stopped)
@@ -67,8 +70,7 @@ class CancelLedger:
     """The delivery ledger, as gateways use it. Without Redis, it cannot decide anything."""
 
     def __init__(self, redis: Redis | None) -> None:
-        self._bar = None if redis is None else redis.register_script(_BAR)
-        self._stop = None if redis is None else redis.register_script(_STOP)
+        self._redis = redis
 
     async def bar(self, ids: Sequence[UUID]) -> dict[UUID, bool]:
         """Bar notifications from being sent, permanently. Repeating it is harmless.
@@ -76,32 +78,51 @@ class CancelLedger:
         Returns: for each id, True if it is barred, and False if a worker was first. Ids are missing if the
         ledger cannot tell, because Redis is not responding or no worker has ever used it.
         """
-        return await _decide(self._bar, CANCELLED, ids)
+        return await self._decide(_bar, ids)
 
     async def stop_retries(self, ids: Sequence[UUID]) -> list[UUID]:
         """Bar further attempts of notifications that wait after an unknown outcome; returns their ids.
 
         They may have arrived, so they are not cancelled. A worker ends them when their next attempt is due.
         """
-        decisions = await _decide(self._stop, STOPPED, ids)
+        decisions = await self._decide(_stop, ids)
         return [one for one in decisions if decisions[one]]
 
-
-async def _decide(script: AsyncScript | None, field: str, ids: Sequence[UUID]) -> dict[UUID, bool]:
-    decisions: dict[UUID, bool] = {}
-    if script is None:
+    async def _decide(
+        self, decide: Callable[[Redis, list[str]], Awaitable[Sequence[int]]], ids: Sequence[UUID]
+    ) -> dict[UUID, bool]:
+        decisions: dict[UUID, bool] = {}
+        if (redis := self._redis) is None:
+            return decisions
+        for start in range(0, len(ids), AT_ONCE):
+            some, why = ids[start : start + AT_ONCE], "No worker keeps its ledger in this Redis"
+            keys = [tagged(redis, ledger_key(one), LEDGER_TAG) for one in some]
+            try:
+                answers = await decide(redis, keys)
+            except UNREACHABLE as error:
+                answers, why = [], redis_reason(error)
+            if not answers:
+                log.warning("cancels_undecided", count=len(some), error=why)
+                break
+            decisions |= {one: answer == 1 for one, answer in zip(some, answers, strict=True)}
         return decisions
-    for start in range(0, len(ids), AT_ONCE):
-        some, why = ids[start : start + AT_ONCE], "No worker keeps its ledger in this Redis"
-        try:
-            answers = await script([*map(ledger_key, some)], [WORKERS_HERE, field, CANCELLED_SECONDS, LEASES])
-        except UNREACHABLE as error:
-            answers, why = [], redis_reason(error)
-        if not answers:
-            log.warning("cancels_undecided", count=len(some), error=why)
-            break
-        decisions |= {one: answer == 1 for one, answer in zip(some, answers, strict=True)}
-    return decisions
+
+
+async def _bar(redis: Redis, keys: list[str]) -> Sequence[int]:
+    if not await redis.exists(WORKERS_HERE):
+        return []
+    return await ListScript(redis, _BAR)(keys, [CANCELLED, CANCELLED_SECONDS])
+
+
+async def _stop(redis: Redis, keys: list[str]) -> Sequence[int]:
+    # In a cluster, the script cannot see leases. So it first names the owners, and then gets the dead ones.
+    script = ListScript(redis, _STOP)
+    answers = await script(keys, [STOPPED, CANCELLED_SECONDS, ""])
+    if owners := list({owner for one in answers if isinstance(one, bytes) for owner in one.decode().split()}):
+        leases = await redis.mget([LEASES + owner for owner in owners])
+        if dead := [owner for owner, lease in zip(owners, leases, strict=True) if lease is None]:
+            answers = await script(keys, [STOPPED, CANCELLED_SECONDS, " ".join(dead)])
+    return answers
 
 
 @asynccontextmanager

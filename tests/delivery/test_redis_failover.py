@@ -1,0 +1,168 @@
+"""Claims, cancels and limits while a replica takes over, and while a slot of a cluster moves."""
+
+import asyncio
+from contextlib import AsyncExitStack
+from uuid import UUID, uuid4
+
+import pytest
+
+from support.polling import eventually
+from support.valkeys import running_valkeys
+from tidings.contracts.codes import Channel, Verdict
+from tidings.contracts.ledger import LEDGER_TAG, ledger_key
+from tidings.contracts.users import FrequencyCap
+from tidings.delivery.frequency import FrequencyCaps
+from tidings.delivery.ledger import Change, Ledger, LedgerUnavailable, WantedClaim, open_ledger, place_of
+from tidings.delivery.ledger_entries import Abandoned, Claim
+from tidings.delivery.outcome import ProviderAccepted
+from tidings.gateway.sending.cancel.ledger import CancelLedger
+from tidings.kit.cache import open_redis
+from tidings.kit.ids import now
+from tidings.kit.redis_servers import UNREACHABLE
+from tidings.kit.redis_slots import tagged
+
+TAKEN = ProviderAccepted(provider="smtp", at=now())
+
+
+@pytest.fixture(params=["sentinel", "cluster"])
+async def servers(request):
+    """Servers that this test may kill."""
+    async with running_valkeys(request.param) as servers:
+        yield servers
+
+
+def created_together(count):
+    """Ids with the same time."""
+    time = uuid4().hex[:12]
+    return [UUID(time + uuid4().hex[12:]) for _ in range(count)]
+
+
+def key_of(redis, notification_id):
+    return tagged(redis, ledger_key(notification_id), LEDGER_TAG)
+
+
+async def test_ledger_during_a_failover(servers):
+    """Claims wait for the new primary, cancels still count, and entries that it lacks are written again."""
+    cancelled, sent, new = created_together(3)
+    async with open_redis(servers.url) as redis, open_ledger(redis, patience=600) as ledger:
+        gateway, primary = CancelLedger(redis), await servers.primary_of(key_of(redis, sent))
+        assert await gateway.bar([cancelled]) == {cancelled: True}
+        replica = await servers.stop_replication(primary)
+        await ledger.claim(sent, "email", "smtp")
+        await ledger.record(sent, "email", TAKEN)
+        await servers.kill(primary)
+        claims = asyncio.gather(*(ledger.claim(one, "email", "smtp") for one in (cancelled, new)))
+        assert await gateway.bar([sent]) == {}
+        await servers.promote(replica)
+        assert await claims == [Claim.CANCELLED, Claim.GRANTED]
+
+        async def is_restored():
+            return await ledger.history(sent) == {"email": TAKEN}
+
+        await eventually(is_restored)
+        assert await gateway.bar([sent]) == {sent: False}
+
+
+async def test_idle_worker_notices_a_planned_failover(servers):
+    """If the old primary keeps running, a worker still leaves it, and writes its entries to the new one."""
+    (sent,) = created_together(1)
+    async with open_redis(servers.url) as redis, open_ledger(redis) as ledger:
+        key = key_of(redis, sent)
+        replica = await servers.stop_replication(await servers.primary_of(key))
+        await ledger.record(sent, "email", TAKEN)
+        await servers.promote(replica)
+
+        async def is_restored():
+            return bool(await replica.exists(key))
+
+        await eventually(is_restored)
+
+
+async def test_claims_give_up_if_no_replica_takes_over(servers):
+    """After its patience, a claim reports the outage, so that first deliveries continue."""
+    (one,) = created_together(1)
+    async with open_redis(servers.url) as redis, open_ledger(redis, patience=0.2) as ledger:
+        await servers.kill(await servers.primary_of(key_of(redis, one)))
+        with pytest.raises(LedgerUnavailable):
+            await ledger.claim(one, "email", "smtp")
+
+
+async def test_script_without_a_response_is_not_repeated(cluster):
+    """A script that may have run fails for its caller, so that nothing is counted twice."""
+    key = uuid4().hex
+    node = await cluster.primary_of(key)
+    async with open_redis(cluster.url) as redis:
+        script = redis.register_script("return redis.call('INCR', KEYS[1])")
+        assert await script([key]) == 1
+        await node.client_pause(600_000, all=False)
+        try:
+            call = asyncio.ensure_future(script([key]))
+
+            async def is_closed():
+                waiting = [
+                    one for one in await node.client_list() if one["cmd"] == "evalsha" and "b" in one["flags"]
+                ]
+                return bool(waiting and await node.client_kill_filter(_id=waiting[0]["id"]))
+
+            await eventually(is_closed)
+        finally:
+            await node.client_unpause()
+        with pytest.raises(UNREACHABLE):
+            await call
+        assert await script([key]) == 2
+
+
+async def test_ledger_while_its_slot_moves(cluster):
+    """Entries count on both nodes of a slot that is half moved, for lists of claims and of cancels."""
+    ids = created_together(8)
+    sent, held, dead, cancelled, new, unwanted = ids[:2], ids[2], ids[3], ids[4:6], ids[6], ids[7]
+    async with AsyncExitStack() as stack:
+        redis = await stack.enter_async_context(open_redis(cluster.url))
+        first, second = [await stack.enter_async_context(open_ledger(redis)) for _ in range(2)]
+        gateway = CancelLedger(redis)
+        await first.exchange([Change(place_of(one, "email"), TAKEN) for one in sent])
+        await first.claim(held, "email", "smtp")
+        async with open_ledger(redis) as ended:
+            await ended.claim(dead, "email", "smtp")
+        await gateway.bar(cancelled)
+        async with cluster.moving(key_of(redis, new)) as move:
+            for one in (sent[0], held, cancelled[0]):
+                await move(key_of(redis, one))
+            assert list((await gateway.bar([*sent, held, unwanted])).values()) == [False, False, False, True]
+            claims = await second.exchange((), [WantedClaim(place_of(one, "email"), "smtp") for one in ids])
+            assert await first.history(sent[0]) == await first.history(sent[1]) == {"email": TAKEN}
+        barred = Claim.CANCELLED
+        assert claims == [TAKEN, TAKEN, Claim.BUSY, Abandoned("smtp"), barred, barred, Claim.GRANTED, barred]
+        assert await first.claim(new, "email", "smtp") is Claim.BUSY
+
+
+async def test_frequency_cap_waits_for_its_slot(cluster):
+    """A limit with several keys waits until their slot has moved, and keeps its count."""
+    user, cap = uuid4(), [FrequencyCap(most=1, per="day")]
+    async with open_redis(cluster.url.replace("socket_timeout=5.0", "socket_timeout=600")) as redis:
+        caps, source = FrequencyCaps(redis), await cluster.primary_of(str(user))
+        assert await caps.verdict(user, Channel.EMAIL, uuid4(), cap) is Verdict.PASSED
+        await source.config_resetstat()
+        async with cluster.moving(str(user)):
+            verdict = asyncio.create_task(caps.verdict(user, Channel.EMAIL, uuid4(), cap))
+
+            async def has_tried():
+                return "errorstat_TRYAGAIN" in await source.info("errorstats")
+
+            await eventually(has_tried)
+        assert await verdict is Verdict.STOPPED
+
+
+async def test_list_of_claims_needs_few_scripts(cluster):
+    """The claims of notifications that were created together share a script."""
+
+    async def scripts():
+        counts = [await one.info("commandstats") for one in cluster.nodes]
+        return sum(one.get("cmdstat_evalsha", {"calls": 0})["calls"] for one in counts)
+
+    async with open_redis(cluster.url) as redis:
+        ledger, before = Ledger(redis), await scripts()
+        await ledger.exchange(
+            (), [WantedClaim(place_of(one, "email"), "smtp") for one in created_together(90)]
+        )
+        assert await scripts() - before < 10
