@@ -146,14 +146,6 @@ async def test_key_of_an_email_is_stable(intake: Intake) -> None:
     assert sent["request_id"] == "<17@shop.example.com>/49aee3b03ae7b5320bd5222ab5619012"
 
 
-async def test_gateway_of_an_earlier_release(intake: Intake) -> None:
-    """During an upgrade, a gateway may know neither senders nor defaults of API keys."""
-    intake.remote.fixed[OWN_KEY] = problem(404, "no_such_path")
-    answers = problem(404, "no_such_path"), accepted()
-    await intake.talk(lambda smtp: smtp.send_message(new_email()), *answers)
-    assert intake.remote.asked[-1].body["defaults"]["category"] == "transactional"
-
-
 async def test_repeated_email_after_a_change_of_senders(intake: Intake) -> None:
     """Only recipients that the first attempt did not reach get the email. A reused key is still an error."""
     message = "The key was used for another request"

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Sequence
-from http import HTTPStatus
 
 import aiohttp
 import structlog
@@ -107,25 +106,16 @@ class Sending:
                 return answer.items
         return []
 
-    async def _own_key(self, key: str) -> ApiKey | None:
+    async def _own_key(self, key: str) -> ApiKey:
         """The API key with its options for emails over SMTP, which never change."""
         known = self._keys.get(key)
         if known is None:
-            try:
-                known = self._keys[key] = await self.api(key).api_keys.current()
-            except RemoteProblem as error:
-                if error.problem.status != HTTPStatus.NOT_FOUND:  # a gateway of an earlier release
-                    raise
+            known = self._keys[key] = await self.api(key).api_keys.current()
         return known
 
     async def _sender_of(self, email: ReadEmail, key: str) -> str | None:
         """The sender with the address in From that the key can use, if there is one."""
-        if email.sender is None:
-            return None
-        try:
+        if email.sender is not None:
             async for sender in self.api(key).senders.find(address=email.sender.address):
                 return sender.id
-        except RemoteProblem as error:
-            if error.problem.status != HTTPStatus.NOT_FOUND:  # a gateway of an earlier release
-                raise
         return None

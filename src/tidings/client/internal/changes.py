@@ -1,6 +1,6 @@
 """Client for the changes in the user service that callbacks announce."""
 
-from tidings.client.http import REPEATS, HttpClient, RemoteProblem
+from tidings.client.http import REPEATS, HttpClient
 from tidings.contracts.changes import AppliedChanges, Changes
 
 
@@ -8,13 +8,8 @@ class ChangeFeed(HttpClient):
     """Every method raises `RemoteUnavailable` if the user service is not responding."""
 
     async def pending(self) -> Changes:
-        """The changes that callbacks do not have yet. An earlier release of the service has none."""
-        try:
-            return await self._http.read(Changes, "/changes")
-        except RemoteProblem as problem:
-            if problem.code != "no_such_path":
-                raise
-            return Changes()
+        """The changes that callbacks do not have yet."""
+        return await self._http.read(Changes, "/changes")
 
     async def note_applied(self, changes: Changes) -> None:
         applied = AppliedChanges(

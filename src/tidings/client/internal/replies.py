@@ -1,6 +1,6 @@
 """Client for the replies that the user service keeps."""
 
-from tidings.client.http import REPEATS, HttpClient, RemoteProblem, RemoteUnavailable
+from tidings.client.http import REPEATS, HttpClient
 from tidings.contracts.replies import NewReply
 
 
@@ -9,9 +9,4 @@ class KeptReplies(HttpClient):
 
     async def add(self, reply: NewReply) -> None:
         """Store a reply. Storing it twice is not an error."""
-        try:
-            await self._http.call("POST", "/reply-changes/received", body=reply, attempts=REPEATS)
-        except RemoteProblem as problem:
-            if problem.code != "no_such_path":
-                raise
-            raise RemoteUnavailable("The user service does not know replies. Upgrade it") from problem
+        await self._http.call("POST", "/reply-changes/received", body=reply, attempts=REPEATS)

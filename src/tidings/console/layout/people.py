@@ -17,8 +17,6 @@ SEVERAL = 10
 """How many people with the same address are offered."""
 NOT_FOUND = {HTTPStatus.NOT_FOUND, HTTPStatus.GONE, HTTPStatus.UNPROCESSABLE_ENTITY}
 """Responses to an unknown id, an invalid address or an id that is too long."""
-UNKNOWN_ROUTE = {HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED}
-"""Responses of a service of the previous release, which only finds whole addresses and ids."""
 
 
 async def people_with(context: RequestContext, user_ids: Iterable[str]) -> dict[str, User]:
@@ -47,12 +45,6 @@ def _name(user: User) -> str | None:
 def is_id(text: str) -> bool:
     """Whether a text has the form of an id."""
     return uuid_of(text) is not None
-
-
-async def people_like(tidings: Tidings, text: str, *, limit: int) -> list[User]:
-    """The people whose name, address or phone number begins like this, or who have this external id."""
-    found = await or_none(tidings.users.search(text, limit=limit), only=UNKNOWN_ROUTE)
-    return await people_known_as(tidings, text) if found is None else found
 
 
 async def people_known_as(tidings: Tidings, text: str) -> list[User]:

@@ -12,7 +12,7 @@ from litestar.response import Redirect
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.broadcasts.words import OUTCOMES, shown, why
 from tidings.console.layout.pages import address_of, redirect
-from tidings.console.layout.people import NOT_FOUND, is_id, people_like
+from tidings.console.layout.people import NOT_FOUND, is_id
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, optional, or_none, submit
 from tidings.console.layout.words import MARKS, asked_for
@@ -56,7 +56,7 @@ async def find_people(context: SignedIn) -> Response[str]:
     text, locale = form.text("text").strip(), form.text("locale").strip()
     if not text:
         return await _listed(context, {"locale": locale})
-    users = await people_like(context.tidings, text[:MOST_CHARACTERS], limit=MOST_FOUND)
+    users = await context.tidings.users.search(text[:MOST_CHARACTERS], limit=MOST_FOUND)
     people = [one for one in users if not locale or (one.locale or "").casefold() == locale.casefold()]
     more = len(users) == MOST_FOUND
     return context.render(

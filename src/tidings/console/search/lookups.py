@@ -9,7 +9,6 @@ from typing import Final, Protocol, TypeVar
 from uuid import UUID
 
 from tidings.client.http import RemoteUnavailable
-from tidings.console.layout.people import people_like
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import OPTIONAL_SECONDS, or_none
 from tidings.contracts.dead_letters import DeadLetterDetail
@@ -141,7 +140,7 @@ async def _people(context: RequestContext, text: str) -> Sequence[User]:
     users, address = context.tidings.users, address_in(text)
     read, found = await asyncio.gather(
         _known(users.read(one) for one in ids_in(text)),
-        _known([people_like(context.tidings, address or text, limit=MOST)]),
+        _known([context.tidings.users.search(address or text, limit=MOST)]),
     )
     people = [*read, *(user for some in found for user in some)]
     exact = [one for one in people if text == one.external_id or _is_same(address, one.email)]

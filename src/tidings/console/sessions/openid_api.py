@@ -19,11 +19,10 @@ from tidings.console.layout.request_context import (
     is_secure,
     session_cookie,
 )
-from tidings.console.layout.submitting import Rejection, or_none, submit
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.sessions.api import own_path, seconds_of
-from tidings.console.sessions.provider import RETURN_PATH, PendingSignIn, ProviderTokens, SignInProvider
+from tidings.console.sessions.provider import RETURN_PATH, PendingSignIn, SignInProvider
 from tidings.console.settings import ConsoleSettings
-from tidings.contracts.sessions import IssuedSession
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.routes import Routes
 
@@ -77,7 +76,10 @@ async def finish(
         return _again(pages, "This sign-in was started in another browser or too long ago. Start again.")
     try:
         tokens = await provider.tokens(code, begun, _back_to(request, console))
-        issued = await submit(_session(contexts, tokens, begun.nonce_secret))
+        call = contexts.api("").sessions.start_with_openid(
+            tokens.id_token, nonce_secret=begun.nonce_secret, access_token=tokens.access_token
+        )
+        issued = await submit(call)
     except (Unavailable, RemoteUnavailable) as away:
         return _again(pages, f"{_why(away)}. Try again in a moment.", status=503)
     if isinstance(issued, Rejection):
@@ -87,16 +89,6 @@ async def finish(
     answer.set_cookie(session_cookie(issued.token, secure=secure, seconds=seconds_of(issued)))
     answer.set_cookie(begun_cookie(None, secure=secure))
     return answer
-
-
-async def _session(contexts: RequestContexts, tokens: ProviderTokens, nonce_secret: str) -> IssuedSession:
-    sessions = contexts.api("").sessions
-    call = sessions.start_with_openid(
-        tokens.id_token, nonce_secret=nonce_secret, access_token=tokens.access_token
-    )
-    issued = await or_none(call, only={"invalid_request"})
-    # A gateway of the previous release does not accept an access token.
-    return issued or await sessions.start_with_openid(tokens.id_token, nonce_secret=nonce_secret)
 
 
 def _back_to(request: AnyRequest, console: ConsoleSettings) -> str:

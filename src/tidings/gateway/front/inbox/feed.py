@@ -12,7 +12,6 @@ from typing import Final
 
 import msgspec
 
-from tidings.client.http import RemoteProblem
 from tidings.client.internal.inboxes import InboxesClient
 from tidings.contracts.inboxes import MOST_OWNERS, InboxOwner, InboxPart
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
@@ -136,11 +135,7 @@ class CountFeed:
         parts = [self._due.pop() for _ in range(min(MOST_OWNERS, len(self._due)))]
         try:
             found = await self._inboxes.counts(parts)
-        except Exception as error:
-            if isinstance(error, RemoteProblem):
-                # An earlier release rejects filters, which must not hold up the streams of others.
-                for stream in self._streams_of(part for part in parts if part.topic or part.category):
-                    stream.finish()
+        except Exception:
             self._mark_due(part.owner for part in parts)
             raise
         for part, counts in zip(parts, found, strict=True):

@@ -147,11 +147,10 @@ class AudienceCounter:
         try:
             return await self._users.audience_reach(audience_id, query)
         except RemoteProblem as refused:
-            older = replace(query, topic=None) if query.topic else replace(query, details=[])
-            if older == query or refused.problem.status != HTTPStatus.UNPROCESSABLE_ENTITY:
+            if not query.topic or refused.problem.status != HTTPStatus.UNPROCESSABLE_ENTITY:
                 raise
-        # User services of earlier releases do not know `topic`, and some not `details` either.
-        return await self._reach(audience_id, older)
+        # User services of the previous release do not know `topic`.
+        return await self._users.audience_reach(audience_id, replace(query, topic=None))
 
 
 def _added(total: dict[str, int], part: dict[str, int]) -> dict[str, int]:

@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from http import HTTPStatus
 from typing import Final
 from uuid import UUID
 
@@ -22,6 +21,7 @@ from tidings.rendering.secrets import may_be_secret
 SECRET_PERSON: Final = (
     "The schema of the template marks details in `person` as secret, which a broadcast cannot keep hidden"  # noqa: S105 - a message
 )
+_REMOVED: Final = frozenset({"unknown_category", "unknown_sender"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,13 +53,11 @@ class RunningChecks:
             found[key] = present if isinstance(present, dict) else {}
         return [found[one.notification_id].get(user_id) for one, user_id in wanted]
 
-    async def addresses(
-        self, message: DeliveryMessage, user_ids: Sequence[UUID]
-    ) -> dict[UUID, UUID] | Unfit | None:
+    async def addresses(self, message: DeliveryMessage, user_ids: Sequence[UUID]) -> dict[UUID, UUID] | Unfit:
         """The digest of the address of each user who can get the message now.
 
-        None if the user service belongs to a release that cannot say. The service also caches the contacts.
-        Otherwise, workers would request them a few at a time, which costs five times as much.
+        The user service also caches the contacts. Otherwise, workers would request them a few at a time,
+        which costs five times as much.
         """
         category = await self._category_of(message)
         if isinstance(category, Unfit):
@@ -75,10 +73,8 @@ class RunningChecks:
         try:
             found = await self._users.reachable(query)
         except (RemoteUnavailable, RemoteProblem) as error:
-            if not isinstance(error, RemoteProblem) or error.problem.status != HTTPStatus.NOT_FOUND:
+            if not isinstance(error, RemoteProblem) or error.code not in _REMOVED:
                 raise _not_responding(error) from error
-            if error.code not in {"unknown_category", "unknown_sender"}:
-                return None
             return Unfit(f"{error.problem.detail}. Add it and resume the broadcast, or stop the broadcast")
         return {user_id: digest_of(key) for user_id, key in found.address_keys.items()}
 

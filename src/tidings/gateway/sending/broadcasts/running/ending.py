@@ -4,7 +4,6 @@ Before that, each shared address whose holder's notification did not go there is
 """
 
 from collections.abc import Mapping
-from http import HTTPStatus
 from typing import Final, NamedTuple
 from uuid import UUID
 
@@ -90,14 +89,7 @@ class BroadcastEnding:
         await connection.execute(DUE_IN, broadcast_id, 0.0)
 
     async def _digests(self, addresses: set[str]) -> dict[str, UUID]:
-        """The digests of these addresses; none if the user service belongs to a release that cannot say."""
-        try:
-            query = AddressKeysQuery(addresses=list(addresses))
-            keys = await self._users.address_keys(query) if addresses else {}
-        except RemoteProblem as error:
-            if error.problem.status != HTTPStatus.NOT_FOUND:
-                raise
-            return {}
+        keys = await self._users.address_keys(AddressKeysQuery(addresses=[*addresses])) if addresses else {}
         return {address: digest_of(key) for address, key in keys.items()}
 
 

@@ -151,7 +151,7 @@ class BroadcastSender:
             del self._speeds[run]  # workers without work are not slow
         try:
             is_sending = user_ids or untried(counts) + held(counts)
-            present = await self.checks.addresses(common, user_ids) if is_sending else None
+            present = await self.checks.addresses(common, user_ids) if is_sending else {}
             people = await self._missing_people(connection, broadcast_id, common, user_ids)
         except Unavailable as error:
             log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=error.detail)
@@ -188,18 +188,18 @@ async def _create(
     broadcast: _DueBroadcast,
     user_ids: Sequence[UUID],
     *,
-    present: Mapping[UUID, UUID] | None,
+    present: Mapping[UUID, UUID],
     people: Mapping[str, Details],
 ) -> Sequence[NewRow]:
     """Create the notifications of these users.
 
-    `present` are their addresses, if those are known. `people` has the details that the list lacks.
+    `present` are their addresses. `people` has the details that the list lacks.
     """
     broadcast_id, rate = broadcast.id, broadcast.request.per_second
     due = await take_due(connection, broadcast_id, limit=len(user_ids), round_number=broadcast.round)
     if {one.user_id for one in due}.difference(user_ids):
         raise _OthersAreDue
-    if present is not None and broadcast.request.once_per != OncePer.PERSON:
+    if broadcast.request.once_per != OncePer.PERSON:
         due = await settle_addresses(connection, broadcast_id, due, present)
     common = msgspec.structs.replace(broadcast.message.of_broadcast(broadcast_id), accepted_at=now())
     rows = _rows(broadcast, common, due, people)
