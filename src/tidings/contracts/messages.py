@@ -210,8 +210,7 @@ class SubscriptionChange(msgspec.Struct, frozen=True, kw_only=True, omit_default
 class ReceiptReport(msgspec.Struct, frozen=True, kw_only=True):
     """Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
 
-    Receipts of the kind `accepted` are only in the list `accepted`. Earlier releases could not read them
-    among the others, and ignore this field.
+    Only earlier releases fill `accepted`, with the receipts of that kind.
     """
 
     schema: Literal[1, 2, 3] = 1

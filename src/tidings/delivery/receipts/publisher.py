@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
 from tidings.contracts.codes import Channel
-from tidings.contracts.messages import Receipt, ReceiptKind, ReceiptReport, SubscriptionChange
+from tidings.contracts.messages import Receipt, ReceiptReport, SubscriptionChange
 from tidings.contracts.queues import RECEIPTS_QUEUES
 from tidings.contracts.replies import NewReply
 from tidings.delivery.messages import new_message
@@ -26,15 +26,10 @@ def receipts_publisher(broker: Broker, channel: Channel) -> PublishEvents:
 
     async def publish(events: Sequence[WebhookEvent]) -> None:
         receipts = [event for event in events if isinstance(event, Receipt)]
-        accepted = [receipt for receipt in receipts if receipt.kind is ReceiptKind.ACCEPTED]
-        others = [receipt for receipt in receipts if receipt.kind is not ReceiptKind.ACCEPTED]
         changes = [event for event in events if isinstance(event, SubscriptionChange)]
-        reports = [ReceiptReport(receipts=chunk) for chunk in _chunks(others)]
-        reports += [ReceiptReport(receipts=[], accepted=chunk) for chunk in _chunks(accepted)]
-        # Processes of an earlier release would ignore these fields. With these schemas, they dead-letter the
-        # message.
-        reports += [ReceiptReport(schema=2, receipts=[], subscriptions=chunk) for chunk in _chunks(changes)]
         replies = [event for event in events if isinstance(event, NewReply)]
+        reports = [ReceiptReport(receipts=chunk) for chunk in _chunks(receipts)]
+        reports += [ReceiptReport(schema=2, receipts=[], subscriptions=chunk) for chunk in _chunks(changes)]
         reports += [ReceiptReport(schema=3, receipts=[], replies=chunk) for chunk in _chunks(replies)]
         if reports:
             await broker.publish(RECEIPTS_QUEUES[channel], [new_message(one) for one in reports])
