@@ -69,18 +69,13 @@ class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
             ge=0,
         ),
     ] = 250
-    bundle_notifications: (
-        Annotated[
-            bool,
-            about(
-                "whether several notifications may share one message of RabbitMQ, which saves "
-                "CPU under load; workers of earlier releases cannot read such messages; by "
-                "default `true`, or `false` if an earlier release created the database",
-                "true",
-            ),
-        ]
-        | None
-    ) = None
+    bundle_notifications: Annotated[
+        bool,
+        about(
+            "whether several notifications may share one message of RabbitMQ, which saves CPU under load",
+            "false",
+        ),
+    ] = True
     bootstrap_api_key: (
         Annotated[
             str,

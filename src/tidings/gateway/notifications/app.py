@@ -13,7 +13,7 @@ from tidings.gateway.notifications.callbacks.app import Callbacks, open_callback
 from tidings.gateway.notifications.callbacks.changes import ChangeFollower
 from tidings.gateway.notifications.callbacks.lease_store import NEXT_CALLBACK
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
-from tidings.gateway.notifications.dispatch.store import DispatchStore, are_bundled, next_dispatch
+from tidings.gateway.notifications.dispatch.store import DispatchStore, next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import AttachmentStore
@@ -35,9 +35,11 @@ class NotificationParts(Parts):
 async def open_notifications(connections: Connections) -> AsyncIterator[NotificationParts]:
     """Keep the connections to callback endpoints while the block runs."""
     settings, database, broker = connections.settings, connections.database, connections.broker
-    bundled = await are_bundled(settings.bundle_notifications, database)
     dispatcher = NotificationDispatcher(
-        DispatchStore(database), broker, bundled=bundled, window_size=settings.window_size
+        DispatchStore(database),
+        broker,
+        bundled=settings.bundle_notifications,
+        window_size=settings.window_size,
     )
     make_whole, delete_secrets = ShortRowStore(database).make_whole, SecretsStore(database).delete_due
     async with open_callbacks(settings, database) as callbacks:

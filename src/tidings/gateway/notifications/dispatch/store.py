@@ -14,7 +14,7 @@ from tidings.gateway.notifications.states import HELD, UNTOUCHED, mark_queued
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import DISPATCH_GRACE
-from tidings.kit.database import BACKGROUND_TIMEOUT, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.ids import now
 from tidings.kit.stores import SqlStore
 
@@ -118,13 +118,6 @@ class DispatchStore(SqlStore):
         """Delete expired idempotency keys and business keys; returns the most that one table had."""
         async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
             return max([len(await connection.fetch(statement, now(), limit)) for statement in _DROP_EXPIRED])
-
-
-async def are_bundled(chosen: bool | None, database: Database) -> bool:  # noqa: FBT001 - the setting itself
-    """The setting, or by default whether no earlier release, which cannot read bundles, used the database."""
-    if chosen is not None:
-        return chosen
-    return bool(await database.fetchval("select by_default from bundling"))
 
 
 def next_dispatch(priority: Priority) -> str:
