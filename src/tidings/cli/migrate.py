@@ -9,8 +9,6 @@ from tidings.cli.options import run_async
 from tidings.cli.output import exit_unless
 from tidings.cli.ports import STORING, set_up
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.gateway.notifications.storage.short_rows import ShortRowStore
-from tidings.kit.database import open_database
 from tidings.kit.indexes import build_beside
 from tidings.kit.migrations import Migrator
 from tidings.kit.output import steady_output
@@ -34,7 +32,7 @@ class MigrationSettings(LogSettings, frozen=True, kw_only=True):
 @click.option(
     "--prepare-rollback",
     is_flag=True,
-    help="Also rewrite the notifications that the previous release cannot read. Run this before you go back.",
+    help="Also say that the previous release can start again. It needs no rewritten data.",
 )
 @exit_on_wrong_settings()
 @run_async
@@ -62,8 +60,6 @@ async def migrate(*, services: tuple[str, ...], check: bool, prepare_rollback: b
             await migrator.run(partial(build_beside, schema=service, indexes=large))
         line = f"{service}: {'missing ' + ', '.join(lacking) if lacking else 'up to date'}"
         if prepare_rollback and service == "gateway":
-            async with open_database(direct or url, schema=service, package=package) as database:
-                await ShortRowStore(database).prepare_rollback()
-            line += ", and ready for the previous release for the next 24 hours"
+            line += ", and ready for the previous release"
         click.echo(line, file=steady_output())  # a job that has migrated does not fail for a full disk
     exit_unless(up_to_date)

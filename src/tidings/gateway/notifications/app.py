@@ -17,7 +17,6 @@ from tidings.gateway.notifications.dispatch.store import DispatchStore, next_dis
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import AttachmentStore
-from tidings.gateway.notifications.storage.short_rows import NEXT_TO_MAKE_WHOLE, ShortRowStore
 from tidings.gateway.notifications.store import NotificationStore
 from tidings.gateway.parts import Connections, Parts, QueueConsumer
 from tidings.kit.jobs import Job
@@ -41,7 +40,7 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
         bundled=settings.bundle_notifications,
         window_size=settings.window_size,
     )
-    make_whole, delete_secrets = ShortRowStore(database).make_whole, SecretsStore(database).delete_due
+    delete_secrets = SecretsStore(database).delete_due
     async with open_callbacks(settings, database) as callbacks:
         states = NotificationStates(database, callbacks.recorder)
         changes = ChangeFollower(database, callbacks.recorder, ChangeFeed(connections.services()["users"]))
@@ -55,7 +54,6 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
             jobs=[
                 *dispatching(dispatcher),
                 *_callback_jobs(callbacks, changes),
-                Job("whole_rows", make_whole, due=NEXT_TO_MAKE_WHOLE, waits="whole_rows_wait"),
                 Job("secrets", delete_secrets, due=NEXT_SECRET, retry=10, waits="secrets_wait"),
             ],
         )

@@ -2,14 +2,11 @@
 
 Read messages with `WHOLE_MESSAGE` and traces with `WHOLE_TRACE`, which work for all rows. Only `priority`,
 `sandbox`, `address` and `secrets` may be read directly from a `message`; a short row leaves out the last
-three if they are empty. Gateways of earlier releases cannot read short rows. While one may be running, none
-are written, and existing ones are made whole. The functions and triggers are in
-migrations/0044_short_rows.sql.
+three if they are empty. The functions and triggers are in migrations/0044_short_rows.sql.
 """
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from datetime import timedelta
 from typing import Any, Final
 from uuid import UUID
 
@@ -20,8 +17,7 @@ from tidings.contracts.codes import Step
 from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.kit.database import BACKGROUND_TIMEOUT, Connection
-from tidings.kit.stores import SqlStore
+from tidings.kit.database import Connection
 
 WHOLE_MESSAGE: Final = "whole_message({row}.message, {row}.shared_part, {row}.id, {row}.user_id)"
 """SQL for the `DeliveryMessage` of the notification in a `row`."""
@@ -33,12 +29,7 @@ SIZE_OF_MESSAGE: Final = (
 )
 """SQL for the stored bytes of a notification's whole message."""
 READS_SHORT_ROWS: Final = "set local tidings.reads_short_rows = on"
-"""Without this, a gateway that deletes old callbacks counts as one of an earlier release."""
-NEXT_TO_MAKE_WHOLE: Final = (
-    "select now() from earlier_release where until > now() and exists (select from shared_parts)"
-)
-ROLLBACK_TIME: Final = timedelta(hours=24)
-"""How long no short rows are written after an operator has prepared a rollback."""
+"""Without this, gateways of the previous release rewrite all short rows when one deletes old callbacks."""
 
 
 class StoredTrace(msgspec.Struct, frozen=True):
@@ -55,11 +46,10 @@ async def short_rows(
 
     Their messages may differ from `common` in the ids of notification and user, and in the variable `person`.
     """
-    ids = [row.message.notification_id for row in rows]
-    shared = with_key_order(common)
-    part = await connection.fetchval(_SHARE, min(ids), max(ids), shared) if len(rows) > 1 else None
-    if part is None:
+    if len(rows) <= 1:
         return rows
+    ids = [row.message.notification_id for row in rows]
+    part = await connection.fetchval(_SHARE, min(ids), max(ids), with_key_order(common))
     return [msgspec.structs.replace(row, body=_own(row.message, common), shared_part=part) for row in rows]
 
 
@@ -108,34 +98,7 @@ def _text(trace: object) -> str:
     return msgspec.json.encode(trace).decode()
 
 
-class ShortRowStore(SqlStore):
-    """Makes short rows whole, for gateways of earlier releases."""
-
-    async def make_whole(self) -> bool:
-        """Make the newest short rows whole if an earlier release may run; returns whether there were any."""
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            part = await connection.fetchrow(_TAKE_PART)
-            if part is not None:
-                await connection.execute(_MAKE_WHOLE, *part)
-                await connection.execute("delete from shared_parts where id = $1", part["id"])
-        return part is not None
-
-    async def prepare_rollback(self) -> None:
-        """Make all rows whole, and keep running gateways from writing short ones for `ROLLBACK_TIME`."""
-        await self._database.execute(_EXPECT_EARLIER_RELEASE, ROLLBACK_TIME, limit=BACKGROUND_TIMEOUT)
-        while await self.make_whole():
-            pass
-
-
-# With the lock, an earlier release is noted only after these rows are committed, so that none is overlooked.
-# While PostgreSQL was down, none could be noted, so it gets its time again after a start.
-_SHARE = """
-insert into shared_parts (first_id, last_id, message)
-select $1, $2, $3 from earlier_release, pg_postmaster_start_time() as started
-where until < now() and (until = '-infinity' or until > started or started < now() - interval '3 minutes')
-for share of earlier_release returning id
-"""
-_EXPECT_EARLIER_RELEASE = "update earlier_release set until = now() + $1::interval"
+_SHARE = "insert into shared_parts (first_id, last_id, message) values ($1, $2, $3) returning id"
 # The notifications are locked already, so this must not wait for a part.
 _SHARE_TRACES = """
 with open as materialized (
@@ -148,15 +111,4 @@ with open as materialized (
 select * from added
 union all
 select id, trace from shared_parts where id = any($1::bigint[]) and trace is not null
-"""
-_TAKE_PART = """
-select id, first_id, last_id from shared_parts where (select until > now() from earlier_release)
-order by id desc limit 1 for update
-"""
-# A trigger does the rest.
-_MAKE_WHOLE = """
-with locked as (
-    select id from notifications where id between $2 and $3 and shared_part = $1 order by id for update
-)
-update notifications n set shared_part = null from locked where n.id = locked.id and n.id between $2 and $3
 """
