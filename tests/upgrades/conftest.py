@@ -1,4 +1,4 @@
-"""A database and the code of the first release."""
+"""A database of the first release, and the code of each earlier release."""
 
 import asyncio
 import subprocess
@@ -25,6 +25,7 @@ SECOND_FORMAT = "e590bf7"
 """The last commit that stores data in the second format."""
 THIRD_FORMAT = "cc78712"
 FOURTH_FORMAT = "ec478a4"
+"""The previous release. Older ones are stopped before the current one starts."""
 DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 """Tests store it, and send nothing there."""
 ROWS = Path(__file__).with_name("first_release") / "rows.sql"
@@ -55,8 +56,8 @@ async def first_database(postgres_admin_url):
 
 @pytest.fixture
 def release():
-    """The release whose processes run beside the current ones: the first one by default."""
-    return RELEASE
+    """The release whose processes run beside the current ones: the previous one."""
+    return FOURTH_FORMAT
 
 
 @pytest.fixture

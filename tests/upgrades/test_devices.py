@@ -64,7 +64,7 @@ async def test_suppressed_tokens_are_merged(users_connection, users_service):
 
 
 async def test_tokens_from_an_earlier_process(users_connection, users_service):
-    """While both releases run, a token from the old one is the same device."""
+    """A token that the first release has stored after the migration is the same device."""
     token = fresh_token()
     async with users_service() as client:
         owner = await store(users_connection, token=token.upper())

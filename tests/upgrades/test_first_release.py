@@ -1,4 +1,4 @@
-"""Data of the first release still works, and so do its processes while they are being replaced."""
+"""Data of the first release still works, also while processes of the previous release are being replaced."""
 
 from functools import partial
 
@@ -172,7 +172,7 @@ async def newer_schemas(settings, database):
 
 @pytest.mark.usefixtures("newer_schemas")
 @pytest.mark.parametrize("service", ["users", "templates"])
-async def test_first_release_starts_on_newer_schema(settings, database, service, process_of_then):
+async def test_previous_release_starts_on_newer_schema(settings, database, service, process_of_then):
     """During an upgrade, an old process may start after a new one has migrated."""
     own = {"port": free_port(), "database_url": await provision(database, service)}
     async with service_process(service, msgspec.structs.replace(settings, **own), process_of_then):
@@ -180,7 +180,7 @@ async def test_first_release_starts_on_newer_schema(settings, database, service,
 
 
 @pytest.mark.usefixtures("newer_schemas")
-async def test_first_release_works_beside_current_gateway(gateway, settings, process_of_then):
+async def test_previous_release_works_beside_current_gateway(gateway, settings, process_of_then):
     """Each gateway knows the requests that the other has accepted, and their states."""
     port = free_port()
     async with (

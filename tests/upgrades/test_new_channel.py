@@ -26,7 +26,7 @@ from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
 from tidings.kit.ids import now
 from tidings.users.settings import UsersSettings
-from upgrades.conftest import DESTINATION, PACKAGE, SECOND_FORMAT, THIRD_FORMAT, process_of
+from upgrades.conftest import DESTINATION, PACKAGE, process_of
 
 LINES = (
     ("contracts/codes.py", '    PUSH = "push"\n', '    FAX = "fax"\n'),
@@ -139,7 +139,6 @@ async def outcomes(broker, reports, user_ids):
     return {step for one in emails for step in reports.steps(one.notification_id)}
 
 
-@pytest.mark.parametrize("release", [SECOND_FORMAT, pytest.param(THIRD_FORMAT, marks=pytest.mark.long)])
 async def test_a_new_channel_delays_no_email(settings, next_release, process_of_then, http):
     """Earlier workers read the next release's contacts, and ours also quiet hours for its new channel."""
     users, email = settings

@@ -1,12 +1,8 @@
-"""Opt-outs from before they had a table, and those that processes of the first release still store."""
+"""Opt-outs from before they had a table, and those that the first release has stored since."""
 
-from uuid import UUID, uuid4
-
-import pytest
+from uuid import uuid4
 
 from support.polling import eventually
-from support.servers import SERVICE_SECRET
-from tidings.client.internal.links import preferences_path, unsubscribe_path
 
 REFUSED = '{"email": true, "push": true, "categories": {"marketing": {"email": false, "push": null}}}'
 ADD = "insert into users (id, email, preferences) values ($1, $2, $3)"
@@ -56,7 +52,7 @@ async def test_opt_outs_of_recipients(users_connection, users_service):
 
 
 async def test_opt_outs_from_an_earlier_process(users_connection, users_service):
-    """While both releases run, unsubscribing at the old one has the same effect."""
+    """An opt-out that the first release has stored after the migration has the same effect."""
     async with users_service() as client:
         user_id = await store(users_connection, "ada@example.com", REFUSED, "recipient")
         await client.put(f"/users/{user_id}/preferences", json={})
@@ -64,20 +60,3 @@ async def test_opt_outs_from_an_earlier_process(users_connection, users_service)
     async with users_service() as client:
         await client.delete(f"/users/{user_id}")
         assert await gets_news(client, await add(client, "ada@example.com")) is False
-
-
-@pytest.mark.parametrize("release", ["e590bf7"])
-async def test_links_with_a_sender_at_an_earlier_process(users_service, earlier_users_service):
-    """A release without senders unsubscribes through such links, and keeps opt-outs from a sender."""
-    async with users_service() as client:
-        await client.put("/senders/shop", json={"address": "hello@shop.example", "name": "Shop"})
-        user_id = await add(client, "ada@example.com")
-        ada = UUID(user_id)
-        await client.post(unsubscribe_path(SERVICE_SECRET, ada, "deleted-since", "shop"))
-        async with earlier_users_service() as earlier:
-            assert (await earlier.get(preferences_path(SERVICE_SECRET, ada, "shop"))).status_code == 200
-            answer = await earlier.post(unsubscribe_path(SERVICE_SECRET, ada, "marketing", "shop"))
-            assert answer.status_code == 200
-        user = (await client.get(f"/users/{user_id}")).json()
-        assert {one["category"] for one in user["opt_outs"]} == {"marketing", "sender:shop"}
-        assert user["preferences"]["categories"]["sender:shop"]["email"] is False

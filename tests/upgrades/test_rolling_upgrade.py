@@ -1,4 +1,4 @@
-"""A rolling upgrade from an earlier release under load, and back."""
+"""A rolling upgrade from the previous release under load and back, and upgrades from stopped older ones."""
 
 import asyncio
 from collections import Counter
@@ -20,16 +20,14 @@ from tidings.gateway.settings import GatewaySettings
 from tidings.push.settings import PushSettings
 from tidings.templates.settings import TemplatesSettings
 from tidings.users.settings import UsersSettings
-from upgrades.conftest import DESTINATION, FOURTH_FORMAT, RELEASE, SECOND_FORMAT, THIRD_FORMAT, first_database
-from upgrades.third_format import assert_whole, stock, use
+from upgrades.conftest import DESTINATION, RELEASE, SECOND_FORMAT, THIRD_FORMAT, first_database
+from upgrades.third_format import assert_whole, call, has, stock, use, within
 
 API_KEY = "tdg_live_" + "o" * 32
 REPLICAS = 2
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
 LIMIT = 1_200
-RECENT = (THIRD_FORMAT, FOURTH_FORMAT)
-"""The releases that have chat, audiences, schedules and broadcasts."""
 CONTENT = {
     "email": {"subject": "Hello", "text": "Hello {{ name }}"},
     "push": {"title": "Hello", "body": "{{ name }}"},
@@ -76,9 +74,15 @@ class Installation:
                 if old is not None:
                     await self._remove(service, old)
 
-    async def stop(self):
-        for service, running_now in self._running.items():
-            for one in [*running_now]:
+    async def start(self, start):
+        """Start one process of each service."""
+        for service in self._running:
+            await self._add(service, start)
+
+    async def stop(self, *services):
+        """Stop the processes of these services, by default of all."""
+        for service in services or self._running:
+            for one in [*self._running[service]]:
                 await self._remove(service, one)
 
     async def _add(self, service, start):
@@ -166,13 +170,28 @@ async def add_brand(http):
     return await add(http, "/v1/api-keys", {"name": "shop", "scopes": ["*"], "senders": ["shop"]})
 
 
-async def add_chat(http, user_id, template_id, release):
+async def add_chat(http, user_id, template_id):
     """Give the user of the test a destination and a choice for chat, and the template a chat message."""
     await add(http, f"/v1/users/{user_id}/destinations", DESTINATION)
     assert (await http.patch(f"/v1/users/{user_id}/preferences", json={"chat": False})).is_success
-    if release in RECENT:  # the releases before cannot read a template with another channel
-        content = {"en": CONTENT | {"chat": {"title": "Hello"}}}
-        assert (await http.put(f"/v1/templates/{template_id}", json={"content": content})).is_success
+    content = {"en": CONTENT | {"chat": {"title": "Hello"}}}
+    assert (await http.put(f"/v1/templates/{template_id}", json={"content": content})).is_success
+
+
+async def add_grace(http, template_id):
+    """Add a user with a device, and a template; returns the user's id."""
+    user_id = (await add(http, "/v1/users", {"email": "grace@example.com"}))["id"]
+    await add(http, f"/v1/users/{user_id}/tokens", {"provider": "fcm", "token": "phone" * 30})
+    await add(http, "/v1/templates", {"id": template_id, "content": {"en": CONTENT}})
+    return user_id
+
+
+@pytest.fixture
+async def http(installation):
+    """A client of the gateways, with an API key of the first release."""
+    headers = {"Authorization": f"Bearer {API_KEY}"}
+    async with httpx.AsyncClient(base_url=installation.gateway, headers=headers, timeout=PATIENCE) as client:
+        yield client
 
 
 async def send(http, body):
@@ -231,42 +250,66 @@ async def all_of(simulator, path):
             return
 
 
+async def assert_sent_once(http, simulator, ids, others):
+    """Each notification is `sent`, and has arrived once, as have the `others`."""
+    found = []
+    for notification_id in ids:
+        await eventually(partial(is_settled, http, notification_id), within=120)
+        found.append((await http.get(f"/v1/notifications/{notification_id}")).json())
+    assert Counter(one["status"] for one in found) == {"sent": len(ids)}
+    assert {ends_of(one) for one in found} == {1}
+    assert await arrived(simulator) == dict.fromkeys([*ids, *others], 1)
+
+
 @pytest.mark.long
 @pytest.mark.rabbitmq
 @pytest.mark.timeout(LIMIT)
-@pytest.mark.parametrize("release", [RELEASE, SECOND_FORMAT, *RECENT])
-async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, release):
+async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, http):
     """All processes are replaced twice under load, with a sender and chat in between: each arrives once."""
-    template_id = f"upgrade-{release}"
     await installation.replace_all(process_of_then)
-    limits = httpx.Timeout(PATIENCE)
-    async with httpx.AsyncClient(
-        base_url=installation.gateway, headers={"Authorization": f"Bearer {API_KEY}"}, timeout=limits
-    ) as http:
-        user_id = (await add(http, "/v1/users", {"email": "grace@example.com"}))["id"]
-        await add(http, f"/v1/users/{user_id}/tokens", {"provider": "fcm", "token": "phone" * 30})
-        await add(http, "/v1/templates", {"id": template_id, "content": {"en": CONTENT}})
-        stored = await stock(http, user_id) if release in RECENT else None
-        enough, sent = asyncio.Event(), []
-        sending = asyncio.create_task(keep_sending(http, user_id, template_id, sent, enough))
-        await installation.replace_all(SERVICE_PROCESSES.start)
-        others = []
-        if stored:
-            await assert_whole(http, stored)
-            others = await use(http, stored, has_recipient=release == FOURTH_FORMAT)
-        await add_chat(http, user_id, template_id, release)
-        there, key = len(sent), await add_brand(http)
-        await installation.replace_all(process_of_then)
-        with_key = {"headers": {"Authorization": f"Bearer {key['key']}"}}
-        assert (await http.get("/v1/categories/general", **with_key)).json()["name"] == "General"
-        enough.set()
-        await sending
-        ids = [task.result() for task in sent]
-        found = []
-        for notification_id in ids:
-            await eventually(partial(is_settled, http, notification_id), within=120)
-            found.append((await http.get(f"/v1/notifications/{notification_id}")).json())
-        assert 0 < there < len(ids)
-        assert Counter(one["status"] for one in found) == {"sent": len(ids)}
-        assert {ends_of(one) for one in found} == {1}
-        assert await arrived(simulator) == dict.fromkeys([*ids, *others], 1)
+    user_id = await add_grace(http, "upgrade")
+    stored = await stock(http, user_id)
+    enough, sent = asyncio.Event(), []
+    sending = asyncio.create_task(keep_sending(http, user_id, "upgrade", sent, enough))
+    await installation.replace_all(SERVICE_PROCESSES.start)
+    await assert_whole(http, stored)
+    others = await use(http, stored, has_recipient=True)
+    await add_chat(http, user_id, "upgrade")
+    there, key = len(sent), await add_brand(http)
+    await installation.replace_all(process_of_then)
+    with_key = {"headers": {"Authorization": f"Bearer {key['key']}"}}
+    assert (await http.get("/v1/categories/general", **with_key)).json()["name"] == "General"
+    enough.set()
+    await sending
+    assert 0 < there < len(sent)
+    await assert_sent_once(http, simulator, [task.result() for task in sent], others)
+
+
+@pytest.mark.long
+@pytest.mark.rabbitmq
+@pytest.mark.timeout(LIMIT)
+@pytest.mark.parametrize("release", [RELEASE, SECOND_FORMAT, THIRD_FORMAT])
+async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, release):
+    """The data of an older release opens whole, and the messages that it has left in queues arrive once."""
+    await installation.start(process_of_then)
+    user_id = await add_grace(http, "upgrade")
+    stored = await stock(http, user_id) if release == THIRD_FORMAT else None
+    await installation.stop("email", "push")
+    body = {"user_id": user_id, "template_id": "upgrade", "variables": {"name": "Ada"}}
+    requests = [body | {"channel": one, "request_id": f"waiting-{one}"} for one in ("email", "push")]
+    ids = [await send(http, request) for request in requests]
+    for one in ids:
+        await eventually(partial(has, http, f"notifications/{one}", "status", "queued"))
+    paths = f"users/{user_id}", "templates/upgrade"
+    shown = {path: await call(http, "GET", path) for path in paths}
+    await installation.stop()
+
+    await installation.start(SERVICE_PROCESSES.start)
+    for path, earlier in shown.items():
+        assert within(await call(http, "GET", path), earlier) == earlier, path
+    assert [await send(http, request) for request in requests] == ids
+    others = []
+    if stored:
+        await assert_whole(http, stored)
+        others = await use(http, stored, has_recipient=False)
+    await assert_sent_once(http, simulator, ids, others)

@@ -1,7 +1,6 @@
 """Short rows beside a gateway of the previous release."""
 
 import httpx
-import pytest
 
 from gateway.conftest import API_KEY, Gateway
 from gateway.upkeep.retention.sent_broadcast import broadcast, short
@@ -13,11 +12,9 @@ from support.serving import service_process
 from support.world import open_world
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
-from upgrades.conftest import FOURTH_FORMAT
 from upgrades.third_format import within
 
 
-@pytest.mark.parametrize("release", [FOURTH_FORMAT])
 async def test_previous_gateway_reads_short_rows(postgres_admin_url, service_token, process_of_then):
     """It shows them as ours does, so going back needs no rewritten rows."""
     database = await create_migrated_database(postgres_admin_url)
