@@ -24,8 +24,7 @@ from tidings.contracts.sms import InlineSms, RenderedSms, SmsContent, SmsForm, S
 INLINE_ID: Final = "inline-content"
 """The `template_id` of notifications that have no template, so that lists and statistics can name them."""
 INLINE_VERSION: Final = 0
-"""The `template_version` of these. A worker of an earlier release ignores the content and looks this one up.
-The template service rejects that, so the message waits until a newer worker gets it."""
+"""The `template_version` of these. No template has it."""
 
 Source = EmailContent | PushContent | InboxContent | SmsContent | ChatContent
 """The source of a template's content on one channel."""

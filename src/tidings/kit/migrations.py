@@ -229,8 +229,7 @@ async def _done(connection: asyncpg.Connection, schema: str) -> set[str]:
         await connection.execute(
             "create table migrations (number text primary key, run_at timestamptz not null default now())"
         )
-        # The first release has its own table for this. Its processes still read it while they are being
-        # replaced, and only start if they know everything in it.
+        # The first release has its own table for this.
         if await connection.fetchval("select to_regclass('alembic_version') is not null"):
             await connection.execute("insert into migrations select version_num from alembic_version")
     return {row["number"] for row in await connection.fetch("select number from migrations")}

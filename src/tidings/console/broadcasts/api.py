@@ -131,7 +131,7 @@ async def show_message(
 ) -> Response[str]:
     """The notification of a broadcast, in its present revision or an earlier one."""
     broadcast = await context.tidings.broadcasts.read(broadcast_id)
-    # A gateway of the previous release lists no revisions.
+    # The gateway lists no revisions for a caller who cannot read notifications.
     revisions = broadcast.revisions or [msgspec.convert(broadcast, BroadcastRevision, from_attributes=True)]
     chosen = next((one for one in revisions if str(one.revision) == revision), revisions[-1])
     outlook, categories = await asyncio.gather(

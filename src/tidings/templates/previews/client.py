@@ -31,7 +31,6 @@ class TestEmails:
             Unavailable: the email service is not responding, or rejects our credential.
         """
         try:
-            # Email services of earlier releases reject unknown fields, but ignore parameters.
             params = {"category": category, "senders": ",".join(senders)}
             answer = await self._http.call("POST", "/test-emails", body=test, params=params)
             return answer.read(TestResult)

@@ -148,7 +148,7 @@ async def _check_sender(connection: Connection, sender: str | None) -> None:
 
 
 def _category(row: asyncpg.Record) -> Category:
-    # A process of an earlier release can make a category required, and leaves its digest in the row.
+    # An earlier release may have made the category required, and left its digest in the row.
     digest = None if row["required"] else row["digest"]
     return msgspec.convert({**row, **row["channels"], "digest": digest}, Category)
 

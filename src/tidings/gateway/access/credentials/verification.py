@@ -135,5 +135,5 @@ class LivingTokens:
                 "The API key behind this access token was revoked or rotated, or has expired",
                 code="invalid_token",
             )
-        # A gateway of the previous release leaves the senders out of the token.
+        # Tokens that an earlier release has issued can lack the senders.
         return msgspec.structs.replace(principal_of(claims), senders=holder.senders)

@@ -23,7 +23,7 @@ def look_at_broadcasts(database: Database) -> DiagnosticCheck:
 
 
 def _paused(broadcast_id: UUID, name: str | None, because: str) -> Finding:
-    # Consoles and commands of earlier releases could not read a new area.
+    # Commands of earlier releases could not read a new area.
     return Subject(Area.SERVICES, f"{PAUSED_SUBJECT}{broadcast_id}").warning(
         f"{f'“{name}”' if name else 'It'} was paused automatically. {because}",
         f"Resume it with `tidings broadcasts resume {broadcast_id}`, or stop it",

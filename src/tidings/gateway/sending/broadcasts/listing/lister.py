@@ -59,7 +59,7 @@ class AudienceLister:
         if row is None:
             return False
         if row["looked_again"] and (up_to := row["listed_up_to"]):
-            # A gateway of an earlier release wants the newest users again, but they may have joined since.
+            # An earlier release has asked for the newest users again, but they may have joined since.
             await self._add(row["id"], row["listed_after"], AudienceSlice(people=[], up_to=up_to), [])
             return True
         part = msgspec.convert(dict(row), _Part)
@@ -136,13 +136,11 @@ _TRY_SOON = """
 update broadcasts set listing_at = clock_timestamp() + interval '1 second'
 where id = $1 and listing_at is not null and listed_after is null
 """
-# `looked_again` keeps gateways of earlier releases from reading the newest users again at the end.
 _MOVE_ON = f"""
 update broadcasts
 set listed_after = coalesce($3, listed_after), listed_up_to = $4,
     listing_at = case when $3::uuid is null then null else clock_timestamp() end,
-    definitions = case when $3::uuid is not null then coalesce(definitions, $5) end,
-    looked_again = $3::uuid is null
+    definitions = case when $3::uuid is not null then coalesce(definitions, $5) end
 where id = $1 and listing_at is not null and listed_after is not distinct from $2 and {CAN_LIST}
 returning id
 """  # noqa: S608 - a constant of ours
