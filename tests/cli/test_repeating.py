@@ -44,17 +44,6 @@ async def test_other_errors_are_not_repeated(remote: Remote, reply: Reply) -> No
     assert len(remote.asked) == 1
 
 
-async def test_gateway_that_requires_a_channel(remote: Remote) -> None:
-    """`send` leaves the channel to the template, and names email to a gateway of an earlier release."""
-    faults = [{"field": "$.channel", "message": "Object missing required field `channel`"}]
-    required = {"title": "Error", "status": 422, "code": "invalid_request", "detail": "", "errors": faults}
-    accepted = {"id": "0" * 32, "request_id": "a", "status": "accepted", "accepted_at": PARTIAL["updated_at"]}
-    remote.replies(Reply(required, 422), Reply(accepted, 202))
-    send = ("send", "--to", "ada@example.com", "--template", "welcome")
-    code, shown = await run_command(*send, "--url", remote.url, "--api-key", "tdg_live_key")
-    assert (code, [one.body.get("channel") for one in remote.asked]) == (0, [None, "email"]), shown
-
-
 async def test_init_templates_on_a_busy_database(remote: Remote) -> None:
     """A template that was stored despite a 503 counts as created, and the command says that it waits."""
     unknown = problem(404, "unknown_template")

@@ -1,25 +1,13 @@
-"""Messages with inline content, in current and earlier workers."""
+"""Messages with inline content."""
 
-import msgspec
 import pytest
 
 from delivery.conftest import NewMessage
 from delivery.handler import EmailHandler
 from delivery.outside import emails_to
 from simulator.running import Simulator
-from tidings.contracts.contents import INLINE_ID, INLINE_VERSION, MessageContent
+from tidings.contracts.contents import MessageContent
 from tidings.contracts.email import RenderedEmail
-from tidings.kit.broker.port import Delay
-
-
-async def test_earlier_worker_leaves_inline_content_to_others(
-    handler: EmailHandler, new_message: NewMessage
-) -> None:
-    """An earlier worker does not see the content, so the message waits, and uses up no attempt."""
-    message = msgspec.structs.replace(new_message(), template_id=INLINE_ID, template_version=INLINE_VERSION)
-    settlement = await handler.deliver(message)
-    assert isinstance(settlement, Delay)
-    assert not settlement.counted
 
 
 @pytest.mark.parametrize("asked", [True, False])

@@ -1,13 +1,11 @@
 """`tidings send`, `status`, `repeat` and `explain`."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 from uuid import UUID
 
 import click
-from msgspec.structs import replace
 from rich.console import Console
 from rich.text import Text
 
@@ -22,13 +20,10 @@ from tidings.cli.notifications.options import (
 from tidings.cli.options import json_option, with_options
 from tidings.cli.output import answer, exit_unless, out
 from tidings.cli.target import with_client
-from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
-from tidings.contracts.codes import Channel, Status
+from tidings.contracts.codes import Status
 from tidings.contracts.explaining import Would
 from tidings.contracts.notifications import NewNotification, Notification
-
-T = TypeVar("T")
 
 ASK_EVERY = 0.1
 SUCCEEDED = {Status.SENT, Status.DELIVERED}
@@ -79,31 +74,18 @@ async def send(
     if dry_run and wait:
         raise click.UsageError("Use either --dry-run or --wait: a dry run sends nothing to wait for.")
     if dry_run:
-        outlook = await _on_any_gateway(client.notifications.dry_run, wanted)
+        outlook = await client.notifications.dry_run(wanted)
         answer(outlook, tables.show_dry_run, as_json=as_json)
         exit_unless(outlook.would in {Would.SEND, Would.WAIT})
     elif wait:
-        accepted = await _on_any_gateway(client.notifications.send, wanted)
+        accepted = await client.notifications.send(wanted)
         tables.show_remarks(accepted)
         settled = await _follow(client, accepted.id, seconds)
         answer(settled, tables.show_notification, as_json=as_json)
         exit_unless(settled.status in SUCCEEDED)
     else:
-        accepted = await _on_any_gateway(client.notifications.send, wanted)
+        accepted = await client.notifications.send(wanted)
         answer(accepted, tables.show_accepted, as_json=as_json)
-
-
-async def _on_any_gateway(call: Callable[[NewNotification], Awaitable[T]], wanted: NewNotification) -> T:
-    """Make the call, and again as an email if the gateway is of a release that requires a channel."""
-    try:
-        return await call(wanted)
-    except RemoteProblem as error:
-        is_required = error.code == "invalid_request" and any(
-            one.field == "$.channel" for one in error.errors
-        )
-        if wanted.channel is not None or not is_required:
-            raise
-    return await call(replace(wanted, channel=Channel.EMAIL))
 
 
 @click.command()

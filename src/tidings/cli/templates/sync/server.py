@@ -13,7 +13,6 @@ import msgspec
 
 from tidings.cli.templates.files.folder import Folder
 from tidings.client.api.authoring import AuthoringClient, WithEtag
-from tidings.client.http import RemoteProblem
 from tidings.contracts.base import Locale
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.templates import Partial, Template, TemplateContent, TemplateSource, TemplateSummary
@@ -79,18 +78,14 @@ async def _lines(
     authoring: AuthoringClient, only: Collection[str] | None, advance: Callable[[], None]
 ) -> list[TemplateSummary]:
     """The list of the requested templates. If there are many, it includes their sources, page by page."""
-    if only is None or len(only) > FEW:
-        lines = []
-        try:
-            async for line in authoring.find(sources=True):
-                if only is None or line.id in only:
-                    lines.append(line)
-                    advance()
-            return lines
-        except RemoteProblem as refused:
-            if refused.code != "unknown_parameter":  # earlier releases return the list without sources
-                raise
-    return [line for line in await authoring.templates() if only is None or line.id in only]
+    if only is not None and len(only) <= FEW:
+        return [line for line in await authoring.templates() if line.id in only]
+    lines = []
+    async for line in authoring.find(sources=True):
+        if only is None or line.id in only:
+            lines.append(line)
+            advance()
+    return lines
 
 
 def _published(source: TemplateSource) -> Published:
