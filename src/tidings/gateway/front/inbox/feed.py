@@ -140,15 +140,13 @@ class CountFeed:
             raise
         for part, counts in zip(parts, found, strict=True):
             event = b"event: counts\ndata: " + msgspec.json.encode(counts) + b"\n\n"
-            for stream in self._streams_of([part]):
-                stream.offer(event)
+            for stream in self._streams.get(part.owner, ()):
+                if stream.part == part:
+                    stream.offer(event)
         return bool(self._due)
 
     def _every_stream(self) -> list[CountStream]:
         return [stream for streams in self._streams.values() for stream in streams]
-
-    def _streams_of(self, parts: Iterable[InboxPart]) -> list[CountStream]:
-        return [one for part in parts for one in self._streams.get(part.owner, ()) if one.part == part]
 
     def _mark_due(self, owners: Iterable[InboxOwner]) -> None:
         here = [one.part for owner in owners for one in self._streams.get(owner, ()) if not one.ended]
