@@ -1717,8 +1717,7 @@ components:
       description: |-
         Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
 
-        Receipts of the kind `accepted` are only in the list `accepted`. Earlier releases could not read them
-        among the others, and ignore this field.
+        Only earlier releases fill `accepted`, with the receipts of that kind.
       type: object
       properties:
         schema:
