@@ -219,3 +219,19 @@ async def test_plans_by_key_end_with_their_use(url):
         async with database.connection(by_key=True) as connection:
             assert "Index Scan" in await connection.fetchval(plan)
         assert "Seq Scan" in await database.fetchval(plan)
+
+
+async def test_look_ups_by_key_are_planned_again(url):
+    """After look-ups have run for some time, their plans know that a table has grown."""
+    async with open_database(
+        url, schema="bookshop", package="kit.bookshop", pool_size=1, patience=PATIENCE
+    ) as database:
+        async with database.connection(by_key=True) as connection:
+            await connection.execute("create temp table grows (id int); prepare reading as table grows")
+            small = await connection.fetchval("explain execute reading")
+            await connection.execute(
+                "insert into grows select generate_series(1, 20000); select pg_sleep(0.1)"
+            )
+            assert await connection.fetchval("explain execute reading") == small
+        async with database.connection(by_key=True) as connection:
+            assert await connection.fetchval("explain execute reading") != small

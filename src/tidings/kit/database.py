@@ -66,9 +66,15 @@ log = structlog.get_logger(__name__)
 
 
 class Database:
-    """A pool of connections. If the server is lost, callers get a 503 and never wait endlessly."""
+    """A pool of connections. If the server is lost, callers get a 503 and never wait endlessly.
 
-    def __init__(self, pool: asyncpg.Pool, *, patience: float = DATABASE_TIMEOUT) -> None:
+    Behind a pooler, no connection `keeps_plans`, and a setting would stay in the session of another client.
+    """
+
+    def __init__(
+        self, pool: asyncpg.Pool, *, patience: float = DATABASE_TIMEOUT, keeps_plans: bool = True
+    ) -> None:
+        self._keeps_plans = keeps_plans
         self._pool = pool
         self._places = PoolPlaces(pool.get_max_size())
         self._patience = patience
@@ -80,8 +86,7 @@ class Database:
         """A connection for at most `limit` seconds, or `patience` if longer.
 
         `limit` is at most `LONGEST_USE`. Each statement is committed separately. `by_key` is for frequent
-        statements that find each row by a key: they get one plan, which stays good while their tables grow.
-        They must never run without it, because the connection would keep that plan too.
+        statements that find each row by a key (`kit/session_plans.py`).
 
         Raises:
             Unavailable: PostgreSQL cannot be reached, hangs or cannot do it now (a deadlock, a full disk), or
@@ -91,11 +96,12 @@ class Database:
         holder, wait = (current_flow.get(), limit > DATABASE_TIMEOUT), self._patience * ACQUIRE_SHARE
         try:
             async with self._places.taken(holder, wait), self._pool.acquire(timeout=wait) as connection:
-                abandon = connection.abandon  # type: ignore[attr-defined] # the proxy passes it on
+                abandon, plans = connection.abandon, connection.plans  # type: ignore[attr-defined] # the proxy passes them on
                 timer = SteadyTimer(seconds, lambda: abandoning.append(asyncio.create_task(abandon())))
                 try:
-                    await connection.choose_plans(by_key=by_key)  # type: ignore[attr-defined] # the same
-                    yield connection
+                    await plans.choose(connection.execute, by_key=by_key and self._keeps_plans)
+                    with plans.in_use():
+                        yield connection
                 finally:
                     timer.cancel()
                     if abandoning:
@@ -217,7 +223,7 @@ async def open_database(
             await migrator.run(partial(keep_settings, schema=schema, timeout=max(CONNECT_TIMEOUT, patience)))
         await when_there(partial(pool.execute, "select"), url, schema)
         async with background(*building):
-            yield Database(pool, patience=patience)
+            yield Database(pool, patience=patience, keeps_plans=direct_url is None)
     finally:
         await close_pool(pool)
 

@@ -16,6 +16,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 import asyncpg
 
 from tidings.kit.session_limits import CANCEL_SECONDS
+from tidings.kit.session_plans import SessionPlans
 
 CONNECT_SECONDS: Final = 60.0
 _SYSTEM: Final = "system"
@@ -67,13 +68,6 @@ _REJECTED: Final = (
 _NEXT_HOST: Final = (OSError, asyncpg.CannotConnectNowError, asyncpg.TargetServerAttributeNotMatched)
 _BUILT_IN_TYPES: Final = range(10_000)
 """Every PostgreSQL server uses the same numbers for these types."""
-# Otherwise, a plan from the time when a table was small reads the whole table until its next `analyze`.
-_PLAN_SETTINGS: Final = {
-    **dict.fromkeys(("enable_seqscan", "enable_bitmapscan", "enable_hashjoin", "enable_mergejoin"), "off"),
-    "plan_cache_mode": "force_generic_plan",
-}
-_BY_KEY: Final = "; ".join(f"set {name} = {value}" for name, value in _PLAN_SETTINGS.items())
-_ANY_PLAN: Final = "; ".join(f"reset {name}" for name in _PLAN_SETTINGS)
 
 
 class Connection(asyncpg.Connection):
@@ -82,15 +76,12 @@ class Connection(asyncpg.Connection):
     asyncpg looks up types such as `uuid[]` again on each connection, which takes the server 10 to 20 ms each.
     """
 
-    __slots__ = ("_by_key",)
+    __slots__ = ("plans",)
     _known_types: ClassVar[dict[frozenset[int], Any]] = {}
 
-    async def choose_plans(self, *, by_key: bool) -> None:
-        """Allow only plans that find rows by their keys, or all plans. Only a change costs a round trip."""
-        if by_key is not getattr(self, "_by_key", False):
-            self._by_key: bool | None = None  # unknown if the statement is interrupted
-            await self.execute(_BY_KEY if by_key else _ANY_PLAN)
-            self._by_key = by_key
+    def __init__(self, *arguments: Any, **named: Any) -> None:  # noqa: ANN401 - as asyncpg has it
+        super().__init__(*arguments, **named)
+        self.plans = SessionPlans()
 
     async def abandon(self) -> None:
         """Cancel the statement in the server, and close the connection, even if the server hangs.

@@ -39,9 +39,6 @@ class PoolerConnection(Connection):
     limits: str
     """Statements that set the time limits of a transaction. They are sent together with its start."""
 
-    async def choose_plans(self, *, by_key: bool) -> None:
-        """Do nothing: no plan is kept, and a setting would stay in the session of another client."""
-
     async def fetch(self, query: str, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - as asyncpg has it
         async with self._one_session():
             return await super().fetch(query, *args, **options)

@@ -41,7 +41,7 @@ _MEANT = f"""
         )
     ) limit 1) as users
 """  # noqa: S608 - the same
-_FIND = _MEANT.format("users.*, exists (select from placeholders where user_id = users.id) as is_placeholder")
+_FIND = _MEANT.format("users.*, (select true from placeholders where user_id = users.id) as is_placeholder")
 _FIND_IDS = _MEANT.format("users.id, users.external_id")
 LOCK = "select * from users where id = any($1) and erased_at is null order by id for no key update"
 

@@ -1,0 +1,48 @@
+"""Keeps the plans of frequent look-ups good while their tables grow.
+
+A session keeps a plan until the next `analyze`, which can be a minute away. A plan for a small table reads
+the whole table, and one for an empty table may read the whole of any index.
+"""
+
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
+from time import monotonic
+from typing import Final
+
+FIRST_SECONDS: Final = 0.1
+LAST_SECONDS: Final = 1.0
+"""Look-ups are planned again after they have run for so long. The time doubles from the first to the last."""
+
+_SETTINGS: Final = {
+    **dict.fromkeys(("enable_seqscan", "enable_bitmapscan", "enable_hashjoin", "enable_mergejoin"), "off"),
+    "plan_cache_mode": "force_generic_plan",  # planning costs more than running
+}
+_BY_KEY: Final = "; ".join(f"set {name} = {value}" for name, value in _SETTINGS.items())
+_ANY_PLAN: Final = "; ".join(f"reset {name}" for name in _SETTINGS)
+
+
+class SessionPlans:
+    """The planner's settings in one session. The worse a plan is, the sooner it is replaced."""
+
+    def __init__(self) -> None:
+        self._by_key: bool | None = False
+        self._seconds_left = self._seconds = FIRST_SECONDS
+
+    async def choose(self, execute: Callable[[str], Awaitable[object]], *, by_key: bool) -> None:
+        """Allow only plans that find rows by their keys, or all plans. Only a change costs a round trip."""
+        if by_key is not self._by_key:
+            self._by_key = None  # unknown if the statement is interrupted
+            await execute(_BY_KEY if by_key else _ANY_PLAN)
+            self._by_key = by_key
+        if by_key and self._seconds_left < 0:
+            self._seconds_left = self._seconds = min(2 * self._seconds, LAST_SECONDS)
+            await execute("discard plans")
+
+    @contextmanager
+    def in_use(self) -> Iterator[None]:
+        """Count the time of look-ups by key."""
+        began = monotonic()
+        try:
+            yield
+        finally:
+            self._seconds_left -= monotonic() - began if self._by_key else 0
