@@ -12,7 +12,7 @@ from cachetools import TTLCache
 from msgspec import structs
 from redis.asyncio import Redis
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.client.http import RemoteProblem, ServiceHttp
 from tidings.client.internal.recipients import RecipientsClient
 from tidings.client.internal.replies import KeptReplies
 from tidings.contracts.audiences import (
@@ -87,7 +87,7 @@ class UsersClient:
         """All categories, as of the last look-up of a contact."""
         self._new_categories: TTLCache[str, Category] = TTLCache(MAX_IDS, NEW_SECONDS)
         self._unknown_categories: TTLCache[str, bool] = TTLCache(MAX_IDS, LEASE_SECONDS)
-        self._senders: dict[str, Sender] | None = None
+        self._senders: dict[str, Sender] = {}
         self._existing: TTLCache[str, bool] = TTLCache(MOST_EXISTING, EXISTING_SECONDS)
         self._lookups = Batcher(self._look_up, isolating=True)
         self._details: Batcher[Sequence[str], dict[str, Details]] = Batcher(self._look_up_details)
@@ -106,7 +106,7 @@ class UsersClient:
         They are not cached. Simultaneous calls share one look-up.
 
         Raises:
-            RemoteUnavailable: the user service is not responding, or belongs to an earlier release.
+            RemoteUnavailable: the user service is not responding.
         """
         return await self._details.submit(user_ids)
 
@@ -114,17 +114,14 @@ class UsersClient:
         """The actor of an event, and the followers of its topic.
 
         Raises:
-            RemoteUnavailable: the user service is not responding, or belongs to an earlier release.
+            RemoteUnavailable: the user service is not responding.
         """
-        return await self._ask_newer(
-            Participants, "/participants", query, FOLLOWERS_LONGER if query.topic else 1
-        )
+        return await self._ask(Participants, "/participants", query, FOLLOWERS_LONGER if query.topic else 1)
 
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
         """The contact that a user would have with another address; None if there is no such user.
 
         Raises:
-            RemoteProblem: the user service belongs to a release that cannot tell.
             RemoteUnavailable: the user service is not responding.
         """
         answer = await self._http.call("POST", "/contacts/addressed", body=query, attempts=3)
@@ -169,11 +166,9 @@ class UsersClient:
         """A sender; None if there is no such sender. Changes are seen within about two seconds.
 
         Raises:
-            RemoteUnavailable: the user service is not responding, or belongs to a release without senders.
+            RemoteUnavailable: the user service is not responding.
         """
         await self._refresh()
-        if self._senders is None:
-            raise RemoteUnavailable("The user service does not know senders. Upgrade it")
         known = self._senders.get(sender_id)
         if known is not None or not is_slug(sender_id):  # `../health` would lead to another path
             return known
@@ -301,13 +296,13 @@ class UsersClient:
 
     async def store_receivers(self, broadcast_id: UUID, changes: ReceiverChanges) -> int:
         """Report who got a broadcast, for filters. Returns the number of the list that stores them."""
-        return await self._ask_newer(int, f"/broadcast-receivers/{broadcast_id}", changes)
+        return await self._ask(int, f"/broadcast-receivers/{broadcast_id}", changes)
 
     async def reachable(self, query: ReachableQuery) -> Reachable:
         """The users who can get a notification now. The service caches their contacts for a minute.
 
         Raises:
-            RemoteProblem: `unknown_category` or `unknown_sender`, or a 404 of an earlier release.
+            RemoteProblem: `unknown_category` or `unknown_sender`.
             RemoteUnavailable: the user service is not responding.
         """
         return (await self._http.call("POST", "/reachable-users", body=query)).read(Reachable)
@@ -316,7 +311,6 @@ class UsersClient:
         """The key of each address.
 
         Raises:
-            RemoteProblem: a 404 of an earlier release.
             RemoteUnavailable: the user service is not responding.
         """
         return (await self._http.call("POST", "/address-keys", body=query)).read(dict[str, str])
@@ -335,17 +329,11 @@ class UsersClient:
         found: dict[str, Details] = {}
         for start in range(0, len(wanted), MAX_IDS):
             query = ContactQuery(user_ids=wanted[start : start + MAX_IDS])
-            found |= await self._ask_newer(dict[str, Details], "/contacts/details", query)
+            found |= await self._ask(dict[str, Details], "/contacts/details", query)
         return [{one: found[one] for one in user_ids if one in found} for user_ids in lists]
 
-    async def _ask_newer(self, kind: type[Read], path: str, query: Incoming, longer: float = 1) -> Read:
-        """Use a route that earlier releases lack. Until the upgrade, the service counts as unavailable."""
-        try:
-            return (await self._http.call("POST", path, body=query, attempts=3, longer=longer)).read(kind)
-        except RemoteProblem as refused:
-            if refused.problem.status == HTTPStatus.NOT_FOUND:
-                raise RemoteUnavailable(f"The user service does not know {path}. Upgrade it") from refused
-            raise
+    async def _ask(self, kind: type[Read], path: str, query: Incoming, longer: float = 1) -> Read:
+        return (await self._http.call("POST", path, body=query, attempts=3, longer=longer)).read(kind)
 
     async def _refresh(self) -> None:
         """Request the categories and senders again if they are older than a second."""
@@ -357,7 +345,8 @@ class UsersClient:
         query = ContactQuery(user_ids=user_ids)
         answer = await self._http.repeatable(Contacts, "POST", "/contacts", body=query)
         with self._new_categories.timer:  # stops its clock, so that no entry expires while it is copied
-            self.categories, self._senders = {**self._new_categories, **answer.categories}, answer.senders
+            self.categories = {**self._new_categories, **answer.categories}
+        self._senders = answer.senders or {}
         self._generation, self._shared_until = answer.generation, asked_at + LEASE_SECONDS
         return answer.contacts
 

@@ -138,7 +138,7 @@ class AddressedContactQuery(Incoming, frozen=True, kw_only=True, omit_defaults=T
 class Contacts(Outgoing, frozen=True, kw_only=True):
     """The contacts by the requested ids, and all categories and senders. Unknown ids are missing.
 
-    `senders` is null if the user service does not know senders, because it is of an earlier release.
+    `senders` is null in the response to an `AddressedContactQuery`.
     `generation` names the cached contacts that workers may use for a second. If it is null, they use none.
     """
 
