@@ -175,7 +175,7 @@ async def _kept(connection: Connection, partition: Partition, unchanged_since: d
     # Plain index scans mark the entries of dead rows, so a second search is quick even without a vacuum.
     await connection.execute("set local enable_seqscan = off; set local enable_bitmapscan = off")
     rows = await connection.fetch(_KEPT.format(table=f"notifications_{partition.suffix}"), unchanged_since)
-    return sorted(row["id"] for row in rows)
+    return [row["id"] for row in rows]
 
 
 async def _copy(connection: Connection, table: str, part: str, ids: Sequence[UUID]) -> None:
@@ -272,5 +272,5 @@ select distinct id from (
             > to_timestamp(('x' || translate(left(id::text, 13), '-', ''))::bit(48)::bigint / 1000)
         limit {MOST_KEPT + 1}
     )
-) as kept
+) as kept order by id
 """  # noqa: S608 - our own constants
