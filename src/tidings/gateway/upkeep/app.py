@@ -1,5 +1,6 @@
 """Puts retention, erasure and the metrics of queues together."""
 
+from datetime import timedelta
 from functools import partial
 
 import asyncpg
@@ -11,10 +12,10 @@ from tidings.gateway.notifications.app import NotificationParts
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.upkeep.monitoring.gauges import HEALTH_TIMEOUT, gauge_readings
-from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, ErasureFollower, HistoryErasures
+from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, HistoryErasures, receive_erasures
 from tidings.gateway.upkeep.retention.worker import RetentionWorker
 from tidings.kit.audit.retention import audit_retention
-from tidings.kit.jobs import Job
+from tidings.kit.jobs import Job, Wakeup
 
 
 async def build_upkeep(
@@ -26,7 +27,9 @@ async def build_upkeep(
     await retention.make_partitions()
     users = UsersClient(connections.services()["users"])
     history = HistoryErasures(database, notifications.states, ledger)
-    erasures = ErasureFollower(history, users, seconds=settings.erasure_seconds)
+    # Two jobs, so that other erasures are received while a long history is erased, and take turns with it.
+    receive = partial(receive_erasures, history, users, received := Wakeup())
+    apply = partial(history.apply_next, unsettled_after=timedelta(seconds=settings.erasure_seconds))
     erasing = partial(
         Job, waits="erasures_wait", failed="erasing_failed", outages=(RemoteProblem, asyncpg.PostgresError)
     )
@@ -40,8 +43,8 @@ async def build_upkeep(
     )
     return Parts(
         jobs=[
-            erasing("receive_erasures", erasures.receive, every=settings.erasure_seconds),
-            erasing("apply_erasures", erasures.apply, due=NEXT_ERASURE, wakeup=erasures.received),
+            erasing("receive_erasures", receive, every=settings.erasure_seconds),
+            erasing("apply_erasures", apply, due=NEXT_ERASURE, wakeup=received),
             ageing("retention", retention.delete, wakeup=retention.wakeup),
             # A job of its own, so that it does not wait while a large week is deleted.
             ageing("redaction", retention.redact),

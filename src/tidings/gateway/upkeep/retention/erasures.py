@@ -40,20 +40,6 @@ STRAGGLERS: Final = timedelta(days=7)
 LOOK_AGAIN: Final = timedelta(hours=1)
 
 
-@dataclass(frozen=True, slots=True)
-class Applied:
-    """The changes that one step of an erasure made.
-
-    `whole`: nothing is left to do for now. `first`: this is true for the first time.
-    """
-
-    user_id: UUID
-    cancelled: int
-    redacted: int
-    whole: bool
-    first: bool
-
-
 class HistoryErasures:
     """SQL that erases the history of users."""
 
@@ -74,8 +60,8 @@ class HistoryErasures:
             await connection.execute(_ADD_ERASURES, ids, moments, now())
             await connection.execute(_NOTE_RECEIVED, erasures[-1].number)
 
-    async def apply_next(self, *, unsettled_after: timedelta) -> Applied | None:
-        """Do the next step of an erasure; None if there is nothing to do now.
+    async def apply_next(self, *, unsettled_after: timedelta) -> bool:
+        """Do the next step of an erasure; returns whether there was one.
 
         The user's schedules end, waiting notifications are cancelled, and finished ones are redacted,
         including the user's id. Other people's notifications lose the user as their actor. Notifications that
@@ -84,7 +70,7 @@ class HistoryErasures:
         async with self._states.transaction(limit=BATCH_TIMEOUT) as connection:
             row = await connection.fetchrow(_NEXT, now())
             if row is None:
-                return None
+                return False
             await connection.execute(ONLY_BY_INDEX)
             names = await _stored_forms(connection, row["user_id"])
             written = [*spellings_of(row["user_id"]), *names]
@@ -107,10 +93,14 @@ class HistoryErasures:
             await redact_destinations(connection, row["user_id"])
             await connection.execute(_BROADCASTS, row["user_id"])
             first = chosen.whole and row["applied_at"] is None
-            applied = Applied(row["user_id"], len(waiting), len(redacted), chosen.whole, first)
-            again = _next_look(row["erased_at"], applied, unsettled_after if unsettled else None)
-            await _note(connection, row, applied, again)
-        return applied
+            pause = unsettled_after if unsettled else None
+            again = _next_look(row["erased_at"], pause) if chosen.whole else now()
+            await _note(connection, row, (len(waiting), len(redacted)), again, first=first)
+        DONE.labels("notifications_cancelled").inc(len(waiting))
+        DONE.labels("notifications_redacted").inc(len(redacted))
+        if first:
+            log.info("history_erased", user_id=str(row["user_id"]))
+        return True
 
     async def _bar(self, connection: Connection, names: Sequence[str]) -> list[UUID]:
         """Bar the next notifications that a worker may have, unless it has begun to send them."""
@@ -165,22 +155,21 @@ async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], li
     return waiting, [one.id for one in locked.values() if one.status.settled and one.id in own]
 
 
-def _next_look(erased_at: datetime, applied: Applied, unsettled_after: timedelta | None) -> datetime | None:
+def _next_look(erased_at: datetime, unsettled_after: timedelta | None) -> datetime | None:
     moment = now()
-    if not applied.whole:
-        return moment
     if unsettled_after is not None:
         return moment + unsettled_after
     return moment + LOOK_AGAIN if moment < erased_at + STRAGGLERS else None
 
 
 async def _note(
-    connection: Connection, row: asyncpg.Record, applied: Applied, again: datetime | None
+    connection: Connection, row: asyncpg.Record, done: tuple[int, int], again: datetime | None, *, first: bool
 ) -> None:
-    cancelled, redacted = row["cancelled"] + applied.cancelled, row["redacted"] + applied.redacted
-    applied_at = now() if applied.first else row["applied_at"]
+    """Add the cancelled and redacted notifications of a step. `first`: the erasure is now complete."""
+    cancelled, redacted = row["cancelled"] + done[0], row["redacted"] + done[1]
+    applied_at = now() if first else row["applied_at"]
     await connection.execute(_NOTE, row["user_id"], cancelled, redacted, applied_at, again)
-    if applied.first:
+    if first:
         detail = {"cancelled": cancelled, "redacted": redacted}
         await audit(connection, ACTOR, "user_history.erased", str(row["user_id"]), detail)
 
@@ -265,34 +254,10 @@ update erasures set cancelled = $2, redacted = $3, applied_at = $4, look_again_a
 """
 
 
-class ErasureFollower:
-    """Receives erasures from the user service, and applies them.
-
-    These are two jobs, so that other erasures are received while a long history is being erased, and take
-    turns with it. Unfinished notifications are checked again after `seconds`.
-    """
-
-    def __init__(self, store: HistoryErasures, users: UsersClient, *, seconds: float) -> None:
-        self._store = store
-        self._users = users
-        self._pause = timedelta(seconds=seconds)
-        self.received = Wakeup()
-
-    async def receive(self) -> bool:
-        """Store the next page of erasures; returns whether there were any."""
-        page = await self._users.erasures(after=await self._store.last_received())
-        if page.erasures:
-            await self._store.add(page.erasures)
-            self.received.wake()
-        return bool(page.erasures)
-
-    async def apply(self) -> bool:
-        """Do the next step of an erasure; returns whether there was one."""
-        done = await self._store.apply_next(unsettled_after=self._pause)
-        if done is None:
-            return False
-        DONE.labels("notifications_cancelled").inc(done.cancelled)
-        DONE.labels("notifications_redacted").inc(done.redacted)
-        if done.first:
-            log.info("history_erased", user_id=str(done.user_id))
-        return True
+async def receive_erasures(store: HistoryErasures, users: UsersClient, received: Wakeup) -> bool:
+    """Store the next page of erasures of the user service; returns whether there were any."""
+    page = await users.erasures(after=await store.last_received())
+    if page.erasures:
+        await store.add(page.erasures)
+        received.wake()
+    return bool(page.erasures)
