@@ -54,9 +54,9 @@ class Watched(Database):
         self._settings = ""
 
     @asynccontextmanager
-    async def connection(self, *, limit: float = 0) -> AsyncIterator[Connection]:
+    async def connection(self, *, limit: float = 0, by_key: bool = False) -> AsyncIterator[Connection]:
         """The same as for the database."""
-        async with self._database.connection(limit=limit) as connection:
+        async with self._database.connection(limit=limit, by_key=by_key) as connection:
             with connection.query_logger(self._remember):
                 yield connection
 
