@@ -49,6 +49,12 @@ def test_four_workers_are_not_overwhelmed(milliseconds):
     assert 4 <= min(found) <= max(found) <= 16
 
 
+def test_slow_first_responses_do_not_raise_the_limit():
+    """The first request of each connection or worker may be slow, which is not the endpoint's usual time."""
+    times = iter([1000] * 4)
+    assert max(limits(Pace(MOST), lambda: next(times, 50), workers=4)) <= 16
+
+
 def test_limit_falls_when_the_endpoint_slows_down():
     """An endpoint that loses most of its workers gets fewer requests, and more again when they are back."""
     pace = Pace(MOST)

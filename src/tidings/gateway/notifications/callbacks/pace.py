@@ -1,6 +1,6 @@
 """Decides how many requests an endpoint gets at the same time, from its responses."""
 
-from statistics import median
+from statistics import median_low
 from typing import Final
 
 from tidings.contracts.callbacks import CallbackAttempt
@@ -49,10 +49,8 @@ class Pace:
         times = [one.milliseconds for one in self._sample if one.error is None]
         if not times:
             return 0
-        present_ms, failed = median(times), 1 - len(times) / len(self._sample)
-        if self._peak <= self._fewest:
-            self._usual_ms = present_ms
-        elif present_ms < self._usual_ms:  # It was measured while the endpoint was still starting.
-            self._usual_ms = (self._usual_ms + present_ms) / 2
+        # Half of the first sample may be slow, because it opens the connections.
+        present_ms, failed = median_low(times), 1 - len(times) / len(self._sample)
+        self._usual_ms = present_ms if self._peak <= self._fewest else min(self._usual_ms, present_ms)
         room = (2 * self._usual_ms + JITTER_MS) / max(present_ms, 1)
         return min(room, 1 - FAILURE_WEIGHT * failed) if failed else room
