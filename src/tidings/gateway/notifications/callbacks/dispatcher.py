@@ -17,7 +17,7 @@ from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Settle
 from tidings.kit.errors import Unavailable
 from tidings.kit.jobs import Wakeup
 
-GATHER_SECONDS: Final = 0.04
+GATHER_SECONDS: Final = 0.1
 """The pause after a round with several events, so that the next one has more to do."""
 RENEW_SECONDS: Final = 0.25
 """The longest time between rounds while requests are open. A round also finds events of other gateways."""
