@@ -30,8 +30,7 @@ Locale = Annotated[
     ),
 ]
 Slug = Annotated[
-    str,
-    Meta(pattern=r"^[a-z0-9][a-z0-9_.-]{0,99}(?!\n)$", description="Permanent id", examples=["welcome"]),
+    str, Meta(pattern=r"^[a-z0-9][a-z0-9_.-]{0,99}(?!\n)$", description="Permanent id", examples=["welcome"])
 ]
 DOTS = "••••••"
 """The text that replaces a secret value."""

@@ -105,8 +105,7 @@ OwnChannel = Annotated[
 TemplateId = Annotated[Slug, Meta(description="Template to send. Required unless you give `content`")]
 Variables = Annotated[dict[str, Any], Meta(description="Values for the variables of the template, by name")]
 Content = Annotated[
-    InlineContent | None,
-    Meta(description="Your own text, instead of a template. It is sent unchanged"),
+    InlineContent | None, Meta(description="Your own text, instead of a template. It is sent unchanged")
 ]
 RequestId = Annotated[
     str,

@@ -24,8 +24,7 @@ class WebPushSubscription(Incoming, frozen=True, kw_only=True, forbid_unknown_fi
     """
 
     endpoint: Annotated[
-        str,
-        Meta(pattern=r"^(https://|http://(localhost|127\.0\.0\.1|\[::1\])[:/])", max_length=2_000),
+        str, Meta(pattern=r"^(https://|http://(localhost|127\.0\.0\.1|\[::1\])[:/])", max_length=2_000)
     ]
     keys: SubscriptionKeys
 

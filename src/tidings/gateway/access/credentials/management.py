@@ -169,12 +169,7 @@ def refuse_missing(caller: Principal, scopes: Iterable[str]) -> None:
 
 
 def _refuse_more(
-    caller: Principal,
-    scopes: Iterable[str],
-    ends_at: datetime | None,
-    senders: Sequence[str],
-    *,
-    test: bool,
+    caller: Principal, scopes: Iterable[str], ends_at: datetime | None, senders: Sequence[str], *, test: bool
 ) -> None:
     refuse_missing(caller, scopes)
     if caller.senders and not (senders and set(senders) <= set(caller.senders)):

@@ -33,7 +33,7 @@ routes = Routes("/v1/limits", guards=[authenticated], tags=["limits"])
     opt={COUNTS_ITSELF: True},
     summary="Read your limits",
     responses={
-        200: ResponseSpec(Limits, description="Your current limits", examples=[Example(value=_EXAMPLE)]),
+        200: ResponseSpec(Limits, description="Your current limits", examples=[Example(value=_EXAMPLE)])
     },
     errors={403: None},  # any credential will do
 )

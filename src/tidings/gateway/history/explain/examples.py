@@ -43,11 +43,7 @@ EXPLANATION = Explanation(
         ),
         *(
             ExplainedStep(
-                step=step,
-                verdict=verdict,
-                at=AT + timedelta(milliseconds=40),
-                attempt=1,
-                detail=detail,
+                step=step, verdict=verdict, at=AT + timedelta(milliseconds=40), attempt=1, detail=detail
             )
             for step, verdict, detail in _TRACE
         ),

@@ -11,10 +11,7 @@ from tidings.gateway.history.explain.store import MOST_AHEAD, Background
 from tidings.kit.datetimes import written
 from tidings.kit.ids import now
 
-_TAKEN = {
-    Status.SENT: "It was sent: {} accepted it",
-    Status.DELIVERED: "It was delivered, as {} reported",
-}
+_TAKEN = {Status.SENT: "It was sent: {} accepted it", Status.DELIVERED: "It was delivered, as {} reported"}
 _REMARKS = {
     Reason.COMPLAINED: "The recipient reported it as spam.",
     Reason.CLICKED: "It was clicked.",

@@ -116,7 +116,7 @@ async def read_notification(
     operation_class=example_of(request=examples.NEW_LOOKUP, answer=examples.LOOKUP),
     opt={HAS_KEYS_OF_ITS_OWN: True},  # it changes nothing, so no response is stored
     errors={
-        422: "`invalid_request`, or `lookup_too_large`: The requests have more than 100,000 notifications",
+        422: "`invalid_request`, or `lookup_too_large`: The requests have more than 100,000 notifications"
     },
 )
 async def look_up_notifications(

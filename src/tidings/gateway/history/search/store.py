@@ -69,10 +69,7 @@ class SearchStore(SqlStore):
         """
         search = Search(wanted, before=before, only_tests=only_tests, limit=limit)
         statement = f"select {_SHOWN} from {search.source} order by id desc limit {limit:d}"
-        async with (
-            self._database.connection() as connection,
-            connection.transaction(readonly=True),
-        ):
+        async with self._database.connection() as connection, connection.transaction(readonly=True):
             await connection.execute(search.settings)
             rows = await connection.fetch(statement, *search.values)
         return [_notification(row, [], reads_users=reads_users) for row in rows]

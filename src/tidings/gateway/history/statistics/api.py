@@ -52,9 +52,7 @@ _EXAMPLE = Statistics(
     more=False,
     periods=[
         Period(
-            since=_NOON,
-            until=_NOON + timedelta(hours=1),
-            counts={Status.DELIVERED: 800, Status.BOUNCED: 3},
+            since=_NOON, until=_NOON + timedelta(hours=1), counts={Status.DELIVERED: 800, Status.BOUNCED: 3}
         ),
         Period(
             since=_NOON + timedelta(hours=1),

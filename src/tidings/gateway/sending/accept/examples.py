@@ -52,7 +52,7 @@ WITH_FILES = REQUEST | {
                 "CklEQVR4nGNgAAAAAgABSK+kcQAAAABJRU5ErkJggg==",
             },
         ],
-    },
+    }
 }
 ACCEPTED = {"id": ID, "request_id": "order-17", "status": "accepted", "accepted_at": AT}
 WITH_FALLBACK = REQUEST | {

@@ -162,12 +162,7 @@ def room_for(counts: Counts, *, asleep: int, per_second: float) -> int:
 
 
 def progress_of(
-    counts: Counts,
-    *,
-    status: BroadcastStatus,
-    complete: bool,
-    seconds: float,
-    last_due_at: datetime | None,
+    counts: Counts, *, status: BroadcastStatus, complete: bool, seconds: float, last_due_at: datetime | None
 ) -> BroadcastProgress:
     """The progress of a broadcast that has been running for `seconds`.
 

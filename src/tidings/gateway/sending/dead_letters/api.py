@@ -100,9 +100,7 @@ async def group_dead_letters(
     "/{letter_id:str}", summary="Read a dead letter", operation_class=example_of(answer=examples.DETAIL)
 )
 async def read_dead_letter(
-    letter_id: IdInPath,
-    request: AuthenticatedRequest,
-    dead_letter_reader: NamedDependency[DeadLetterReader],
+    letter_id: IdInPath, request: AuthenticatedRequest, dead_letter_reader: NamedDependency[DeadLetterReader]
 ) -> DeadLetterDetail:
     """Returns the original message, which never changes, with its edits, attempts and replays."""
     return await dead_letter_reader.read(DEAD_LETTER.id_of(letter_id), only_tests=request.user.sandbox)

@@ -18,10 +18,7 @@ from tidings.kit.jobs import Job
 
 
 def build_dead_letters(
-    database: Database,
-    dispatcher: NotificationDispatcher,
-    states: NotificationStates,
-    origins: Origins,
+    database: Database, dispatcher: NotificationDispatcher, states: NotificationStates, origins: Origins
 ) -> Parts:
     letters, replays = DeadLetterStore(database, states), ReplayStore(database)
     recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, origins, dispatcher)

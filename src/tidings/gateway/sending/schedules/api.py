@@ -121,10 +121,7 @@ async def list_schedules(
     "/{schedule_id:str}", summary="Read a schedule", operation_class=example_of(answer=examples.SCHEDULE)
 )
 async def read_schedule(
-    schedule_id: IdInPath,
-    request: AuthenticatedRequest,
-    schedules: Store,
-    planner: NamedDependency[Planner],
+    schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: NamedDependency[Planner]
 ) -> Schedule:
     """Shows a schedule with its next five times. Dots stand for secret values."""
     return await planner.shown(await _found_for(request.user, schedules, schedule_id))
@@ -138,10 +135,7 @@ async def read_schedule(
     errors={409: "`schedule_ended`"},
 )
 async def pause_schedule(
-    schedule_id: IdInPath,
-    request: AuthenticatedRequest,
-    schedules: Store,
-    planner: NamedDependency[Planner],
+    schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: NamedDependency[Planner]
 ) -> Schedule:
     """Nothing is sent until you resume the schedule. Pausing it twice is not an error."""
     found = await _found_for(request.user, schedules, schedule_id)
@@ -162,10 +156,7 @@ async def pause_schedule(
     },
 )
 async def resume_schedule(
-    schedule_id: IdInPath,
-    request: AuthenticatedRequest,
-    schedules: Store,
-    planner: NamedDependency[Planner],
+    schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: NamedDependency[Planner]
 ) -> Schedule:
     """Continues with the next occurrence. Occurrences during the pause are not sent."""
     found = await _found_for(request.user, schedules, schedule_id)

@@ -79,9 +79,7 @@ async def sign_in(request: AuthenticatedRequest, session_checks: Checks) -> Resp
     },
 )
 async def sign_in_with_openid(
-    data: JSONBody[NewOpenIdSession],
-    session_checks: Checks,
-    id_tokens: NamedDependency[IdTokens | None],
+    data: JSONBody[NewOpenIdSession], session_checks: Checks, id_tokens: NamedDependency[IdTokens | None]
 ) -> Response[IssuedSession]:
     """Exchanges an ID token that was issued for this sign-in for a session.
 

@@ -115,10 +115,8 @@ routes = Routes(
     operation_class=example_of(request=examples.NEW),
     responses={
         202: ResponseSpec(
-            Broadcast,
-            description="The broadcast is committed",
-            examples=[Example(value=examples.BROADCAST)],
-        ),
+            Broadcast, description="The broadcast is committed", examples=[Example(value=examples.BROADCAST)]
+        )
     },
     opt={HAS_KEYS_OF_ITS_OWN: True},
     errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: INVALID, 503: AWAY},

@@ -70,9 +70,7 @@ async def start_broadcast_dry_run(
     "/{dry_run_id:str}", summary="Read a complete dry run", operation_class=example_of(answer=_FINISHED)
 )
 async def read_broadcast_dry_run(
-    dry_run_id: IdInPath,
-    request: AuthenticatedRequest,
-    complete_dry_runs: NamedDependency[CompleteDryRuns],
+    dry_run_id: IdInPath, request: AuthenticatedRequest, complete_dry_runs: NamedDependency[CompleteDryRuns]
 ) -> BroadcastDryRun:
     """Returns the numbers so far. Repeat the request until the status is no longer `running`."""
     found = await complete_dry_runs.find(DRY_RUN.id_of(dry_run_id), owner_for(request.user))

@@ -53,10 +53,8 @@ routes = Routes(
     operation_class=example_of(request=examples.NEW_JOB),
     responses={
         202: ResponseSpec(
-            ReplayJob,
-            description="The job has started",
-            examples=[Example(value=examples.JOB)],
-        ),
+            ReplayJob, description="The job has started", examples=[Example(value=examples.JOB)]
+        )
     },
     errors={422: INVALID, 503: UNAVAILABLE},
 )
