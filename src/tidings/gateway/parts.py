@@ -36,11 +36,8 @@ class Connections:
 
         Each call returns new circuit breakers, so failed calls of one part never stop those of another.
         """
-        urls = {
-            "users": self.settings.users_url,
-            "templates": self.settings.templates_url,
-            **self.settings.channel_urls,
-        }
+        settings = self.settings
+        urls = {"users": settings.users_url, "templates": settings.templates_url, **settings.channel_urls}
         return {
             name: ServiceHttp(self.session, url, partial(self.tokens.sign, name), seconds=seconds)
             for name, url in urls.items()

@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -39,6 +40,9 @@ async def open_front(
     counts = CountFeed(inboxes)
     diagnosed = diagnoses(connections, access.concerns)
     findings = FindingsGauge(diagnosed)
+    diagnosing = Job(
+        "diagnosis", findings.diagnose, wakeup=findings.scraped, pause=120, waits="diagnosis_failed"
+    )
     urls = {"users": settings.users_url, "templates": settings.templates_url, "inbox": settings.inbox_url}
     async with open_webhooks(settings.channel_urls) as webhooks:
         yield Parts(
@@ -55,32 +59,18 @@ async def open_front(
                 diagnosed,
                 diagnosed.own,
             ],
-            jobs=[
-                *_inbox_streams(counts),
-                Job(
-                    "diagnosis",
-                    findings.diagnose,
-                    wakeup=findings.scraped,
-                    pause=120,
-                    waits="diagnosis_failed",
-                ),
-            ],
+            jobs=[*_inbox_streams(counts), diagnosing],
             readings=[findings.reading],
             on_stop=[counts.end_streams],
         )
 
 
 def _inbox_streams(feed: CountFeed) -> list[Job]:
-    outages = (RemoteProblem, msgspec.DecodeError)
+    job = partial(Job, outages=(RemoteProblem, msgspec.DecodeError))
     return [
-        Job(
-            "inbox_changes",
-            feed.follow,
-            wakeup=feed.follower,
-            endless=True,
-            waits="inbox_changes_not_heard",
-            outages=outages,
+        job(
+            "inbox_changes", feed.follow, wakeup=feed.follower, endless=True, waits="inbox_changes_not_heard"
         ),
-        Job("inbox_counts", feed.send_some, wakeup=feed.wakeup, waits="inboxes_not_counted", outages=outages),
+        job("inbox_counts", feed.send_some, wakeup=feed.wakeup, waits="inboxes_not_counted"),
         Job("inbox_readers", feed.check_readers, every=5, waits="readers_not_checked"),
     ]

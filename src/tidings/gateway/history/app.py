@@ -65,6 +65,7 @@ def build_history(connections: Connections, notifications: NotificationParts) ->
 
 def event_streams(feed: Feed, url: str) -> list[Job]:
     """The jobs that follow the events in the database at `url`, and send them to the open streams."""
+    outages = (asyncpg.PostgresError,)
     return [
         listening(
             url,
@@ -74,12 +75,6 @@ def event_streams(feed: Feed, url: str) -> list[Job]:
             wakeup=feed.listener,
             is_wanted=feed.has_streams,
         ),
-        Job(
-            "events",
-            feed.hand_out,
-            wakeup=feed.wakeup,
-            waits="events_not_read",
-            outages=(asyncpg.PostgresError,),
-        ),
+        Job("events", feed.hand_out, wakeup=feed.wakeup, waits="events_not_read", outages=outages),
         Job("event_readers", feed.check_readers, every=3, waits="readers_not_checked"),
     ]

@@ -61,25 +61,15 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
 
 def dispatching(dispatcher: NotificationDispatcher) -> list[Job]:
     """The jobs that publish notifications to the broker."""
-    marks = dispatcher.marks
+    marks, publish, sweep = dispatcher.marks, dispatcher.publish_due, dispatcher.sweep
     return [
         *(
-            Job(
-                f"publish.{queue}",
-                partial(dispatcher.publish_due, queue),
-                wakeup=backlog.wakeup,
-                waits="dispatch_failed",
-            )
+            Job(f"publish.{queue}", partial(publish, queue), wakeup=backlog.wakeup, waits="dispatch_failed")
             for queue, backlog in dispatcher.backlogs.items()
         ),
         *(
-            Job(
-                f"sweep.{priority}",
-                partial(dispatcher.sweep, priority),
-                due=next_dispatch(priority),
-                waits="sweep_failed",
-            )
-            for priority in Priority
+            Job(f"sweep.{one}", partial(sweep, one), due=next_dispatch(one), waits="sweep_failed")
+            for one in Priority
         ),
         Job(
             "marks",
@@ -94,16 +84,10 @@ def dispatching(dispatcher: NotificationDispatcher) -> list[Job]:
 
 
 def _callback_jobs(callbacks: Callbacks, changes: ChangeFollower) -> list[Job]:
-    dispatcher, subscriptions = callbacks.dispatcher, callbacks.subscriptions
+    run_round, wakeup = callbacks.dispatcher.run_round, callbacks.dispatcher.wakeup
     return [
-        Job(
-            "callbacks",
-            dispatcher.run_round,
-            due=NEXT_CALLBACK,
-            wakeup=dispatcher.wakeup,
-            waits="callbacks_not_dispatched",
-        ),
-        Job("subscriptions", subscriptions.refresh, every=2, waits="subscriptions_not_refreshed"),
+        Job("callbacks", run_round, due=NEXT_CALLBACK, wakeup=wakeup, waits="callbacks_not_dispatched"),
+        Job("subscriptions", callbacks.subscriptions.refresh, every=2, waits="subscriptions_not_refreshed"),
         Job("changes", changes.catch_up, every=2, waits="changes_wait"),
         Job("old_callbacks", callbacks.deliveries.drop_old, every=60, waits="cleaning_failed"),
     ]

@@ -64,6 +64,7 @@ def build_broadcasts(
     watch = RefusalWatch(database, states)
     replacer = RevisionReplacer(database, canceller)
     retrier = BroadcastRetrier(database, states, resolver.recipients)
+    add_up = partial(add_up_counts, database)
     jobs = [
         *(
             Job(name, step, due=due, wakeup=wakeup, waits=f"{name}_waits", failed=f"{name}_failed")
@@ -78,7 +79,7 @@ def build_broadcasts(
         ),
         Job(
             "broadcast_counts",
-            partial(add_up_counts, database),
+            add_up,
             due=WHILE_RUNNING,
             pause=1,
             every=30,

@@ -1,5 +1,7 @@
 """Puts the recording, the replays and the API of dead letters together."""
 
+from functools import partial
+
 from tidings.contracts.queues import FAILED_QUEUE
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
@@ -24,18 +26,12 @@ def build_dead_letters(
     recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, origins, dispatcher)
     reader = DeadLetterReader(letters, SearchStore(database))
     editor = DeadLetterEditor(letters, origins.resolver)
+    replaying = partial(Job, waits="replaying_waits", failed="replaying_failed")
     return Parts(
         provides=[letters, reader, editor, replayer, replays],
         consumers=[QueueConsumer(FAILED_QUEUE, recorder, DEAD_LETTERS_AT_ONCE)],
         jobs=[
-            Job(
-                "replays",
-                replayer.replay_some,
-                due=NEXT_REPLAY,
-                wakeup=replayer.wakeup,
-                waits="replaying_waits",
-                failed="replaying_failed",
-            ),
+            replaying("replays", replayer.replay_some, due=NEXT_REPLAY, wakeup=replayer.wakeup),
             Job("dead_letter_providers", recorder.note_providers, every=60, waits="noting_providers_failed"),
         ],
     )
