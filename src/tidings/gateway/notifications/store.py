@@ -192,20 +192,18 @@ class NotificationStore:
             await add_files(connection, files)
         # The row of an event for no one is ended afterwards, because triggers count outcomes and delete
         # secret values when a state changes.
-        await self._states.finish(
-            connection,
-            [
-                StatusEvent(
-                    notification_id=one.first.notification_id,
-                    status=Status.SUPPRESSED,
-                    at=now(),
-                    reason=Reason.NO_RECIPIENTS,
-                    detail=one.left_out_in_words(),
-                )
-                for one in made
-                if one.unsent
-            ],
-        )
+        endings = [
+            StatusEvent(
+                notification_id=one.first.notification_id,
+                status=Status.SUPPRESSED,
+                at=now(),
+                reason=Reason.NO_RECIPIENTS,
+                detail=one.left_out_in_words(),
+            )
+            for one in made
+            if one.unsent
+        ]
+        await self._states.finish(connection, endings)
 
 
 def is_large(count: int, size: int) -> bool:

@@ -96,14 +96,10 @@ class SigningKeys:
 
     async def current(self) -> SigningKey:
         """The key to sign with. If it is 30 days old or cannot be decrypted, a new one replaces it first."""
-        remembered = self._remembered.get(None)
-        if remembered is not None:
-            return remembered
-        stored = await self._store.in_use()
-        key = self._usable(stored)
+        key = self._remembered.get(None)
         if key is None:
-            key = await self._replace(stored, GATEWAY)
-        self._remembered[None] = key
+            stored = await self._store.in_use()
+            key = self._remembered[None] = self._usable(stored) or await self._replace(stored, GATEWAY)
         return key
 
     async def rotate(self, actor: str) -> VerificationKey:
@@ -132,15 +128,12 @@ class SigningKeys:
             return None
 
     async def _replace(self, old: StoredKey | None, actor: str) -> SigningKey:
-        new = self._sealed(Ed25519PrivateKey.generate(), now())
+        key, key_id = Ed25519PrivateKey.generate(), str(new_id())
+        sealed = seal(self._secrets[0], key_id, key.private_bytes_raw())
+        new = StoredKey(key_id, key.public_key().public_bytes_raw(), sealed, now())
         if not await self._store.replace(old, new, actor=actor, keep=TRUSTED_AFTER):
             new = await self._store.in_use() or new
         return self._opened(new)
-
-    def _sealed(self, key: Ed25519PrivateKey, moment: datetime) -> StoredKey:
-        key_id = str(new_id())
-        sealed = seal(self._secrets[0], key_id, key.private_bytes_raw())
-        return StoredKey(key_id, key.public_key().public_bytes_raw(), sealed, moment)
 
     def _opened(self, stored: StoredKey) -> SigningKey:
         private = unseal(self._secrets, stored.id, stored.sealed_private_key)

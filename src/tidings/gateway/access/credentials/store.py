@@ -62,21 +62,9 @@ class KeyStore(SqlStore):
         async with self._database.transaction() as connection:
             await connection.execute(
                 _INSERT,
-                key.id,
-                key.name,
-                secret.prefix,
-                secret.digest,
-                [] if key.role else key.scopes,
-                key.role,
-                secret.sandbox,
-                key.created_at,
-                key.expires_at,
-                key.created_by,
-                actor,
-                key.senders or [],
-                key.smtp_category,
-                key.smtp_priority,
-                key.smtp_confidential,
+                *(key.id, key.name, secret.prefix, secret.digest, [] if key.role else key.scopes, key.role),
+                *(secret.sandbox, key.created_at, key.expires_at, key.created_by, actor, key.senders or []),
+                *(key.smtp_category, key.smtp_priority, key.smtp_confidential),
             )
             detail = {name: getattr(key, name) for name in ("name", "scopes", "role", "mode")}
             optional = ("senders", "smtp_category", "smtp_priority", "smtp_confidential")

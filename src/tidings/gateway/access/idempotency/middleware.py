@@ -49,18 +49,11 @@ class IdempotencyMiddleware:
             Conflict: the first request is still running, or its response was not stored.
             Unavailable: the database is not responding; nothing was changed.
         """
-        caller = request.scope.get("user")
-        if (
-            caller is None
-            or not _has_key(request.scope)
-            or request.route_handler.opt.get(HAS_KEYS_OF_ITS_OWN)
-        ):
+        scope, caller = request.scope, request.scope.get("user")
+        if caller is None or not _has_key(scope) or request.route_handler.opt.get(HAS_KEYS_OF_ITS_OWN):
             return None
-        key = read_key(request.headers["idempotency-key"])
-        scope = request.scope
-        fingerprint = fingerprint_of_write(
-            request.method, scope["raw_path"], scope["query_string"], await _body(request)
-        )
+        key, body = read_key(request.headers["idempotency-key"]), await _body(request)
+        fingerprint = fingerprint_of_write(request.method, scope["raw_path"], scope["query_string"], body)
         found = await self._store.claim(caller.owner, key, fingerprint)
         if isinstance(found, WriteClaim):
             scope["state"][_CLAIM] = found

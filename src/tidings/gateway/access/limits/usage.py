@@ -129,11 +129,8 @@ class RateLimitUsage:
                 for user_id in user_ids[start : start + AT_ONCE]
                 if (count := self._start(self._for_user(user_id, channels, amount)))
             }
-            verdicts |= {
-                user_id: one
-                for user_id, one in zip(counts, await gather(*counts.values()), strict=True)
-                if one
-            }
+            found = await gather(*counts.values())
+            verdicts |= {user_id: one for user_id, one in zip(counts, found, strict=True) if one}
         return verdicts
 
     def refund_key(self, count: int) -> None:

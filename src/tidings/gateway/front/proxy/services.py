@@ -105,13 +105,9 @@ def _route(name: str) -> HTTPRouteHandler:
 def _policy(request: Request[Principal, None, State], path: str, tokens: ServiceTokens) -> ForwardingPolicy:
     """The policy for a request. The service gets a token with the caller's owner and scopes."""
     caller = request.user
-    service = service_of(path) or ""
+    service, scopes = service_of(path) or "", sorted(caller.scopes)
     token = tokens.sign(
-        service,
-        sorted(caller.scopes),
-        on_behalf_of=caller.owner,
-        sandbox=caller.sandbox,
-        senders=caller.senders,
+        service, scopes, on_behalf_of=caller.owner, sandbox=caller.sandbox, senders=caller.senders
     )
     headers = {name: request.headers[name] for name in REQUEST_HEADERS if name in request.headers}
     return ForwardingPolicy(

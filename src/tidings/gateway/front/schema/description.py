@@ -91,10 +91,8 @@ def _joined(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, An
     }
     if known is None:
         schema = {"$ref": f"#/components/schemas/{Problem.__name__}"}
-        return {
-            "description": spec.description,
-            "content": {PROBLEM_JSON: {"schema": schema, "examples": shown}},
-        }
+        content = {PROBLEM_JSON: {"schema": schema, "examples": shown}}
+        return {"description": spec.description, "content": content}
     if spec.description in known["description"]:
         return dict(known)
     content = known["content"][PROBLEM_JSON]

@@ -80,11 +80,8 @@ def outage_of(states: ChannelStates | None, priority: Priority) -> Outage | None
         return None
     if states.workers == 0:
         subject = f"the {states.channel} service"
-        return (
-            Outage(subject, f"{subject} is not responding", Reason.SERVICE_UNAVAILABLE)
-            if states.gap
-            else None
-        )
+        outage = Outage(subject, f"{subject} is not responding", Reason.SERVICE_UNAVAILABLE)
+        return outage if states.gap else None
     providers = _serving(states.providers, priority)
     reasons = [one.reason for one in providers if one.reason and priority not in one.reserved_for]
     if not providers or len(reasons) < len(providers):

@@ -61,12 +61,7 @@ class ExplanationStore(SqlStore):
             if row is None:
                 return None
             events = await connection.fetch(_READ_TRACES, notification_id)
-        traces = {
-            (event["attempt"], event["status"], event["reason"], event["target"]): msgspec.convert(
-                event["trace"], list[Decision]
-            )
-            for event in events
-        }
+        traces = {event[:4]: msgspec.convert(event["trace"], list[Decision]) for event in events}
         return Background(**row, traces=traces)
 
     async def ahead(self, found: Notification) -> int:

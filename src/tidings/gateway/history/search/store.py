@@ -7,6 +7,7 @@ from uuid import UUID
 
 import asyncpg
 import msgspec
+from asyncpg.transaction import Transaction
 from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Reason, Status
@@ -22,6 +23,7 @@ from tidings.gateway.history.search.subjects import find_subjects
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE, WHOLE_TRACE
+from tidings.kit.database import Connection
 from tidings.kit.http.pages import position_of
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import time_of
@@ -41,10 +43,7 @@ class SearchStore(SqlStore):
 
     async def notification(self, notification_id: UUID, *, reads_users: bool = False) -> Notification | None:
         """A notification with its timeline, both read at the same time."""
-        async with (
-            self._database.connection() as connection,
-            connection.transaction(isolation="repeatable_read", readonly=True),
-        ):
+        async with self._database.connection() as connection, _snapshot(connection):
             await connection.execute(PLAN_ONCE)
             row = await connection.fetchrow(_READ, notification_id)
             if row is None:
@@ -84,10 +83,7 @@ class SearchStore(SqlStore):
             Unprocessable: the text has no word.
         """
         before = position_of(search.cursor)
-        async with (
-            self._database.connection() as connection,
-            connection.transaction(isolation="repeatable_read", readonly=True),
-        ):
+        async with self._database.connection() as connection, _snapshot(connection):
             ids, rest = await find_subjects(connection, search, before=before, only_tests=only_tests)
             rows = await connection.fetch(_READ_SEVERAL, *span_of(ids), list(Channel)) if ids else []
         return SubjectMatches(
@@ -98,11 +94,12 @@ class SearchStore(SqlStore):
 
     async def outcomes(self, wanted: NewLookup, *, sandbox: bool) -> list[LookedUp]:
         """The states of notifications and of their groups, all read at the same time."""
-        async with (
-            self._database.connection(limit=LOOKUP_TIMEOUT) as connection,
-            connection.transaction(isolation="repeatable_read", readonly=True),
-        ):
+        async with self._database.connection(limit=LOOKUP_TIMEOUT) as connection, _snapshot(connection):
             return await look_up(connection, wanted, sandbox=sandbox)
+
+
+def _snapshot(connection: Connection) -> Transaction:
+    return connection.transaction(isolation="repeatable_read", readonly=True)
 
 
 def _notification(row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_users: bool) -> Notification:

@@ -73,6 +73,4 @@ class UserIds:
 
     async def _has_notifications(self, user_id: str) -> bool:
         wanted = NotificationFilter(user_id=user_id)
-        return bool(
-            await self.notifications.page(wanted, before=None, limit=1, only_tests=False, reads_users=False)
-        )
+        return bool(await self.notifications.page(wanted, before=None, limit=1, only_tests=False))

@@ -170,6 +170,7 @@ with lost as (
 )
 update notifications n set dispatch_at = $3 from lost where n.id = lost.id returning n.id
 """
+_EXPIRING = ("dedupe_keys", "dedupe_recipients", "dedupe_warnings", "stored_responses", "idempotency_keys")
 # Keys that are being claimed again are skipped, because waiting for them could deadlock.
 _DROP_EXPIRED = [
     f"""
@@ -177,11 +178,5 @@ _DROP_EXPIRED = [
         select ctid from {name} where expires_at <= $1 limit $2 for update skip locked
     )) returning 1
     """
-    for name in (
-        "dedupe_keys",
-        "dedupe_recipients",
-        "dedupe_warnings",
-        "stored_responses",
-        "idempotency_keys",
-    )
+    for name in _EXPIRING
 ]

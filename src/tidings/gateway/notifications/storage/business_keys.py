@@ -102,9 +102,8 @@ async def find_holders(
 ) -> dict[UUID, DedupeHolder]:
     """What `fold` would return for the claims of one request. Nothing is claimed."""
     owner, name = claims[0].owner, claims[0].dedupe_key
-    key = (await _held(connection, await connection.fetch(_READ, owner, name, now()), claims)).get(
-        (owner, name)
-    )
+    rows = await connection.fetch(_READ, owner, name, now())
+    key = (await _held(connection, rows, claims)).get((owner, name))
     return {one.notification_id: holder for one in claims if key and (holder := key.holder_for(one))}
 
 

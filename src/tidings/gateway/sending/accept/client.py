@@ -27,14 +27,10 @@ class ChannelServices:
         """
         service = self._services.get(message.channel)
         if service is None:
-            name = f"TIDINGS_GATEWAY_{message.channel}_URL".upper()
-            return _unknown(
-                f"The gateway does not know the address of the {message.channel} service. Set {name}"
-            )
+            return _unknown(_no_address(message.channel))
         try:
             request = NewChannelDryRun(message=message, at=at, contact=contact)
-            response = await service.call("POST", "/rehearsals", body=request)
-            return response.read(ChannelDryRun)
+            return (await service.call("POST", "/rehearsals", body=request)).read(ChannelDryRun)
         except (RemoteUnavailable, RemoteProblem):
             return _unknown(f"The {message.channel} service is not responding")
 
@@ -47,9 +43,7 @@ class ChannelServices:
         """
         service = self._services.get(message.channel)
         if service is None:
-            name = f"TIDINGS_GATEWAY_{message.channel}_URL".upper()
-            text = f"The gateway does not know the address of the {message.channel} service. Set {name}"
-            raise Unavailable(text, code="channel_unavailable")
+            raise Unavailable(_no_address(message.channel), code="channel_unavailable")
         try:
             return (await service.call("POST", "/contents", body=message)).read(NotificationContent)
         except RemoteUnavailable as error:
@@ -62,6 +56,11 @@ class ChannelServices:
                 text = f"The {message.channel} service rejected the request: {refused.problem.detail}"
                 raise Unavailable(text, code="channel_unavailable") from refused
             raise Conflict(refused.problem.detail, code="content_lost") from refused
+
+
+def _no_address(channel: str) -> str:
+    name = f"TIDINGS_GATEWAY_{channel}_URL".upper()
+    return f"The gateway does not know the address of the {channel} service. Set {name}"
 
 
 def _unknown(detail: str) -> ChannelDryRun:

@@ -127,6 +127,5 @@ def _refusal(plain: PlainRequest, error: Exception, usage: RateLimitUsage) -> Sh
 
 
 def _credential(request: PlainRequest) -> str:
-    return next(value for name, value in request.scope["headers"] if name == b"authorization").decode(
-        "latin-1"
-    )
+    header = next(value for name, value in request.scope["headers"] if name == b"authorization")
+    return header.decode("latin-1")

@@ -53,12 +53,9 @@ class Canceller:
         terms = CancelTerms(wanted.reason, caller.sandbox, caller.owner, _subject(wanted))
         items = await self.cancel_each(found.ids, terms)
         refused = sum(item.problem is not None for item in items)
+        cancelled = len(items) - refused
         return CancelAnswer(
-            cancelled=len(items) - refused,
-            refused=refused,
-            left=found.left,
-            unknown=found.unknown,
-            items=items,
+            cancelled=cancelled, refused=refused, left=found.left, unknown=found.unknown, items=items
         )
 
     async def cancel_each(self, ids: Sequence[UUID], terms: CancelTerms) -> list[CancelItem]:

@@ -69,14 +69,9 @@ class Origins:
         It raises the errors of `_without_removed`, `current_revision`, `resolve_again` and `_readdressed`.
         """
         message, claim = await _without_removed(self.database, original.message), None
-        if original.broadcast_id:
+        if broadcast_id := original.broadcast_id:
             message, claim = await current_revision(
-                self.database,
-                self.checks,
-                original.broadcast_id,
-                message,
-                edited=original.edited,
-                again=again,
+                self.database, self.checks, broadcast_id, message, edited=original.edited, again=again
             )
         message = await resolve_again(
             self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh

@@ -67,9 +67,7 @@ class Planner:
         channel = None if resolved.first.template_channels else resolved.first.channel
         new = replace(new, notification=replace(notification, user_id=user_id, to=None, channel=channel))
         zone = await self._zone(new.time_zone, user_id)
-        warnings = [
-            replace(one, field=one.field.replace("$", "$.notification", 1)) for one in resolved.warnings
-        ]
+        warnings = [replace(one, field=in_notification(one.field)) for one in resolved.warnings]
         return new, zone, _first(Recurrence(rule, new.start_at_local), zone), warnings
 
     async def next_of(self, stored: StoredSchedule) -> tuple[ZoneInfo, Occurrence]:
@@ -104,11 +102,9 @@ class Planner:
         if notification.content is not None and notification.confidential:
             notification = replace(notification, content=_hidden(notification.content))
         if notification.template_id is not None and notification.variables:
-            paths = await self._resolver.templates.secrets_now(
-                notification.template_id, notification.variables
-            )
-            variables = hidden_variables(notification.variables, paths)
-            notification = replace(notification, variables=variables)
+            variables = notification.variables
+            paths = await self._resolver.templates.secrets_now(notification.template_id, variables)
+            notification = replace(notification, variables=hidden_variables(variables, paths))
         return replace(schedule, notification=notification)
 
     async def _resolve(self, request: NewNotification, caller: Principal) -> ResolvedRequest:

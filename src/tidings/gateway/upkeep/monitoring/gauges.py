@@ -102,9 +102,8 @@ async def _read_complaints(results: ResultStore) -> None:
     day, shares = [span_asked_for(None, None, at=now())], {}
     for split in (ResultSplit.SENDER, ResultSplit.MAILBOX_PROVIDER):
         wanted = ResultQuery(sandbox=False, filters={}, split=split)
-        for (name, _), (counts, share) in (
-            await results.read(day, wanted, limit=MOST_COMPLAINT_GROUPS)
-        ).items():
+        found = await results.read(day, wanted, limit=MOST_COMPLAINT_GROUPS)
+        for (name, _), (counts, share) in found.items():
             if name and counts.complained >= FEWEST_COMPLAINTS:
                 shares[split, name] = share.complained or 0.0
     COMPLAINTS.clear()

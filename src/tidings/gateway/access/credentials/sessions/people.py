@@ -33,10 +33,8 @@ class PeopleStore(SqlStore):
             # Two people with the same name must not sign in for the first time at the same time.
             await connection.execute("lock table people in share row exclusive mode")
             wanted = list(_names_for(identity))
-            taken = {
-                row["taken"]
-                for row in await connection.fetch(_TAKEN, wanted, identity.issuer, identity.subject)
-            }
+            rows = await connection.fetch(_TAKEN, wanted, identity.issuer, identity.subject)
+            taken = {row["taken"] for row in rows}
             name = next(name for name in wanted if name not in taken)
             (row,) = await connection.fetch(
                 _SIGN_IN, identity.issuer, identity.subject, name, identity.role, now()

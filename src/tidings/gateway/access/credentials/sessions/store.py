@@ -37,18 +37,8 @@ class SessionStore(SqlStore):
         """Store a session, and delete expired ones."""
         async with self._database.transaction() as connection:
             await connection.execute("delete from sessions where ends_at <= $1", now())
-            await connection.execute(
-                _INSERT,
-                session.id,
-                digest,
-                session.person,
-                session.owner,
-                session.role,
-                session.api_key_id,
-                session.secret,
-                now(),
-                session.ends_at,
-            )
+            holder = (session.person, session.owner, session.role, session.api_key_id, session.secret)
+            await connection.execute(_INSERT, session.id, digest, *holder, now(), session.ends_at)
             detail = {"ends_at": session.ends_at} | ({"role": session.role} if session.role else {})
             await record(connection, session.owner, "session.started", str(session.id), detail)
 

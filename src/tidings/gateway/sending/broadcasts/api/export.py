@@ -45,11 +45,7 @@ class RecipientAddresses:
             )
         notifications = [one.notification_id for one in recipients if one.notification_id]
         rows = await self._database.fetch(_RECORDED, notifications, limit=TIMEOUT)
-        found = {
-            row["id"]: msgspec.convert(row["recipient"], RecordedRecipient)
-            for row in rows
-            if row["recipient"]
-        }
+        found = {one: msgspec.convert(recipient, RecordedRecipient) for one, recipient in rows if recipient}
         others = [one for one in recipients if one.id not in found and one.user_id != SkipReason.ERASED]
         current = await self._current([one.user_id for one in others], channel) if others else []
         found.update(zip((one.id for one in others), current, strict=True))

@@ -40,16 +40,8 @@ class CompleteDryRuns:
         tally = await self._counter.begin(planned)
         async with self._database.transaction() as connection:
             await connection.execute(_TAKE_TURNS, owner)
-            started = await _read(
-                connection,
-                _INSERT,
-                new_id(),
-                owner,
-                planned.request.audience,
-                _stored(tally),
-                tally.numbers,
-                MOST_RUNNING,
-            )
+            fields = (new_id(), owner, planned.request.audience, _stored(tally), tally.numbers)
+            started = await _read(connection, _INSERT, *fields, MOST_RUNNING)
         if started is None:
             message = f"{MOST_RUNNING} complete dry runs are running, which is the limit. Wait for one to end"
             raise Conflict(message, code="too_many_dry_runs")

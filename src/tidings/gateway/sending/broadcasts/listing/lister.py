@@ -104,15 +104,9 @@ async def add_recipients(
     connection: Connection, broadcast_id: UUID, listed: Sequence[ListedRecipient]
 ) -> None:
     """Add new recipients to the list. Users are skipped if another one with the same address is on it."""
-    added = await connection.fetch(
-        _ADD,
-        broadcast_id,
-        [one.user_id for one in listed],
-        [one.address for one in listed],
-        [one.due_at for one in listed],
-        [one.skipped for one in listed],
-        [one.details for one in listed],
-    )
+    names = ("user_id", "address", "due_at", "skipped", "details")
+    columns = [[getattr(one, name) for one in listed] for name in names]
+    added = await connection.fetch(_ADD, broadcast_id, *columns)
     known = {row["user_id"] for row in added}
     rest = [(one.user_id, one.address, one.due_at, one.details) for one in listed if one.user_id not in known]
     if rest:

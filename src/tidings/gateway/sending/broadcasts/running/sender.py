@@ -234,7 +234,7 @@ def _rows(
     due: Sequence[DueRecipient],
     people: Mapping[str, Details],
 ) -> list[NewRow]:
-    headers = trace_headers()
+    owner, headers = broadcast.owner, trace_headers()
     rows = []
     for recipient in due:
         user_id = str(recipient.user_id)
@@ -244,13 +244,8 @@ def _rows(
             user_id=user_id,
             variables=_variables(common.variables, recipient.details or people.get(user_id)),
         )
-        row = NewRow(
-            message=message,
-            body=msgspec.json.encode(message),
-            owner=broadcast.owner,
-            headers=headers,
-            broadcast_id=broadcast.id,
-        )
+        body = msgspec.json.encode(message)
+        row = NewRow(message=message, body=body, owner=owner, headers=headers, broadcast_id=broadcast.id)
         rows.append(row)
     return rows
 

@@ -76,11 +76,7 @@ class Replayer:
         letters = {letter.summary.id: letter for letter in kept}
         outcomes = await asyncio.gather(*(self._outcome(one, terms) for one in letters.values()))
         skipped = {letter_id: DISCARDED for letter_id in claimed.letter_ids if letter_id not in letters}
-        skipped |= {
-            letter_id: outcome
-            for letter_id, outcome in zip(letters, outcomes, strict=True)
-            if isinstance(outcome, str)
-        }
+        skipped |= {one: code for one, code in zip(letters, outcomes, strict=True) if isinstance(code, str)}
         replays = [outcome for outcome in outcomes if isinstance(outcome, Replay)]
         committed, rejected = await self.replays.commit_slice(claimed, replays, skipped)
         self._hand_over(committed)

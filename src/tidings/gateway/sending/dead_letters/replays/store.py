@@ -229,16 +229,14 @@ class ReplayStore:
 
 def _job(row: asyncpg.Record, outcomes: Outcomes) -> Job:
     counts = dict(outcomes)
-    return msgspec.convert(
-        {
-            **row,
-            "matched": sum(counts.values()),
-            "remaining": counts.pop(None, 0),
-            "replayed": counts.pop(REPLAYED, 0),
-            "skipped": dict(sorted(counts.items())),
-        },
-        Job,
-    )
+    fields = {
+        **row,
+        "matched": sum(counts.values()),
+        "remaining": counts.pop(None, 0),
+        "replayed": counts.pop(REPLAYED, 0),
+        "skipped": dict(sorted(counts.items())),
+    }
+    return msgspec.convert(fields, Job)
 
 
 async def _commit(
