@@ -11,6 +11,43 @@ from tidings.contracts.scopes import Role
 from tidings.kit.openid import OpenIdClientId, OpenIdIssuer, check_openid
 from tidings.kit.settings import CACHE_SCHEME, SECRET, BrokerUrl, Port, TemplatesUrl, UsersUrl, about
 
+RabbitMqApiUrl = Annotated[
+    str,
+    about(
+        "RabbitMQ's management API, with which `tidings doctor` checks policies, "
+        "alarms and free disk space; the user needs the tag `monitoring` and access "
+        "to the virtual host",
+        "http://monitor:secret@mq:15672",
+        pattern=r"^https?://[^/]",
+        extra=SECRET,
+    ),
+]
+FirstApiKey = Annotated[
+    str,
+    about(
+        "first API key, with every scope; it is added when the gateway starts",
+        "tdg_live_ and the output of: openssl rand -hex 24",
+        pattern=r"^tdg_live_[A-Za-z0-9_-]{32,}$",
+    ),
+]
+FirstTestKey = Annotated[
+    str,
+    about(
+        "first test key; notifications sent with it reach no real provider",
+        "tdg_test_ and the output of: openssl rand -hex 24",
+        pattern=r"^tdg_test_[A-Za-z0-9_-]{32,}$",
+    ),
+]
+GatewayCacheUrl = Annotated[
+    str,
+    about(
+        "Redis or Valkey, the same as for the channel services; without it, there "
+        "are no limits, and only notifications that are not due yet can be cancelled",
+        "redis://cache:6379/0",
+        pattern=CACHE_SCHEME,
+    ),
+]
+
 
 class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
     """Where the gateway keeps, sends and asks."""
@@ -45,20 +82,7 @@ class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
             "https://notify.example.com",
         ),
     ] = None
-    rabbitmq_api_url: (
-        Annotated[
-            str,
-            about(
-                "RabbitMQ's management API, with which `tidings doctor` checks policies, "
-                "alarms and free disk space; the user needs the tag `monitoring` and access "
-                "to the virtual host",
-                "http://monitor:secret@mq:15672",
-                pattern=r"^https?://[^/]",
-                extra=SECRET,
-            ),
-        ]
-        | None
-    ) = None
+    rabbitmq_api_url: RabbitMqApiUrl | None = None
     retry_delays: RetryDelays = RETRY_DELAYS
     window_size: Annotated[
         int,
@@ -76,28 +100,8 @@ class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
             "false",
         ),
     ] = True
-    bootstrap_api_key: (
-        Annotated[
-            str,
-            about(
-                "first API key, with every scope; it is added when the gateway starts",
-                "tdg_live_ and the output of: openssl rand -hex 24",
-                pattern=r"^tdg_live_[A-Za-z0-9_-]{32,}$",
-            ),
-        ]
-        | None
-    ) = None
-    bootstrap_test_api_key: (
-        Annotated[
-            str,
-            about(
-                "first test key; notifications sent with it reach no real provider",
-                "tdg_test_ and the output of: openssl rand -hex 24",
-                pattern=r"^tdg_test_[A-Za-z0-9_-]{32,}$",
-            ),
-        ]
-        | None
-    ) = None
+    bootstrap_api_key: FirstApiKey | None = None
+    bootstrap_test_api_key: FirstTestKey | None = None
     session_hours: Annotated[
         float, about("how long colleagues stay signed in to the console", "12", gt=0, le=720)
     ] = 12.0
@@ -119,18 +123,7 @@ class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
             "notify-admins=admin,support=operator",
         ),
     ] = tuple(f"{role}={role}" for role in Role)
-    cache_url: (
-        Annotated[
-            str,
-            about(
-                "Redis or Valkey, the same as for the channel services; without it, there "
-                "are no limits, and only notifications that are not due yet can be cancelled",
-                "redis://cache:6379/0",
-                pattern=CACHE_SCHEME,
-            ),
-        ]
-        | None
-    ) = None
+    cache_url: GatewayCacheUrl | None = None
     limit_requests_per_second: Annotated[
         int, about("requests per second for each API key; 0: no limit", "5000", ge=0)
     ] = 5_000

@@ -41,6 +41,7 @@ EXAMPLE = ApiKey(
 )
 ISSUED = issued(EXAMPLE, "tdg_live_Jx3k and 39 characters more")
 
+Store = NamedDependency[KeyStore]
 Management = NamedDependency[KeyManagement]
 Force = Annotated[bool, QueryParameter(description="Revoke the key even if no other key can create keys")]
 
@@ -82,10 +83,7 @@ async def create_api_key(
     errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_api_keys(
-    request: AuthenticatedRequest,
-    key_store: NamedDependency[KeyStore],
-    cursor: Cursor = None,
-    limit: PageSize = 50,
+    request: AuthenticatedRequest, key_store: Store, cursor: Cursor = None, limit: PageSize = 50
 ) -> ApiKeys:
     """Lists all keys without their secrets, even revoked and expired ones. A test key sees test keys only."""
     found = await key_store.page(before=position_of(cursor), limit=limit + 1, only_tests=request.user.sandbox)

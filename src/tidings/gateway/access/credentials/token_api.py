@@ -101,6 +101,7 @@ KEY = VerificationKey(
     kid="01990c3e-9b21-7c3e-8d75-3e2f1a4b5c6d", x="11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"
 )
 
+Exchange = NamedDependency[TokenExchange]
 Keys = NamedDependency[SigningKeys]
 
 
@@ -115,9 +116,7 @@ routes = Routes(guards=[authenticated], tags=["access tokens"])
     errors=ERRORS,
 )
 async def issue_access_token(
-    data: JSONBody[NewAccessToken],
-    request: AuthenticatedRequest,
-    token_exchange: NamedDependency[TokenExchange],
+    data: JSONBody[NewAccessToken], request: AuthenticatedRequest, token_exchange: Exchange
 ) -> Response[AccessToken]:
     """Exchanges an API key for a short-lived JWT (EdDSA), for places such as a browser.
 
@@ -138,9 +137,7 @@ async def issue_access_token(
     errors=ERRORS,
 )
 async def issue_inbox_token(
-    data: JSONBody[NewInboxToken],
-    request: AuthenticatedRequest,
-    token_exchange: NamedDependency[TokenExchange],
+    data: JSONBody[NewInboxToken], request: AuthenticatedRequest, token_exchange: Exchange
 ) -> Response[AccessToken]:
     """Returns a short-lived token that opens the inbox of one user and nothing else, for their browser.
 

@@ -40,6 +40,8 @@ MODULE_HEADERS = (
     "etag",
     "x-content-type-options",
 )
+Forwarding = NamedDependency[Forwarder]
+Tokens = NamedDependency[ServiceTokens]
 
 
 async def is_recipient(connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler) -> None:
@@ -61,11 +63,7 @@ async def may_change_preferences(connection: ASGIConnection[Any, Any, Any, Any],
     include_in_schema=False,
     request_max_body_size=MAX_BODY_BYTES,
 )
-async def forward_inbox(
-    request: AuthenticatedRequest,
-    forwarder: NamedDependency[Forwarder],
-    tokens: NamedDependency[ServiceTokens],
-) -> ASGIResponse:
+async def forward_inbox(request: AuthenticatedRequest, forwarder: Forwarding, tokens: Tokens) -> ASGIResponse:
     path = request.scope["raw_path"].decode("ascii").removeprefix("/v1") + query_of(request)
     # The inbox service recognises the person by this token.
     caller = request.user
@@ -94,7 +92,7 @@ async def follow_counts(
 
 @get("/inbox/{name:str}", include_in_schema=False)
 async def forward_module(
-    name: FromPath[str], request: Request[Any, Any, Any], forwarder: NamedDependency[Forwarder]
+    name: FromPath[str], request: Request[Any, Any, Any], forwarder: Forwarding
 ) -> ASGIResponse:
     """Forward the bell for web pages, `/inbox/tidings-inbox.js`, whose files need no credential."""
     known = request.headers.get("if-none-match")
@@ -114,10 +112,7 @@ async def forward_module(
     include_in_schema=False,
 )
 async def close_inbox(
-    user_id: FromPath[UUID],
-    request: AuthenticatedRequest,
-    forwarder: NamedDependency[Forwarder],
-    tokens: NamedDependency[ServiceTokens],
+    user_id: FromPath[UUID], request: AuthenticatedRequest, forwarder: Forwarding, tokens: Tokens
 ) -> ASGIResponse:
     """Close an inbox for the user service, which does not know the address of the inbox service."""
     if INBOX not in forwarder.urls:
@@ -146,9 +141,7 @@ def _to_users(
         request_max_body_size=MAX_BODY_BYTES,
     )
     async def forward_to_users(
-        request: AuthenticatedRequest,
-        forwarder: NamedDependency[Forwarder],
-        tokens: NamedDependency[ServiceTokens],
+        request: AuthenticatedRequest, forwarder: Forwarding, tokens: Tokens
     ) -> ASGIResponse:
         caller, scopes = request.user, [Scope.USERS_READ, Scope.USERS_WRITE]
         token = tokens.sign(

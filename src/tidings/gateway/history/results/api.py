@@ -18,7 +18,7 @@ from tidings.contracts.results import (
     ResultSplit,
 )
 from tidings.gateway.history.results.store import NOTHING, ResultQuery, ResultStore
-from tidings.gateway.history.search.filters import ChannelName, Since, Template, Until
+from tidings.gateway.history.search.filters import INVALID, ChannelName, Since, Template, Until
 from tidings.gateway.history.statistics.api import By, Tests, Zone, periods_in_query
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
@@ -92,11 +92,7 @@ routes = Routes("/v1/results", guards=[requires("notifications:read")], tags=["n
     summary="Read the shares of deliveries, bounces and complaints",
     dependencies={"wanted": Provide(wanted_in_query)},
     operation_class=example_of(answer=_EXAMPLE),
-    errors={
-        400: "`malformed_request`",
-        422: "`invalid_request` or `naive_time`: `errors` lists each invalid field",
-        503: "`database_unavailable`",
-    },
+    errors={400: "`malformed_request`", 422: INVALID, 503: "`database_unavailable`"},
 )
 async def read_results(
     wanted: NamedDependency[ResultQuery],

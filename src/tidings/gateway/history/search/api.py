@@ -12,7 +12,7 @@ from tidings.gateway.access.credentials.reach import reached
 from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN
 from tidings.gateway.history.search import examples
 from tidings.gateway.history.search.expected import ExpectedSubjects
-from tidings.gateway.history.search.filters import BY_QUERY, between
+from tidings.gateway.history.search.filters import BY_QUERY, INVALID, between
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
 from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
 from tidings.kit.auth import AuthenticatedRequest, requires
@@ -22,6 +22,8 @@ from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 
+BAD_PAGE = "`malformed_request` or `bad_cursor`"
+
 routes = Routes("/v1/notifications", guards=[requires("notifications:read")], tags=["notifications"])
 
 
@@ -29,11 +31,7 @@ routes = Routes("/v1/notifications", guards=[requires("notifications:read")], ta
     summary="List notifications, newest first",
     dependencies=BY_QUERY,
     responses={200: examples.PAGE_ANSWER},
-    errors={
-        400: "`malformed_request` or `bad_cursor`",
-        422: "`invalid_request` or `naive_time`: `errors` lists each invalid field",
-        503: UNAVAILABLE,
-    },
+    errors={400: BAD_PAGE, 422: INVALID, 503: UNAVAILABLE},
 )
 async def search_notifications(
     *,
@@ -62,11 +60,7 @@ async def search_notifications(
     summary="Find notifications by words of their subjects",
     operation_class=example_of(request=examples.SUBJECT_SEARCH, answer=examples.SUBJECT_MATCHES),
     opt={HAS_KEYS_OF_ITS_OWN: True},  # a stored response would keep subjects after their erasure
-    errors={
-        400: "`malformed_request` or `bad_cursor`",
-        422: "`invalid_request` or `naive_time`",
-        503: UNAVAILABLE,
-    },
+    errors={400: BAD_PAGE, 422: "`invalid_request` or `naive_time`", 503: UNAVAILABLE},
 )
 async def search_subjects(
     data: JSONBody[SubjectSearch],
@@ -103,10 +97,8 @@ async def read_notification(
     found = await search_store.notification(
         NOTIFICATION.id_of(notification_id), reads_users=request.user.may(Scope.USERS_READ)
     )
-    [shown] = await expected_subjects.added_to(
-        [NOTIFICATION.found(reached(request.user, found), notification_id)]
-    )
-    return shown
+    found = NOTIFICATION.found(reached(request.user, found), notification_id)
+    return (await expected_subjects.added_to([found]))[0]
 
 
 @routes.post(

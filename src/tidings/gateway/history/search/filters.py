@@ -28,6 +28,8 @@ def between(since: datetime | None, until: datetime | None) -> tuple[datetime | 
     return since, until
 
 
+INVALID = "`invalid_request` or `naive_time`: `errors` lists each invalid field"
+"""The errors of an invalid filter or period, for the API description."""
 TEXT = r"^[^\x00]{1,255}(?!\n)$"
 
 User = Annotated[

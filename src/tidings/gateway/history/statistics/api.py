@@ -9,7 +9,15 @@ from litestar.params import QueryParameter
 
 from tidings.contracts.codes import Status
 from tidings.contracts.statistics import Interval, Period, Split, Statistics
-from tidings.gateway.history.search.filters import ChannelName, Since, States, Template, Until, between
+from tidings.gateway.history.search.filters import (
+    INVALID,
+    ChannelName,
+    Since,
+    States,
+    Template,
+    Until,
+    between,
+)
 from tidings.gateway.history.statistics.periods import Span, periods_in, span_asked_for
 from tidings.gateway.history.statistics.store import OutcomeStore, StatisticsQuery
 from tidings.kit.auth import AuthenticatedRequest, requires
@@ -106,11 +114,7 @@ routes = Routes("/v1/statistics", guards=[requires("notifications:read")], tags=
     summary="Count notifications by outcome",
     dependencies={"periods": Provide(periods_in_query), "wanted": Provide(wanted_in_query)},
     operation_class=example_of(answer=_EXAMPLE),
-    errors={
-        400: "`malformed_request`",
-        422: "`invalid_request` or `naive_time`: `errors` lists each invalid field",
-        503: "`database_unavailable`",
-    },
+    errors={400: "`malformed_request`", 422: INVALID, 503: "`database_unavailable`"},
 )
 async def read_statistics(
     periods: NamedDependency[list[Span]],

@@ -19,11 +19,12 @@ from tidings.contracts.dead_letters import (
     is_narrow,
 )
 from tidings.contracts.scopes import Scope
+from tidings.gateway.history.search.filters import INVALID
 from tidings.gateway.history.search.user_ids import UNAVAILABLE
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.dead_letters import examples
 from tidings.gateway.sending.dead_letters.editor import DEAD_LETTER, DeadLetterEditor
-from tidings.gateway.sending.dead_letters.filters import BY_QUERY, INVALID
+from tidings.gateway.sending.dead_letters.filters import BY_QUERY
 from tidings.gateway.sending.dead_letters.reader import DeadLetterReader
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import ReplayTerms
@@ -156,8 +157,7 @@ async def replay_dead_letter(
     broadcast gets the broadcast's current revision instead.
     """
     key = DEAD_LETTER.id_of(letter_id)
-    caller = request.user
-    how = data or NewReplay()
+    caller, how = request.user, data or NewReplay()
     terms = ReplayTerms(
         caller.owner,
         caller.sandbox,
@@ -166,11 +166,8 @@ async def replay_dead_letter(
         to_current_address=how.to_current_address,
     )
     made = await replayer.replay(key, terms)
-    return Response(
-        Replayed(dead_letter_id=key, notification_id=made),
-        status_code=202,
-        headers={"Location": f"/v1/notifications/{made}"},
-    )
+    headers = {"Location": f"/v1/notifications/{made}"}
+    return Response(Replayed(dead_letter_id=key, notification_id=made), status_code=202, headers=headers)
 
 
 @routes.delete(
@@ -189,8 +186,5 @@ async def discard_dead_letters(
             "Without a filter, this would delete every dead letter. If you want that, add everything=true",
             code="filter_required",
         )
-    return Discarded(
-        discarded=await dead_letters.discard(
-            wanted, actor=request.user.owner, only_tests=request.user.sandbox
-        )
-    )
+    count = await dead_letters.discard(wanted, actor=request.user.owner, only_tests=request.user.sandbox)
+    return Discarded(discarded=count)

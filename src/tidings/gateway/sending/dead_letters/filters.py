@@ -14,9 +14,6 @@ from tidings.gateway.history.search.user_ids import UserIds
 from tidings.kit.datetimes import storable_time
 from tidings.kit.ids import first_id_at, stored_forms
 
-INVALID = "`invalid_request` or `naive_time`: `errors` lists each invalid field"
-"""The errors of an invalid filter, for the API description."""
-
 _NAME = r"^[\w.-]{1,100}(?!\n)$"
 
 

@@ -39,6 +39,7 @@ CONTENT = NotificationContent(
 NEW_REPEAT = NewRepeat(reason="She deleted the first one")
 REPEATED = Repeated(id=UUID("01990c5e-1f00-7b3c-9d21-4e6a8c0b2f73"), replay_of=_ID)
 
+Resending = NamedDependency[Resender]
 GONE = "`redacted_notification`: The content was deleted"
 
 
@@ -62,7 +63,7 @@ routes = Routes(
     },
 )
 async def read_notification_content(
-    notification_id: IdInPath, request: AuthenticatedRequest, resender: NamedDependency[Resender]
+    notification_id: IdInPath, request: AuthenticatedRequest, resender: Resending
 ) -> NotificationContent:
     """Renders the content again from the variables and the template version, as the worker does."""
     return await resender.content(notification_id, request.user)
@@ -85,7 +86,7 @@ async def read_notification_content(
 async def repeat_notification(
     notification_id: IdInPath,
     request: AuthenticatedRequest,
-    resender: NamedDependency[Resender],
+    resender: Resending,
     data: JSONBody[NewRepeat | None] = None,
 ) -> Response[Repeated]:
     """Creates a new notification, which is checked and counted as such.
@@ -94,8 +95,5 @@ async def repeat_notification(
     """
     wanted = data or NewRepeat()
     made = await resender.repeat(notification_id, wanted, request.user, usage_of(request))
-    return Response(
-        Repeated(id=made, replay_of=NOTIFICATION.id_of(notification_id)),
-        status_code=202,
-        headers={"Location": f"/v1/notifications/{made}"},
-    )
+    repeated = Repeated(id=made, replay_of=NOTIFICATION.id_of(notification_id))
+    return Response(repeated, status_code=202, headers={"Location": f"/v1/notifications/{made}"})

@@ -33,6 +33,7 @@ from tidings.kit.http.routes import Routes
 
 SCHEDULE = Resource("schedule", code="unknown_schedule")
 UNKNOWN = "`unknown_schedule`: The schedule does not exist or belongs to another API key"
+ENDED = "`schedule_ended`"
 DOWN = "`database_unavailable`"
 AWAY = (
     "`database_unavailable` or `users_unavailable`: The recipient or their time zone cannot be looked "
@@ -45,6 +46,7 @@ INVALID = (
 )
 
 Store = NamedDependency[ScheduleStore]
+Planning = NamedDependency[Planner]
 OfTemplate = Annotated[
     str | None,
     QueryParameter(pattern=r"^[^\x00]{1,100}(?!\n)$", description="Only schedules with this template"),
@@ -74,10 +76,7 @@ routes = Routes(
     },
 )
 async def add_schedule(
-    data: JSONBody[NewSchedule],
-    request: AuthenticatedRequest,
-    schedules: Store,
-    planner: NamedDependency[Planner],
+    data: JSONBody[NewSchedule], request: AuthenticatedRequest, schedules: Store, planner: Planning
 ) -> Response[Schedule]:
     """Sends a notification at each occurrence of a rule, in the schedule's time zone."""
     new, zone, first, warnings = await planner.begin(respelled_schedule(data), request.user)
@@ -98,19 +97,16 @@ async def list_schedules(
     *,
     request: AuthenticatedRequest,
     schedules: Store,
-    planner: NamedDependency[Planner],
+    planner: Planning,
     status: InState = None,
     template_id: OfTemplate = None,
     cursor: Cursor = None,
     limit: PageSize = 50,
 ) -> Schedules:
     """Lists the schedules of your API key with their next times. The scope `*` lists all schedules."""
+    owner, before = owner_for(request.user), position_of(cursor)
     found = await schedules.page(
-        owner_for(request.user),
-        status=status,
-        template_id=template_id,
-        before=position_of(cursor),
-        limit=limit + 1,
+        owner, status=status, template_id=template_id, before=before, limit=limit + 1
     )
     page, next_cursor = page_of(found, limit)
     shown = await asyncio.gather(*map(planner.without_secrets, page))
@@ -121,7 +117,7 @@ async def list_schedules(
     "/{schedule_id:str}", summary="Read a schedule", operation_class=example_of(answer=examples.SCHEDULE)
 )
 async def read_schedule(
-    schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: NamedDependency[Planner]
+    schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: Planning
 ) -> Schedule:
     """Shows a schedule with its next five times. Dots stand for secret values."""
     return await planner.shown(await _found_for(request.user, schedules, schedule_id))
@@ -132,10 +128,10 @@ async def read_schedule(
     status_code=HTTPStatus.OK,
     summary="Pause a schedule",
     operation_class=example_of(answer=examples.SCHEDULE),
-    errors={409: "`schedule_ended`"},
+    errors={409: ENDED},
 )
 async def pause_schedule(
-    schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: NamedDependency[Planner]
+    schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: Planning
 ) -> Schedule:
     """Nothing is sent until you resume the schedule. Pausing it twice is not an error."""
     found = await _found_for(request.user, schedules, schedule_id)
@@ -148,15 +144,10 @@ async def pause_schedule(
     status_code=HTTPStatus.OK,
     summary="Resume a schedule",
     operation_class=example_of(answer=examples.SCHEDULE),
-    errors={
-        403: SENDER_NOT_ALLOWED,
-        409: "`schedule_ended`",
-        422: "`no_occurrence` or `unknown_user`",
-        503: AWAY,
-    },
+    errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 422: "`no_occurrence` or `unknown_user`", 503: AWAY},
 )
 async def resume_schedule(
-    schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: NamedDependency[Planner]
+    schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: Planning
 ) -> Schedule:
     """Continues with the next occurrence. Occurrences during the pause are not sent."""
     found = await _found_for(request.user, schedules, schedule_id)
@@ -190,12 +181,8 @@ async def _going_on(
         return schedule
     kept = schedule.notification
     # A caller who can only send does not see the content that others have written.
-    return structs.replace(
-        schedule,
-        notification=RecurringNotification(
-            channel=kept.channel, user_id=kept.user_id, template_id=kept.template_id
-        ),
-    )
+    shown = RecurringNotification(channel=kept.channel, user_id=kept.user_id, template_id=kept.template_id)
+    return structs.replace(schedule, notification=shown)
 
 
 async def _found_for(principal: Principal, store: ScheduleStore, schedule_id: str) -> StoredSchedule:

@@ -51,6 +51,7 @@ from tidings.kit.ids import uuid_of
 BROADCAST = Resource("broadcast", code="unknown_broadcast")
 UNKNOWN = "`unknown_broadcast`: The broadcast does not exist or belongs to another API key"
 ENDED = "`broadcast_ended`"
+BAD_PAGE = "`malformed_request` or `bad_cursor`"
 DOWN = "`database_unavailable`"
 AWAY = "`database_unavailable`, `users_unavailable` or `templates_unavailable`: Retry after `Retry-After`"
 CONTENT = (
@@ -199,7 +200,7 @@ async def test_broadcast(
 @routes.get(
     summary="List broadcasts, newest first",
     operation_class=example_of(answer=examples.BROADCASTS),
-    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`", 503: UNAVAILABLE},
+    errors={400: BAD_PAGE, 422: "`invalid_request`", 503: UNAVAILABLE},
 )
 async def list_broadcasts(
     *,
@@ -247,11 +248,7 @@ async def read_broadcast(
     "/{broadcast_id:str}/recipients",
     summary="List the recipients of a broadcast",
     operation_class=example_of(answer=examples.RECIPIENTS),
-    errors={
-        400: "`malformed_request` or `bad_cursor`",
-        422: "`invalid_request`",
-        503: f"{DOWN} or `users_unavailable`",
-    },
+    errors={400: BAD_PAGE, 422: "`invalid_request`", 503: f"{DOWN} or `users_unavailable`"},
 )
 async def list_broadcast_recipients(
     *,
@@ -268,13 +265,9 @@ async def list_broadcast_recipients(
 ) -> BroadcastRecipients:
     """Lists everyone in the audience with the outcome, including users who were skipped."""
     broadcast = await find_broadcast(broadcasts, broadcast_id, request.user)
+    after = position_of(cursor)
     found = await broadcast_recipients.page(
-        broadcast.id,
-        broadcast.status,
-        outcome=outcome,
-        reason=reason,
-        after=position_of(cursor),
-        limit=limit + 1,
+        broadcast.id, broadcast.status, outcome=outcome, reason=reason, after=after, limit=limit + 1
     )
     page, next_cursor = page_of(found, limit)
     if addresses:
@@ -380,6 +373,5 @@ async def find_broadcast(broadcasts: BroadcastStore, broadcast_id: str, caller: 
     Raises:
         NotFound: `unknown_broadcast`.
     """
-    return BROADCAST.found(
-        await broadcasts.find(BROADCAST.id_of(broadcast_id), owner_for(caller)), broadcast_id
-    )
+    found = await broadcasts.find(BROADCAST.id_of(broadcast_id), owner_for(caller))
+    return BROADCAST.found(found, broadcast_id)

@@ -10,9 +10,9 @@ from litestar.params import JSONBody, QueryParameter
 from msgspec.structs import replace
 
 from tidings.contracts.dead_letters import NewReplayJob, ReplayItems, ReplayJob, ReplayJobs, ReplayPlan
+from tidings.gateway.history.search.filters import INVALID
 from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
 from tidings.gateway.sending.dead_letters import examples
-from tidings.gateway.sending.dead_letters.filters import INVALID
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
 from tidings.gateway.sending.filters import refuse_null_filters
@@ -76,11 +76,8 @@ async def start_replay_job(
         return Response(await replays.plan(data, sandbox=request.user.sandbox), status_code=200)
     job_id = await replays.start(data, actor=request.user.owner, sandbox=request.user.sandbox)
     replayer.wakeup.wake()
-    return Response(
-        await _job(replays, str(job_id), request.user),
-        status_code=202,
-        headers={"Location": f"/v1/dead-letters/replays/{job_id}"},
-    )
+    headers = {"Location": f"/v1/dead-letters/replays/{job_id}"}
+    return Response(await _job(replays, str(job_id), request.user), status_code=202, headers=headers)
 
 
 routes.add_dry_run(
