@@ -13,7 +13,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.gateway.access.app import AccessParts
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.front.diagnosis.app import diagnoses
-from tidings.gateway.front.diagnosis.gauges import FindingsGauge
+from tidings.gateway.front.diagnosis.collector import FindingsGauge
 from tidings.gateway.front.inbox.feed import CountFeed
 from tidings.gateway.front.proxy.categories import TemplateCategories
 from tidings.gateway.front.proxy.changes import ForwardedChanges

@@ -1,4 +1,7 @@
-"""Collects the findings of all services and the reports of all processes, and caches the result."""
+"""Collects the findings of all services and the reports of all processes, and caches the result.
+
+Its warnings and errors are also a metric, so that each finding can raise an alert.
+"""
 
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
@@ -6,18 +9,22 @@ from dataclasses import dataclass
 from time import monotonic
 
 from msgspec.structs import replace
+from prometheus_client import Gauge
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.channels import ENABLED_BY
 from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.api import PROCESS
 from tidings.kit.diagnosis.configuration import fault_and_remedy
 from tidings.kit.diagnosis.examination import CHECK_TIMEOUT, Examination
-from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Subject, merged, worst
+from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Severity, Subject, merged, worst
 from tidings.kit.diagnosis.processes import failed_start, judge_processes
 from tidings.kit.diagnosis.reports import ProcessReport, process_reports
+from tidings.kit.gauges import GaugeReading
 from tidings.kit.http.monitoring import Health
 from tidings.kit.ids import now
+from tidings.kit.jobs import Wakeup
 from tidings.kit.redis_servers import UNREACHABLE
 
 KEPT_SECONDS = 10.0
@@ -168,3 +175,33 @@ def _only_one_of_each(*, configured: bool) -> Finding:
         return subject.unknown(f"{message}, because Redis is not responding", "Check whether Redis runs")
     remedy = "Set TIDINGS_CACHE_URL for the gateway"
     return subject.unknown(f"{message}, because the gateway does not know the address of Redis", remedy)
+
+
+FINDINGS = Gauge(
+    "tidings_doctor_findings",
+    "Warnings and errors in the last diagnosis of `tidings doctor`",
+    ["area", "subject", "level"],
+)
+
+
+class FindingsGauge:
+    """Shows the last diagnosis. A gateway that is not scraped runs no checks.
+
+    A diagnosis takes longer than a scrape can wait. So a scrape shows the last one, and asks for the next.
+    """
+
+    def __init__(self, diagnoses: Diagnoses) -> None:
+        self._diagnoses = diagnoses
+        self.scraped = Wakeup()
+        self.reading = GaugeReading(self._read, FINDINGS.clear)
+
+    async def diagnose(self) -> None:
+        await self._diagnoses.newest()
+
+    async def _read(self) -> None:
+        self.scraped.wake()
+        FINDINGS.clear()
+        for one in self._diagnoses.last.findings if self._diagnoses.last else ():
+            has_own_alert = one.subject.startswith(PAUSED_SUBJECT)
+            if one.severity in {Severity.WARNING, Severity.ERROR} and not has_own_alert:
+                FINDINGS.labels(one.area, one.subject, one.severity).inc()

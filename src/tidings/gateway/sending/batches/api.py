@@ -14,10 +14,9 @@ from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.sending.accept.acceptance import Acceptance
 from tidings.gateway.sending.accept.api import BUSY, MAX_BODY_BYTES
 from tidings.gateway.sending.batches import examples
-from tidings.gateway.sending.batches.acceptance import accept_batch
+from tidings.gateway.sending.batches.acceptance import accept_all_or_nothing, accept_batch
 from tidings.gateway.sending.batches.dry_runs import DryBatches
 from tidings.gateway.sending.batches.rules import read_batch
-from tidings.gateway.sending.batches.together import accept_all_or_nothing
 from tidings.kit.auth import Principal, requires
 from tidings.kit.errors import ContentTooLarge, Problem
 from tidings.kit.fair_queuing import current_flow
