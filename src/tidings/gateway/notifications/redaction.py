@@ -151,9 +151,7 @@ async def _redact_callbacks(connection: Connection, ids: Sequence[UUID], *, eras
 _ALONE = "select pg_try_advisory_xact_lock(hashtext(current_schema || '.redaction'))"
 _POSITION = "select redacted_up_to from data_life"
 _MOVE_ON = "update data_life set redacted_up_to = $1"
-_NEXT = """
-select id, status, redacted_at from notifications where id > $1 and id < $2 order by id limit $3
-"""
+_NEXT = "select id, status, redacted_at from notifications where id > $1 and id < $2 order by id limit $3"
 _PUT_OFF = """
 insert into redactions_put_off (notification_id) select * from unnest($1::uuid[]) on conflict do nothing
 """

@@ -228,9 +228,7 @@ _LOCK = """
 select digest from api_keys
 where id = $1 and revoked_at is null and (expires_at is null or expires_at > $2) for update
 """
-_SHORTEN_REPLACED = """
-update replaced_secrets set valid_until = least(valid_until, $2) where key_id = $1
-"""
+_SHORTEN_REPLACED = "update replaced_secrets set valid_until = least(valid_until, $2) where key_id = $1"
 _KEEP_REPLACED = "insert into replaced_secrets (digest, key_id, valid_until) values ($1, $2, $3)"
 _REPLACE = "update api_keys set digest = $2, prefix = $3 where id = $1"
 _REVOKE = "update api_keys set revoked_at = $2 where id = $1 and revoked_at is null returning id"

@@ -102,9 +102,7 @@ update kept_answers k set leased_until = $4
 from unnest($1::text[], $2::text[], $3::uuid[]) as held (owner, key, claim)
 where k.owner = held.owner and k.key = held.key and k.claim = held.claim and k.sealed is null
 """
-_KEEP = """
-update kept_answers set sealed = $4 where owner = $1 and key = $2 and claim = $3 returning claim
-"""
+_KEEP = "update kept_answers set sealed = $4 where owner = $1 and key = $2 and claim = $3 returning claim"
 _RELEASE = "delete from kept_answers where owner = $1 and key = $2 and claim = $3"
 _DROP_EXPIRED = """
 delete from kept_answers where ctid = any(array(

@@ -183,9 +183,7 @@ broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, re
     where e.notification_id = page.id and decision ->> 0 = 'subject' order by e.attempt desc limit 1
 ) as subject
 """
-_READ = f"""
-select {_SHOWN}, deleted_secrets(message) as deleted_secrets from notifications page where id = $1
-"""
+_READ = f"select {_SHOWN}, deleted_secrets(message) as deleted_secrets from notifications page where id = $1"
 _READ_SEVERAL = f"""
 select {_SHOWN} from notifications page
 where id = any($1::uuid[]) and id between $2 and $3 and channel = any($4::text[]) order by id desc

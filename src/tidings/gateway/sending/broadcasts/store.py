@@ -200,9 +200,7 @@ started_at is not null and (listing_at is null or looked_again) as complete,
     as last_due_at
 """
 _BY_KEY = f"select {SHOWN} from broadcasts where owner = $1 and key = $2"
-BY_ID: Final = f"""
-select {SHOWN} from broadcasts where id = $1 and ($2::text is null or owner = $2)
-"""
+BY_ID: Final = f"select {SHOWN} from broadcasts where id = $1 and ($2::text is null or owner = $2)"
 _PAGE = f"""
 select {SHOWN} from broadcasts
 where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)

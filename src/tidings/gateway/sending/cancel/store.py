@@ -64,9 +64,7 @@ async def _count(connection: Connection, condition: str, terms: Sequence[object]
 
 
 _OF_GROUP = "(id = $1 or group_id = $1)"
-_REACHED = """
-    (not $2::boolean or (message ->> 'sandbox')::boolean) and ($3::text is null or owner = $3)
-"""
+_REACHED = "(not $2::boolean or (message ->> 'sandbox')::boolean) and ($3::text is null or owner = $3)"
 _WAITING = f"""
 select id, request_id from notifications
 where {{condition}} and {_REACHED} and status = any($4::text[]) order by id limit $5

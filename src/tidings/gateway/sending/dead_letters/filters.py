@@ -81,9 +81,7 @@ LAST_PROVIDER = """(
     where e.notification_id = d.notification_id and e.provider is not null
     order by e.attempt desc, e.at desc limit 1
 )"""
-GROUP = """
-left(md5(concat_ws(chr(31), reason, coalesce(provider, ''), coalesce(template_id, ''), cause)), 12)
-"""
+GROUP = "left(md5(concat_ws(chr(31), reason, coalesce(provider, ''), coalesce(template_id, ''), cause)), 12)"
 LETTERS = f"""
 (
     select *, {GROUP} as "group"

@@ -89,6 +89,4 @@ where s.ends_at > $1 and k.revoked_at is null and (k.expires_at is null or k.exp
       select from replaced_secrets old where old.digest = s.secret_digest and old.valid_until > $1
   ))
 """
-_PAGE = f"""
-{_READ} and ($2::uuid is null or s.id < $2) and (k.sandbox or not $4) order by s.id desc limit $3
-"""
+_PAGE = f"{_READ} and ($2::uuid is null or s.id < $2) and (k.sandbox or not $4) order by s.id desc limit $3"

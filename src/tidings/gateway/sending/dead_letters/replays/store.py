@@ -305,9 +305,7 @@ _START = """
 insert into replay_jobs (id, actor, sandbox, state, filter, rate, again, skip_expired, created_at, due_at)
 values ($1, $2, $3, $4, $5, $6, $7, $8, $9, clock_timestamp())
 """
-_MATCH = """
-insert into replay_items (job_id, dead_letter_id) select $1, id from {letters} where {where}
-"""
+_MATCH = "insert into replay_items (job_id, dead_letter_id) select $1, id from {letters} where {where}"
 _READ_JOB = """
 select id, state, filter, rate, again, skip_expired, created_at, finished_at from replay_jobs
 where id = $1 and (sandbox or not $2::boolean)
@@ -351,9 +349,7 @@ where job_id = $1 and dead_letter_id = any(array(
 ))
 returning dead_letter_id
 """
-_POSTPONE = """
-update replay_jobs set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1
-"""
+_POSTPONE = "update replay_jobs set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"
 # Dead letters that others have claimed are not finished yet, so the job is checked again soon.
 _CLOSE = """
 with open as (select exists (select from replay_items where job_id = $1 and outcome is null) as items)
