@@ -226,3 +226,6 @@ class CallbackOrder(msgspec.Struct, frozen=True, kw_only=True):
     schema: Literal[1] = 1
     delivery_id: UUID
     attempt: int
+
+
+decode_message = msgspec.json.Decoder(DeliveryMessage).decode

@@ -9,7 +9,7 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.codes import Status
-from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.messages import decode_message
 from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import LOCK_SPAN, span_of
 from tidings.kit.broker.deadletters import DETAIL
@@ -20,13 +20,11 @@ from tidings.kit.stores import SqlStore
 ERASED = "erased"
 """The recipient in notifications of an erased user."""
 
-_message = msgspec.json.Decoder(DeliveryMessage).decode
-
 
 def redacted_message(body: bytes, *, erased: bool) -> bytes:
     """A message without its content; empty if the message cannot be read."""
     try:
-        message = _message(body)
+        message = decode_message(body)
     except msgspec.DecodeError:
         return b""
     if erased:

@@ -14,7 +14,7 @@ import msgspec
 from tidings.contracts.codes import Channel
 from tidings.contracts.dead_letters import DeadLetterEdits
 from tidings.contracts.key_order import with_key_order
-from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.messages import DeliveryMessage, decode_message
 from tidings.contracts.secrets import changed_edits, deleted
 from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import LOCK_SPAN, span_of
@@ -30,8 +30,6 @@ select least(
     (select min(secrets_until) from dead_letters where channel = any('{{{",".join(Channel)}}}'::text[]))
 )
 """  # noqa: S608 - constants of ours
-
-_message = msgspec.json.Decoder(DeliveryMessage).decode
 
 
 def kept_until(message: DeliveryMessage, failed_at: datetime) -> datetime | None:
@@ -71,7 +69,7 @@ class SecretsStore(SqlStore):
 
 def _without_secrets(row: asyncpg.Record) -> tuple[UUID, bytes, object]:
     """The id of a dead letter, and its body and its edits without secrets."""
-    message = _message(row["body"])
+    message = decode_message(row["body"])
     body = msgspec.json.encode(deleted(message))
     if row["edits"] is None:
         return row["id"], body, None

@@ -16,7 +16,7 @@ from prometheus_client import Counter
 
 from tidings.contracts.channels import MISSING_ADDRESS
 from tidings.contracts.codes import Reason
-from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.messages import DeliveryMessage, decode_message
 from tidings.contracts.queues import WORK_QUEUES
 from tidings.contracts.secrets import without_secrets
 from tidings.gateway.notifications.secrets import kept_until
@@ -58,7 +58,6 @@ for _queue, _reason in product(WORK_QUEUES, BY_THE_WORKER | BY_THE_BROKER):
     DEAD_LETTERS.labels(_queue, _reason)  # so that the first ones of a process show as an increase
 
 log = structlog.get_logger(__name__)
-_decode = msgspec.json.Decoder(DeliveryMessage).decode
 
 
 class DeadLetterRecorder:
@@ -116,7 +115,7 @@ def _letter(delivery: Delivery) -> FailedMessage:
 
 def _message_in(body: bytes) -> DeliveryMessage | None:
     try:
-        message = _decode(body)
+        message = decode_message(body)
     except msgspec.DecodeError:
         return None
     # Adapt foreign values to the table. A message that cannot be stored would come back endlessly.

@@ -9,7 +9,7 @@ from msgspec import UNSET
 
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.dead_letters import DeadLetterEdits, DeadLetterPatch
-from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.messages import DeliveryMessage, decode_message
 from tidings.contracts.secrets import (
     HIDDEN,
     is_confidential,
@@ -31,8 +31,6 @@ from tidings.kit.http.resources import Resource
 DEAD_LETTER = Resource("dead letter", code="unknown_dead_letter")
 NO_EDITS = DeadLetterEdits()
 
-_decode = msgspec.json.Decoder(DeliveryMessage).decode
-
 
 def original_of(letter: StoredDeadLetter) -> DeliveryMessage:
     """The message as it failed.
@@ -41,7 +39,7 @@ def original_of(letter: StoredDeadLetter) -> DeliveryMessage:
         Unprocessable: `unreadable_dead_letter`.
     """
     try:
-        return _decode(letter.body)
+        return decode_message(letter.body)
     except msgspec.DecodeError as error:
         message = (
             f"The dead letter {letter.summary.id} is not a Tidings message ({error}), so it cannot be sent"

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tidings.contracts.codes import Priority
 from tidings.contracts.digests import BRAND, MOST_LISTED, DigestedEvent, DigestVariables
-from tidings.contracts.messages import DeliveryMessage, EventFacts
+from tidings.contracts.messages import DeliveryMessage, EventFacts, decode_message
 from tidings.contracts.topics import has_name, prefixes_of
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
@@ -24,7 +24,6 @@ from tidings.kit.ids import new_id, now
 LISTED_BYTES: Final = 256 * 1024
 """The size of the variables of all listed events, as JSON. The newest event is listed whatever its size."""
 
-_message = msgspec.json.Decoder(DeliveryMessage).decode
 
 log = structlog.get_logger(__name__)
 
@@ -66,7 +65,7 @@ async def add_singles(
     for found in await connection.fetch(_SINGLES, *span_of(by_id)):
         event, copy_id = by_id[found["id"]], new_id()
         try:
-            original = _message(found["rest"])
+            original = decode_message(found["rest"])
         except (ValueError, RecursionError) as error:  # this event must not stop all others
             log.warning("digest_not_built", notification_id=str(event.id), error=type(error).__name__)
             continue
@@ -111,7 +110,7 @@ def _row(message: DeliveryMessage, event: asyncpg.Record, origin: Origin) -> New
 
 def _digest(template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.Record]) -> DeliveryMessage:
     """The digest has what its events have in common. Otherwise it is like the newest."""
-    messages = [_message(event["message"]) for event in listed]
+    messages = [decode_message(event["message"]) for event in listed]
     newest, last, digest_id = messages[-1], listed[-1], new_id()
     sender = newest.variables.get(BRAND, msgspec.UNSET)
     has_one_sender = all(one.variables.get(BRAND, msgspec.UNSET) == sender for one in messages)
