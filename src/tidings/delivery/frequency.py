@@ -83,7 +83,7 @@ class FrequencyCaps:
         longest = WINDOWS["week"].total_seconds()
         answer, ledger = None, ledger_key(notification_id)
         with unless_redis_fails("frequency_unchecked"):
-            if not isinstance(self._redis, Cluster):
+            if type(self._redis) is not Cluster:
                 keys.append(ledger)
             elif await self._redis.hexists(tagged(self._redis, ledger, LEDGER_TAG), CANCELLED):
                 return Verdict.PASSED

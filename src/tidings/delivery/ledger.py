@@ -318,7 +318,7 @@ class Ledger:
             raise
         self._is_behind = self._is_behind or calls <= self._calls
         self._calls = calls
-        if isinstance(self._redis, Cluster) and self._redis.new_servers != self._new_servers:
+        if type(self._redis) is Cluster and self._redis.new_servers != self._new_servers:
             self._is_behind, self._new_servers = True, self._redis.new_servers
         return answers
 
@@ -354,7 +354,7 @@ class Ledger:
     async def renew_lease(self) -> None:
         """Renew the lease of this process, and write entries again that Redis lacks."""
         with suppress(*UNREACHABLE):
-            if isinstance(self._redis, Cluster):  # the lease only shows the state of one node
+            if type(self._redis) is Cluster:  # the lease only shows the state of one node
                 await self.ping()
             await self._steps.submit([])
             self._is_silent, self._away_since = False, None

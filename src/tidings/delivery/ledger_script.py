@@ -7,6 +7,7 @@ import msgspec
 from redis.asyncio import Redis
 
 from tidings.contracts.ledger import CANCELLED, LEASES, LEDGER_TAG, REPLACED, STOPPED
+from tidings.kit.redis_cluster import Cluster
 from tidings.kit.redis_slots import ListScript, tagged
 
 LEASE_SECONDS = 6
@@ -98,7 +99,8 @@ class LedgerScript:
         """
         *answers, calls = await self._run(steps)
         # In a cluster, the script cannot see other leases, so it only names the owner of a claim.
-        if held := {index: one[5:].decode() for index, one in enumerate(answers) if one[:5] == b"busy "}:
+        met = enumerate(answers) if any(answers) else ()
+        if held := {index: one[5:].decode() for index, one in met if one.startswith(b"busy ")}:
             leases = await self._redis.mget([LEASES + owner for owner in held.values()])
             if again := [index for index, lease in zip(held, leases, strict=True) if lease is None]:
                 dead = {held[index] for index in again}
@@ -110,8 +112,10 @@ class LedgerScript:
     async def _run(self, steps: Sequence[Step], dead: Collection[str] = ()) -> list[Any]:
         keys, own = [], list[str]()
         for step in steps:
-            keys.append(tagged(self._redis, step.key, LEDGER_TAG))
+            keys.append(step.key)
             own += step.verb, step.target, step.text
+        if type(self._redis) is Cluster:
+            keys = [tagged(self._redis, key, LEDGER_TAG) for key in keys]
         keys.append(LEASES + self._owner)
         own += "renew", "", ""
         return await self._script(keys, [self._owner, " ".join(dead)], own)

@@ -162,7 +162,7 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
 
 def fails_over(redis: Redis) -> bool:
     """Whether a replica is known to take over if a server fails."""
-    return isinstance(redis, Cluster) or "primary" in redis.connection_pool.connection_kwargs
+    return type(redis) is Cluster or "primary" in redis.connection_pool.connection_kwargs
 
 
 def _read_url(url: str) -> tuple[str, list[Address], str, dict[str, Any]]:
@@ -240,7 +240,7 @@ async def own_connection(redis: Redis) -> AsyncIterator[Redis]:
     Taking a connection from the pool for each call needs about as much of the processor as the call. The
     first call after the server closed the connection fails, and so does every call after the block.
     """
-    if isinstance(redis, Cluster):  # it has one connection to each node
+    if type(redis) is Cluster:  # it has one connection to each node
         yield redis
         return
     own = _OwnConnection(redis.connection_pool)
