@@ -15,7 +15,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact
 from tidings.contracts.users.destinations import REASON_CHARACTERS, SealedDestination, unseal_destination
-from tidings.delivery.channel import DeliveryChannel, Pacer
+from tidings.delivery.channel import AddedValues, DeliveryChannel, Pacer
 from tidings.delivery.outcome import Failed, Refused
 from tidings.delivery.providers.sandbox import SandboxProvider
 from tidings.delivery.worker import Collaborators
@@ -46,11 +46,7 @@ class ChatChannel(DeliveryChannel[RenderedChat, OpenDestination]):
         return {key: one for key, one in opened.items() if isinstance(one, Failed)}
 
     async def compose(
-        self,
-        template: CompiledTemplate,
-        message: DeliveryMessage,
-        contact: Contact,
-        provided: Mapping[str, str],
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> RenderedChat | None:
         """The message in the requested language, the user's, or the template's default."""
         if message.content is not None:

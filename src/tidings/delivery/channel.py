@@ -58,6 +58,9 @@ class Proven:
     clock: datetime | None = None
 
 
+AddedValues = Mapping[str, str]
+"""The values that Tidings adds to a template's variables, such as the link to unsubscribe."""
+
 BeforeBody = Callable[[], Awaitable[None]]
 """Awaited by a provider just before the first byte that could be delivered leaves the process."""
 
@@ -230,15 +233,9 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
 
     @abstractmethod
     async def compose(
-        self,
-        template: CompiledTemplate,
-        message: DeliveryMessage,
-        contact: Contact,
-        provided: Mapping[str, str],
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> Content | Failed | Retry | None:
         """The message in the user's language; None if the template has no content for this channel.
-
-        `provided` are values that Tidings adds, such as the link to unsubscribe.
 
         Raises:
             RenderError: the variables do not fit the template.

@@ -1,7 +1,7 @@
 """The email channel, as the pipeline uses it."""
 
 import gc
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 import msgspec
@@ -15,7 +15,7 @@ from tidings.contracts.email import RenderedEmail
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, SuppressionReason, sender_key
-from tidings.delivery.channel import DeliveryChannel
+from tidings.delivery.channel import AddedValues, DeliveryChannel
 from tidings.delivery.consent import sender_of
 from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Refused, Retry
@@ -73,11 +73,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         return is_magic(target)
 
     async def compose(
-        self,
-        template: CompiledTemplate,
-        message: DeliveryMessage,
-        contact: Contact,
-        provided: Mapping[str, str],
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> ComposedEmail | Failed | Retry | None:
         """The email with its files, in the requested language, the user's, or the template's default."""
         locales = (message.locale, contact.locale)

@@ -13,7 +13,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.push import PushTicket, RenderedPush, TakenPush
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, PushToken
-from tidings.delivery.channel import DeliveryChannel
+from tidings.delivery.channel import AddedValues, DeliveryChannel
 from tidings.delivery.outcome import Failed, Outcome, Refused, Retry, Sent
 from tidings.kit.broker.port import BrokerUnavailable
 from tidings.push.outbound_message import OutboundPush, app_data
@@ -47,11 +47,8 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
     ) -> NotificationContent:
         """The push notification, with all the data that the app gets."""
         data = content.data if outbound is None else app_data(outbound)
-        return NotificationContent(
-            template_id=template.id,
-            template_version=template.version,
-            push=msgspec.structs.replace(content, data=data),
-        )
+        push = msgspec.structs.replace(content, data=data)
+        return NotificationContent(template_id=template.id, template_version=template.version, push=push)
 
     def subject(self, content: RenderedPush) -> str:
         return content.title
@@ -65,11 +62,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
         return is_magic(target)
 
     async def compose(
-        self,
-        template: CompiledTemplate,
-        message: DeliveryMessage,
-        contact: Contact,
-        provided: Mapping[str, str],
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> RenderedPush | None:
         """The notification in the requested language, the user's, or the template's default."""
         if message.content is not None:

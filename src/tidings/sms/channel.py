@@ -18,7 +18,7 @@ from tidings.contracts.sms import RenderedSms
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, SuppressionReason
 from tidings.contracts.warnings import RequestWarning
-from tidings.delivery.channel import DeliveryChannel
+from tidings.delivery.channel import AddedValues, DeliveryChannel
 from tidings.delivery.consent import sender_of
 from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Outcome, Refused, Retry, Suppressed, is_unsent
@@ -48,11 +48,7 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         return is_magic(target)
 
     async def compose(
-        self,
-        template: CompiledTemplate,
-        message: DeliveryMessage,
-        contact: Contact,
-        provided: Mapping[str, str],
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> ComposedSms | Retry | None:
         """The text message in the requested language, the user's, or the template's default."""
         # This comes before any wait, so that it is the sender that the pipeline has just checked.

@@ -1,13 +1,12 @@
 """Merges the reports of many workers into one state for each provider, with advice."""
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final
 
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.providers import BreakerState, BudgetLeft, ProviderState, RecentCalls
 from tidings.delivery.provider_states.reports import ProviderReport, WorkerReport
-from tidings.delivery.routing.calls import RECENT_SECONDS, CallCounts, milliseconds
+from tidings.delivery.routing.calls import RECENT_SECONDS, CallCounts, added_up, milliseconds
 
 _WORST_FIRST: Final = (
     Reason.CREDENTIAL_REFUSED,
@@ -62,13 +61,6 @@ def merged(
     ]
 
 
-def added_up(counts: Sequence[CallCounts]) -> CallCounts:
-    latencies: Counter[int] = Counter()
-    for one in counts:
-        latencies.update(one.latencies)
-    return CallCounts(sum(one.calls for one in counts), sum(one.failures for one in counts), latencies)
-
-
 def _state(
     channel: Channel,
     by_worker: Mapping[str, ProviderReport],
@@ -107,8 +99,7 @@ def _rank(report: ProviderReport) -> tuple[int, bool, int]:
 
     If the reasons are equal, a paused provider comes before one that is probed.
     """
-    known = report.reason in _WORST_FIRST
-    reason = _WORST_FIRST.index(report.reason) if known and report.reason else len(_WORST_FIRST)
+    reason = _WORST_FIRST.index(report.reason) if report.reason in _WORST_FIRST else len(_WORST_FIRST)
     return reason, report.state is BreakerState.HALF_OPEN, len(report.reserved_for)
 
 

@@ -38,7 +38,7 @@ class AwsProvider(HttpProvider[Content, Target]):
     def __init__(
         self, name: str, session: aiohttp.ClientSession, config: AwsFields, *, service: str, url: str
     ) -> None:
-        super().__init__(name, session, url=url, seconds=config.seconds, secrets=())
+        super().__init__(name, session, url, config.seconds, secrets=())
         self._scope = SigningScope(config.region, service)
         self._new_keys = partial(keys_of, name, config)
         self._current_key = self._new_keys()
@@ -52,27 +52,12 @@ class AwsProvider(HttpProvider[Content, Target]):
         if key not in self._used_keys:
             # Requests with the previous key may still be running, and AWS quotes keys in its errors.
             self._used_keys = [*self._used_keys[-1:], key]
-            self._hide(
-                *(
-                    part
-                    for one in self._used_keys
-                    for part in (one.session_token, one.secret_access_key, one.access_key_id)
-                    if part
-                )
-            )
-        signing = partial(
-            sign,
-            request.method,
-            request.url,
-            request.headers,
-            request.body,
-            key=key,
-            scope=self._scope,
-            at=now(),
-        )
-        large = len(request.body) >= _THREAD_FROM_BYTES
-        headers = await asyncio.to_thread(signing) if large else signing()
-        return ApiRequest(request.url, headers, request.body, request.method)
+            parts = [(one.session_token, one.secret_access_key, one.access_key_id) for one in self._used_keys]
+            self._hide(*(part for secrets in parts for part in secrets if part))
+        method, url, body = request.method, request.url, request.body
+        signing = partial(sign, method, url, request.headers, body, key=key, scope=self._scope, at=now())
+        headers = await asyncio.to_thread(signing) if len(body) >= _THREAD_FROM_BYTES else signing()
+        return ApiRequest(url, headers, body, method)
 
     async def _ask(self, request: ApiRequest) -> ApiReply:
         keys, reply = self._current_key, await super()._ask(request)

@@ -2,7 +2,7 @@
 
 import re
 from abc import abstractmethod
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from http import HTTPStatus
@@ -133,7 +133,7 @@ class HttpProvider(Provider[Content, Target]):
     """The rest of a longer response is not read."""
 
     def __init__(
-        self, name: str, session: aiohttp.ClientSession, *, url: str, seconds: float, secrets: tuple[str, ...]
+        self, name: str, session: aiohttp.ClientSession, url: str, seconds: float, *, secrets: Iterable[str]
     ) -> None:
         self.name = name
         self._url = _base_url(name, url)
@@ -222,9 +222,8 @@ class HttpProvider(Provider[Content, Target]):
             timeout=self._timeout,
             allow_redirects=False,  # a redirect would send the key to another host
         ) as response:
-            return ApiReply(
-                response.status, response.headers, await _start_of_body(response, self.max_reply_bytes)
-            )
+            body = await _start_of_body(response, self.max_reply_bytes)
+            return ApiReply(response.status, response.headers, body)
 
     async def _exchange(self, request: ApiRequest) -> ApiReply | Refused:
         """The response to a request, or the reason why there is none."""

@@ -1,7 +1,7 @@
 """Recent calls to a provider, counted in slices of time. This costs the same at any rate."""
 
 from collections import Counter, deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from math import log
 from time import monotonic
@@ -63,18 +63,21 @@ class CallLog:
         if answer.provider_wide:
             self.rejected += 1
         self.last_words = mask_address(answer.detail)[:DETAIL_CHARS]
-        if _speaks_of_provider(answer):
+        if answer.provider_wide and answer.owner not in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}:
             current.failures += 1
             self.last_refusal = ProviderRefusal(at=now(), owner=answer.owner, detail=self.last_words)
 
     def counts(self) -> CallCounts:
         """The calls of the last `RECENT_SECONDS`."""
         oldest = int(self._clock() // _SLICE_SECONDS) - (self._slices.maxlen or 0)
-        recent = [one for one in self._slices if one.number > oldest]
-        latencies: Counter[int] = Counter()
-        for one in recent:
-            latencies.update(one.latencies)
-        return CallCounts(sum(one.calls for one in recent), sum(one.failures for one in recent), latencies)
+        return added_up([one for one in self._slices if one.number > oldest])
+
+
+def added_up(counts: Sequence[CallCounts | _Slice]) -> CallCounts:
+    latencies: Counter[int] = Counter()
+    for one in counts:
+        latencies.update(one.latencies)
+    return CallCounts(sum(one.calls for one in counts), sum(one.failures for one in counts), latencies)
 
 
 def milliseconds(latencies: Mapping[int, int], share: float) -> int | None:
@@ -85,7 +88,3 @@ def milliseconds(latencies: Mapping[int, int], share: float) -> int | None:
         if wanted <= 0:
             return round(_STEP**latency)
     return None
-
-
-def _speaks_of_provider(refused: Refused) -> bool:
-    return refused.provider_wide and refused.owner not in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}

@@ -1,6 +1,6 @@
 """The inbox channel, as the pipeline uses it."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from uuid import UUID
 
 from tidings.contracts.codes import Channel
@@ -10,7 +10,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import HIDDEN, hidden
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact
-from tidings.delivery.channel import DeliveryChannel
+from tidings.delivery.channel import AddedValues, DeliveryChannel
 from tidings.inbox.arrivals.provider import FiledMessage, InboxProvider, OutboundInbox
 from tidings.rendering import RenderError
 from tidings.rendering.bounded import BoundedRenderer
@@ -30,11 +30,7 @@ class InboxChannel(DeliveryChannel[FiledMessage, UUID]):
         return [("inbox", contact.user_id)]
 
     async def compose(
-        self,
-        template: CompiledTemplate,
-        message: DeliveryMessage,
-        contact: Contact,
-        provided: Mapping[str, str],
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> FiledMessage | None:
         """The message in the requested language, the user's, or the template's default."""
         content = await self._rendered(template, message, contact, provided)
@@ -49,11 +45,7 @@ class InboxChannel(DeliveryChannel[FiledMessage, UUID]):
         return FiledMessage(template.category, content, for_others or RenderedInbox.saying(HIDDEN))
 
     async def _rendered(
-        self,
-        template: CompiledTemplate,
-        message: DeliveryMessage,
-        contact: Contact,
-        provided: Mapping[str, str],
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> RenderedInbox | None:
         if message.content is not None:
             return message.content.inbox

@@ -161,12 +161,10 @@ class ItemStore(SqlStore):
             NotFound: there is no such message in this inbox.
         """
         async with self._database.transaction() as connection:
-            person = Person(
-                user_id, only_tests or bool(await connection.fetchval(_IS_TEST, user_id, item_id))
-            )
+            is_test = only_tests or bool(await connection.fetchval(_IS_TEST, user_id, item_id))
+            person = Person(user_id, is_test)
             await connection.execute(_LOCK, *person)
-            withdrawn = await connection.fetchval(_WITHDRAW, *person, item_id)
-            MESSAGE.found(withdrawn, item_id)
+            MESSAGE.found(await connection.fetchval(_WITHDRAW, *person, item_id), item_id)
             await record(connection, actor, "inbox_message.withdrawn", str(item_id))
 
     async def close(self, user_id: UUID) -> None:
@@ -283,6 +281,12 @@ _LOCK = "select from inboxes where user_id = $1 and sandbox = $2 for update"
 _ITEM = f"select *, {_PRESSED} from items where user_id = $1 and sandbox = $2 and id = $3 and {_VISIBLE}"
 _IS_TEST = "select sandbox from items where user_id = $1 and id = $2"
 _POSITION = "select arrived from items where user_id = $1 and sandbox = $2 and id = $3"
+_MOVED = """moved as (
+    update inboxes set revision = revision + 1
+    where user_id = $1 and sandbox = $2 and exists (select from {})
+    returning user_id, sandbox
+)"""
+
 # `displayed` is reported with the first mark, in the same transaction. The lock is taken by an earlier
 # statement, so this one sees all earlier changes.
 _CHANGE = f"""
@@ -301,11 +305,7 @@ with chosen as (
 ), reported as (
     insert into reports (notification_id, reason, at)
     select id, '{Reason.DISPLAYED}', now() from changed where displayed
-), moved as (
-    update inboxes set revision = revision + 1
-    where user_id = $1 and sandbox = $2 and exists (select from changed)
-    returning user_id, sandbox
-)
+), {_MOVED.format("changed")}
 select {NOTIFY} from moved having count(*) > 0
 """
 _CHANGE_ONE = _CHANGE.format(chosen="id = $6")
@@ -319,11 +319,7 @@ with pressed as (
     select user_id, id, $4 from items where user_id = $1 and sandbox = $2 and id = $3
     on conflict do nothing
     returning item_id
-), moved as (
-    update inboxes set revision = revision + 1
-    where user_id = $1 and sandbox = $2 and exists (select from pressed)
-    returning user_id, sandbox
-)
+), {_MOVED.format("pressed")}
 select {NOTIFY} from moved having count(*) > 0
 """
 _REPORT = "insert into reports (notification_id, reason, detail, at) values ($1, $2, $3, now())"
@@ -342,10 +338,6 @@ with hidden as (
     update items set hidden = true, content = ''
     where user_id = $1 and sandbox = $2 and id = $3 and {_VISIBLE}
     returning id
-), moved as (
-    update inboxes set revision = revision + 1
-    where user_id = $1 and sandbox = $2 and exists (select from hidden)
-    returning user_id, sandbox
-)
+), {_MOVED.format("hidden")}
 select id from hidden, (select {NOTIFY} from moved having count(*) > 0) as notified
 """

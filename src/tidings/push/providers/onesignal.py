@@ -50,9 +50,7 @@ class OneSignalProvider(HttpPushProvider):
     idempotent = True
 
     def __init__(self, name: str, config: OneSignalConfig, resources: PushResources) -> None:
-        super().__init__(
-            name, resources.session, url=config.url, seconds=config.seconds, secrets=(config.api_key,)
-        )
+        super().__init__(name, resources.session, config.url, config.seconds, secrets=[config.api_key])
         self._app_id = config.app_id
         self._notifications = self._url / "notifications"
         self._headers = {**JSON, "Authorization": f"Key {config.api_key}"}

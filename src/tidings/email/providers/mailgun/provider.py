@@ -44,31 +44,26 @@ class MailgunProvider(HttpEmailProvider):
 
     def __init__(self, name: str, config: MailgunConfig, resources: EmailResources) -> None:
         login = b64encode(f"api:{config.api_key}".encode()).decode()
-        super().__init__(
-            name, resources.session, url=config.url, seconds=config.seconds, secrets=(config.api_key, login)
-        )
+        super().__init__(name, resources.session, config.url, config.seconds, secrets=[config.api_key, login])
         self._paths = resources.return_path
-        self._messages = self._url.joinpath(
-            "v3", quote(config.domain, safe=""), "messages.mime", encoded=True
-        )
+        domain = quote(config.domain, safe="")
+        self._messages = self._url.joinpath("v3", domain, "messages.mime", encoded=True)
         self._headers = {"Accept": "application/json", "Authorization": f"Basic {login}"}
 
     def _request(self, outbound: OutboundEmail) -> ApiRequest:
         boundary = f"=_form_{outbound.message.notification_id.hex}"
         whom = recipients(outbound)
-        body = b"".join(
-            (
-                _field(boundary, "to", ", ".join(whom.addresses)),
-                _field(boundary, "v:notification_id", reference_of(outbound, whom, self._paths)),
-                f"--{boundary}\r\n"
-                'Content-Disposition: form-data; name="message"; filename="message.mime"\r\n'
-                "Content-Type: message/rfc822\r\n\r\n".encode(),
-                write_email(outbound),
-                f"\r\n--{boundary}--\r\n".encode(),
-            )
+        parts = (
+            _field(boundary, "to", ", ".join(whom.addresses)),
+            _field(boundary, "v:notification_id", reference_of(outbound, whom, self._paths)),
+            f"--{boundary}\r\n"
+            'Content-Disposition: form-data; name="message"; filename="message.mime"\r\n'
+            "Content-Type: message/rfc822\r\n\r\n".encode(),
+            write_email(outbound),
+            f"\r\n--{boundary}--\r\n".encode(),
         )
         kind = f'multipart/form-data; boundary="{boundary}"'
-        return ApiRequest(self._messages, {**self._headers, "Content-Type": kind}, body)
+        return ApiRequest(self._messages, {**self._headers, "Content-Type": kind}, b"".join(parts))
 
     def _judge(self, reply: ApiReply, outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
         text = reply.field("message")

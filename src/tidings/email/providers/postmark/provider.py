@@ -67,9 +67,7 @@ class PostmarkProvider(BatchEmailProvider):
     max_bytes: ClassVar[int | None] = 10 * 1024 * 1024
 
     def __init__(self, name: str, config: PostmarkConfig, resources: EmailResources) -> None:
-        super().__init__(
-            name, resources.session, url=config.url, seconds=config.seconds, secrets=(config.server_token,)
-        )
+        super().__init__(name, resources.session, config.url, config.seconds, secrets=[config.server_token])
         self._batches = config.batches
         self._paths = resources.return_path
         self._send_url = self._url / "email"

@@ -73,9 +73,7 @@ class ResendProvider(BatchEmailProvider):
     idempotent: ClassVar[bool] = True
 
     def __init__(self, name: str, config: ResendConfig, resources: EmailResources) -> None:
-        super().__init__(
-            name, resources.session, url=config.url, seconds=config.seconds, secrets=(config.api_key,)
-        )
+        super().__init__(name, resources.session, config.url, config.seconds, secrets=[config.api_key])
         self._batches = config.batches
         self._paths = resources.return_path
         self._headers = {**JSON, "Authorization": f"Bearer {config.api_key}"}

@@ -48,9 +48,7 @@ class SendGridProvider(HttpEmailProvider):
     """
 
     def __init__(self, name: str, config: SendGridConfig, resources: EmailResources) -> None:
-        super().__init__(
-            name, resources.session, url=config.url, seconds=config.seconds, secrets=(config.api_key,)
-        )
+        super().__init__(name, resources.session, config.url, config.seconds, secrets=[config.api_key])
         self._paths = resources.return_path
         self._headers = {**JSON, "Authorization": f"Bearer {config.api_key}"}
 

@@ -130,9 +130,7 @@ class Wire(asyncio.Protocol):
 
     def abort(self) -> None:
         """Close the connection immediately."""
-        self._finish("The connection is closed")
-        if self._transport is not None:
-            self._transport.abort()
+        self._break("The connection is closed")
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """For asyncio: the connection is open."""
@@ -168,11 +166,8 @@ class Wire(asyncio.Protocol):
                 self._break(f"The server said {reply}")
         if self._replies:
             self._wake()
-        if self._buffer or self._lines:
-            self._limit_reply()
-
-    def _limit_reply(self) -> None:
-        if len(self._buffer) + sum(map(len, self._lines)) > _MAX_REPLY_BYTES:
+        is_unfinished = self._buffer or self._lines
+        if is_unfinished and len(self._buffer) + sum(map(len, self._lines)) > _MAX_REPLY_BYTES:
             self._break(f"The server's reply is longer than {_MAX_REPLY_BYTES} bytes")
 
     def _break(self, why: str) -> None:

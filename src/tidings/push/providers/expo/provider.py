@@ -61,9 +61,7 @@ class ExpoProvider(HttpPushProvider):
 
     def __init__(self, name: str, config: ExpoConfig, resources: PushResources) -> None:
         token = config.access_token
-        super().__init__(
-            name, resources.session, url=config.url, seconds=config.seconds, secrets=(token,) if token else ()
-        )
+        super().__init__(name, resources.session, config.url, config.seconds, secrets=filter(None, [token]))
         self._send_url = self._url / "--/api/v2/push/send"
         self._headers = {**JSON, "Authorization": f"Bearer {token}"} if token else JSON
         self._proof = "It knows our access token" if token else "It answers; no access token is set"

@@ -57,7 +57,7 @@ class FcmProvider(HttpPushProvider):
     kind = "fcm"
 
     def __init__(self, name: str, config: FcmConfig, resources: PushResources) -> None:
-        super().__init__(name, resources.session, url=config.url, seconds=config.seconds, secrets=())
+        super().__init__(name, resources.session, config.url, config.seconds, secrets=())
         self._file = Path(config.credentials_file)
         self._tokens = GoogleAccessTokens(self._file, resources.session)
         self._body = partial(send_request, android_data=config.android_data_messages)

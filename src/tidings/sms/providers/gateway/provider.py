@@ -57,13 +57,8 @@ class GatewayProvider(HttpSmsProvider):
         login = f"{config.username or ''}:{config.password or ''}".encode()
         credentials = {"Authorization": f"Basic {b64encode(login).decode()}"} if login != b":" else {}
         self._headers = {**credentials, **config.headers}
-        super().__init__(
-            name,
-            resources.session,
-            url=config.url,
-            seconds=config.seconds,
-            secrets=tuple(self._secrets_in(config)),
-        )
+        secrets = self._secrets_in(config)
+        super().__init__(name, resources.session, config.url, config.seconds, secrets=secrets)
         self._config = config
         self._webhook_url = resources.webhook_url(name)
         by_reference = config.reports and config.reports.message_id

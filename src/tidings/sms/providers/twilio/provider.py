@@ -65,7 +65,7 @@ class TwilioProvider(HttpSmsProvider):
             user, password = config.api_key, config.api_key_secret
         login = b64encode(f"{user}:{password}".encode()).decode()
         secrets = (login, password, config.auth_token)
-        super().__init__(name, resources.session, url=config.url, seconds=config.seconds, secrets=secrets)
+        super().__init__(name, resources.session, config.url, config.seconds, secrets=secrets)
         self._config = config
         self._headers = {"Authorization": f"Basic {login}", "Accept": "application/json"}
         self._messages = self._url / f"2010-04-01/Accounts/{config.account_sid}/Messages.json"
