@@ -5,7 +5,6 @@ from litestar.di import NamedDependency
 from litestar.params import FromQuery, JSONBody
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.email import EmailParts, TestEmail
 from tidings.contracts.messages import DeliveryMessage
@@ -15,7 +14,7 @@ from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact, Preferences
 from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.directory import service_down
-from tidings.delivery.outcome import Failed, Held, ProviderAccepted, Retry
+from tidings.delivery.outcome import Held, ProviderAccepted
 from tidings.delivery.worker import ChannelRuntime
 from tidings.email.composed_email import ComposedEmail
 from tidings.email.senders.sender import EmailSender, EmailSenders, SenderLookup
@@ -43,10 +42,20 @@ async def send_test_email(
     The suppression list still applies. The email comes from the sender of its `category`. `senders` are the
     only ones that the caller can use, separated by commas; empty means all.
     """
-    if await _is_suppressed(data.to, runtime.collaborators.users):
+    users = runtime.collaborators.users
+    try:
+        is_suppressed = (await users.check_addresses([data.to])).suppressed
+    except (RemoteUnavailable, RemoteProblem) as error:
+        detail = "Cannot check the suppression list, because the user service is not responding"
+        raise Unavailable(detail, code="users_unavailable") from error
+    if is_suppressed:
         return TestResult(sent=False, provider="none", detail="The address is on the suppression list")
     options = EmailParts(key_senders=list(filter(None, senders.split(","))))
-    sender = await _sender(options, category, own_senders, runtime.collaborators.users)
+    try:
+        found = await users.category(category)
+    except (RemoteUnavailable, RemoteProblem) as error:
+        return TestResult(sent=False, provider="none", detail=service_down("users", error).detail)
+    sender = await SenderLookup(own_senders, users).of(options, found)
     if not isinstance(sender, EmailSender):
         return TestResult(sent=False, provider="none", detail=sender.detail)
     trial = new_id()
@@ -65,23 +74,3 @@ async def send_test_email(
     answer = await runtime.router.send(outbound, None, trace=Trace(), when_ambiguous=WhenAmbiguous.GIVE_UP)
     provider = "none" if isinstance(answer, Held) else answer.provider
     return TestResult(sent=isinstance(answer, ProviderAccepted), provider=provider, detail=answer.detail)
-
-
-async def _is_suppressed(address: str, users: UsersClient) -> bool:
-    try:
-        return bool((await users.check_addresses([address])).suppressed)
-    except (RemoteUnavailable, RemoteProblem) as error:
-        raise Unavailable(
-            "Cannot check the suppression list, because the user service is not responding",
-            code="users_unavailable",
-        ) from error
-
-
-async def _sender(
-    options: EmailParts, category_id: str, own: EmailSenders, users: UsersClient
-) -> EmailSender | Failed | Retry:
-    try:
-        category = await users.category(category_id)
-    except (RemoteUnavailable, RemoteProblem) as error:
-        return service_down("users", error)
-    return await SenderLookup(own, users).of(options, category)

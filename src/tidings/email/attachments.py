@@ -52,15 +52,12 @@ class Attachments:
         return files
 
     async def _load(self, attachment: Attachment) -> AttachedFile | Failed | Retry:
-        if attachment.id is not None:
-            return await self._load_kept(attachment, attachment.id)
-        if attachment.url is not None:
+        if attachment.id is None:
+            if attachment.url is None:
+                return _failed(attachment, "it has neither content nor a URL")
             return await self._download(attachment, attachment.url)
-        return _failed(attachment, "it has neither content nor a URL")
-
-    async def _load_kept(self, attachment: Attachment, kept: UUID) -> AttachedFile | Failed | Retry:
         try:
-            return _file(attachment, await self._fetch_kept(kept))
+            return _file(attachment, await self._fetch_kept(attachment.id))
         except RemoteProblem as error:
             return _failed(attachment, str(error))
         except RemoteUnavailable as error:

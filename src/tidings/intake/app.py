@@ -1,7 +1,7 @@
 """Puts the SMTP intake together."""
 
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import asynccontextmanager
 
 from litestar import Litestar
 
@@ -29,17 +29,16 @@ async def open_app(settings: IntakeSettings) -> AsyncIterator[Litestar]:
     """
     certificates = open_certificates(settings)
     check = None if certificates is None else CertificateCheck(certificates)
-    async with AsyncExitStack() as stack:
-        session = await stack.enter_async_context(open_session())
+    async with open_session() as session:
         sending = Sending(session, settings.gateway_url)
-        await stack.enter_async_context(serve_smtp(settings, sending, certificates))
-        yield build_app(
-            API,
-            authenticator=Authenticator(ServiceTokens("intake", *settings.service_secrets)),
-            checks={},
-            provides=[Examination("intake", [check.look] if check else [])],
-            optional_checks={"gateway": sending.ping, **({"certificate": check.ping} if check else {})},
-        )
+        async with serve_smtp(settings, sending, certificates):
+            yield build_app(
+                API,
+                authenticator=Authenticator(ServiceTokens("intake", *settings.service_secrets)),
+                checks={},
+                provides=[Examination("intake", [check.look] if check else [])],
+                optional_checks={"gateway": sending.ping, **({"certificate": check.ping} if check else {})},
+            )
 
 
 SERVICE = Service("intake", IntakeSettings, serving(open_app))

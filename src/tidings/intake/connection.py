@@ -185,20 +185,18 @@ class IntakeSmtp(BoundedSmtp):
         """Read an email up to the line with only a dot."""
         if await self.check_auth_needed("DATA"):
             return
-        if arg or self.envelope is None or not self.envelope.rcpt_tos:
-            await self.push(
-                reply(501, "5.5.4", "DATA has no parameters")
-                if arg
-                else reply(503, "5.5.1", "Name a recipient first (RCPT TO)")
-            )
+        if arg:
+            await self.push(reply(501, "5.5.4", "DATA has no parameters"))
+            return
+        if self.envelope is None or not self.envelope.rcpt_tos:
+            await self.push(reply(503, "5.5.1", "Name a recipient first (RCPT TO)"))
             return
         self._reset_timeout(EMAIL_SECONDS)
         try:
             with self._memory.reserve() as reserved:
                 await self.push("354 End data with <CR><LF>.<CR><LF>")
                 self.envelope.content = await EmailReader(self._reader, reserved).read()
-                status = await self._call_handler_hook("DATA")
-                await self.push(status)
+                await self.push(await self._call_handler_hook("DATA"))
         except Rejected as rejected:
             await self.push(rejected.reply)
         finally:

@@ -59,15 +59,11 @@ def options_of(email: Part) -> EmailOptions:
     authors = _texts_of(email, "From")
     if not _is_accepted(FROM_HEADER, ", ".join(authors)):
         authors = [str(one) for one in addresses_in(email, "From")]  # this shortens long names
-    headers = {}
+    headers, subjects = {}, _texts_of(email, "Subject")[1:]
     for name, values, too_long in (
         (UNUSABLE_HEADER, unusable, "Too many addresses in To, Cc and Reply-To are not valid. Correct them"),
         (FROM_HEADER, authors, "From is too long. Write only one name and one address there"),
-        (
-            SUBJECTS_HEADER,
-            _texts_of(email, "Subject")[1:],
-            "There are several Subject headers. Write only one",
-        ),
+        (SUBJECTS_HEADER, subjects, "There are several Subject headers. Write only one"),
     ):
         if value := on_one_line(", ".join(filter(None, values))):
             if not _is_accepted(name, value):
@@ -97,21 +93,17 @@ def _texts_of(email: Part, name: str) -> list[str]:
 
 def priority_of(email: Part) -> Priority | None:
     value = email.headers.get(PRIORITY_HEADER, "").lower()
-    if not value:
-        return None
     try:
-        return Priority(value)
+        return Priority(value) if value else None
     except ValueError as error:
         raise UnreadableEmail(f"{PRIORITY_HEADER} must be one of: {', '.join(Priority)}") from error
 
 
 def category_of(email: Part) -> str | None:
     value = email.headers.get(CATEGORY_HEADER, "")
-    if not value:
-        return None
-    if not is_slug(value):
+    if value and not is_slug(value):
         raise UnreadableEmail(f"{CATEGORY_HEADER} must be the id of a category, such as {DEFAULT_CATEGORY}")
-    return value
+    return value or None
 
 
 def is_confidential(email: Part) -> bool:

@@ -97,8 +97,7 @@ class SnsVerifier:
         return message
 
     async def _key_at(self, url: str) -> RSAPublicKey:
-        known = self._keys.get(url)
-        if known is not None:
+        if (known := self._keys.get(url)) is not None:
             return known
         try:
             certificate = x509.load_pem_x509_certificate(await self._get(url))

@@ -44,12 +44,19 @@ class Backpressure:
 
     async def enter(self, lane: Priority, limit: float, messages: int = 1) -> Entry:
         """Wait for at most `limit` seconds, with so many messages."""
-        entry = self._try(lane)
-        if entry is not None:
+        if (entry := self._try(lane)) is not None:
             return entry
         self._waiting.inc(messages)
+        until = monotonic() + limit
         try:
-            return await self._wait(lane, limit)
+            while (remaining := until - monotonic()) > 0:
+                # Read this before the state. Otherwise a pause could end between the two, and the wait would
+                # miss it.
+                next_end = self._routes.next_end()
+                if (entry := self._try(lane)) is not None:
+                    return entry
+                await self._routes.changed(min(remaining, next_end))
+            return self._try(lane) or Entry.HELD
         finally:
             self._waiting.dec(messages)
 
@@ -62,17 +69,6 @@ class Backpressure:
         """Turn away all messages that wait, and all later ones that would have to wait."""
         self.is_stopping = True
         self._routes.wake()
-
-    async def _wait(self, lane: Priority, limit: float) -> Entry:
-        until = monotonic() + limit
-        while (remaining := until - monotonic()) > 0:
-            # Read this before the state. Otherwise a pause could end between the two, and the wait would miss
-            # it.
-            next_end = self._routes.next_end()
-            if (entry := self._try(lane)) is not None:
-                return entry
-            await self._routes.changed(min(remaining, next_end))
-        return self._try(lane) or Entry.HELD
 
     def _try(self, lane: Priority) -> Entry | None:
         if self.is_open(lane):

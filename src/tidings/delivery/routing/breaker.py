@@ -172,7 +172,9 @@ class Breaker:
     def _failed(self, refused: Refused) -> None:
         self._in_a_row += 1
         self._recent.append((self._clock(), False))
-        failed, of = self._recent_failures()
+        since = self._clock() - RECENT_SECONDS
+        recent = [success for at, success in self._recent if at >= since]
+        failed, of = recent.count(False), len(recent)
         if refused.retry_after is not None:
             detail = f"it asked to be left alone: {refused.detail}"
         elif self._rest is not None:
@@ -184,11 +186,6 @@ class Breaker:
         else:
             return
         self._begin_rest(Reason.PROVIDER_UNAVAILABLE, detail, refused.retry_after)
-
-    def _recent_failures(self) -> tuple[int, int]:
-        since = self._clock() - RECENT_SECONDS
-        recent = [success for at, success in self._recent if at >= since]
-        return recent.count(False), len(recent)
 
     def _begin_rest(self, reason: Reason, detail: str, asked: float | None) -> None:
         first, longest = _RESTS[reason]

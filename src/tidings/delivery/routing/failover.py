@@ -135,7 +135,8 @@ class FailoverRouter(Generic[Content, Target]):
     async def _in_order(
         self, order: Sequence[Route[Content, Target]], routed: _Routed[Content, Target]
     ) -> Answer | Held:
-        outbound, trace, turns_end = routed.outbound, routed.trace, monotonic() + TURN_SECONDS
+        trace, turns_end = routed.trace, monotonic() + TURN_SECONDS
+        own = self._shares[routed.outbound.message.priority]
         while True:
             before = len(trace.decisions)
             answer = await self._once_through(order, routed)
@@ -143,7 +144,7 @@ class FailoverRouter(Generic[Content, Target]):
                 return answer
             names = {refused.provider for refused in routed.refusals}
             order = [route for route in order if route.provider.name not in names]
-            responding = [route for route in order if not self._is_silent(route, outbound)]
+            responding = [route for route in order if not own[route.provider.name].is_silent]
             if not responding:
                 detail = ", ".join(f"{route.provider.name}: {SILENT}" for route in order)
                 return Held(Reason.PROVIDER_UNAVAILABLE, detail, SILENT_HOLD)
@@ -267,9 +268,6 @@ class FailoverRouter(Generic[Content, Target]):
         finally:
             permit.end(answer if _counts(answer) else None)
             share.call_ends()
-
-    def _is_silent(self, route: Route[Content, Target], outbound: OutboundMessage[Content, Target]) -> bool:
-        return self._shares[outbound.message.priority][route.provider.name].is_silent
 
     async def _ask(
         self,

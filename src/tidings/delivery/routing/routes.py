@@ -133,9 +133,7 @@ class SenderRoute(Route[Content, Target]):
     """A provider for the messages of one sender. If it rejects the sender, only these messages wait."""
 
     def __init__(self, route: Route[Content, Target], sender: str) -> None:
-        super().__init__(
-            route.provider, route.breaker, route.budget, route.senders, route.calls, lane=route.lane
-        )
+        super().__init__(route.provider, route.breaker, route.budget, route.senders, route.calls, route.lane)
         self._sender = sender
 
     def wait(self) -> float:

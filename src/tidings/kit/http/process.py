@@ -201,7 +201,7 @@ async def serve(
     )
     if shared is None:
         settle_memory()
-    server = _Server(config, app.state.service, app.state.on_stop, SlowHeads(settings.slow_client_seconds))
+    server = _Server(config, app, SlowHeads(settings.slow_client_seconds))
     async with reporting(app.state.service, app.state.release, settings, app.state.examination):
         await server.serve()
 
@@ -213,16 +213,10 @@ class _Server(uvicorn.Server):
     have handed back their work.
     """
 
-    def __init__(
-        self,
-        config: uvicorn.Config,
-        service: str,
-        on_stop: Sequence[Callable[[], None]],
-        slow_heads: SlowHeads,
-    ) -> None:
+    def __init__(self, config: uvicorn.Config, app: Litestar, slow_heads: SlowHeads) -> None:
         super().__init__(config)
-        self._service = service
-        self._on_stop = on_stop
+        self._service: str = app.state.service
+        self._on_stop: Sequence[Callable[[], None]] = app.state.on_stop
         self._slow_heads = slow_heads
         self._shared = shared_server.get()
         self._stopping = asyncio.Event()

@@ -91,8 +91,5 @@ def note_request(scope: HTTPScope, method: str, status: int, seconds: float) -> 
 
 
 def _is_unlogged(scope: HTTPScope) -> bool:
-    try:
-        handler = scope["route_handler"]
-    except KeyError:  # there was no route
-        return False
-    return bool(handler.opt.get(UNLOGGED_PATH))
+    has_route = "route_handler" in scope
+    return has_route and bool(scope["route_handler"].opt.get(UNLOGGED_PATH))

@@ -30,14 +30,10 @@ class StructSchemas(OpenAPISchemaPlugin):
 
     def is_plugin_supported_field(self, field_definition: FieldDefinition) -> bool:
         """Whether it is a struct with a schema to complete."""
-        return (
-            not field_definition.is_union
-            and field_definition.is_subclass_of(msgspec.Struct)
-            and (
-                _is_response(field_definition.annotation)
-                or any(hasattr(field_definition.annotation, hint) for hint in _HINTS)
-            )
-        )
+        if field_definition.is_union or not field_definition.is_subclass_of(msgspec.Struct):
+            return False
+        kind = field_definition.annotation
+        return _is_response(kind) or any(hasattr(kind, hint) for hint in _HINTS)
 
     def to_openapi_schema(
         self,
@@ -165,8 +161,6 @@ def _optional(member: Any) -> Any:  # noqa: ANN401 - any JSON
     match member:
         case {"default": default, **rest}:
             note = f"default {json.dumps(default)}"
-            return {
-                **rest,
-                "description": f"{rest['description']}; {note}" if "description" in rest else note,
-            }
+            description = f"{rest['description']}; {note}" if "description" in rest else note
+            return {**rest, "description": description}
     return member

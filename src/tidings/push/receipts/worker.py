@@ -130,7 +130,7 @@ class TicketsConsumer:
             if ticket.id in receipts
         ]
         for push, ticket, receipt in known:
-            if isinstance(receipt, Refused):
+            if isinstance(receipt, Refused) and receipt.dead:
                 await self._remove_if_dead(push.user_id, ticket, receipt)
         events = [event for push in pushes for event in events_of(push, receipts)]
         await self._reporter.report(*await self._quotes.hidden(events))
@@ -148,8 +148,6 @@ class TicketsConsumer:
 
     async def _remove_if_dead(self, user_id: UUID, ticket: PushTicket, refused: Refused) -> None:
         """Remove a device that no longer exists, unless it was registered again after the push."""
-        if not refused.dead:
-            return
         contact = await self._users.contact(str(user_id))
         tokens = contact.tokens if contact else []
         device = next((one for one in tokens if one.id == ticket.device_id), None)

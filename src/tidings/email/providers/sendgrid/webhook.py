@@ -154,7 +154,6 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
             default = _CLASSES.get(event.bounce_classification or "", verdicts.DEAD)
             return verdict_of(event.reason or "", default, status=event.status or "", address=event.email)
         case "dropped", _:
-            return (
-                verdicts.DEAD if (event.reason or "").casefold() in _DROPPED_AS_DEAD else verdicts.BLAMELESS
-            )
+            is_dead = (event.reason or "").casefold() in _DROPPED_AS_DEAD
+            return verdicts.DEAD if is_dead else verdicts.BLAMELESS
     return _PLAIN.get(event.event)
