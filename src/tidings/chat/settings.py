@@ -62,10 +62,8 @@ class ChatSettings(ChannelSettings, frozen=True, kw_only=True):
     bulk_concurrency: Places = 200
 
     def concerns(self) -> dict[str, str]:
-        return {
-            **super().concerns(),
-            **stand_ins(self.providers(["telegram"] if self.telegram_token else [])),
-        }
+        providers = self.providers(["telegram"] if self.telegram_token else [])
+        return {**super().concerns(), **stand_ins(providers)}
 
     def providers(self, names: Iterable[str]) -> Providers:
         """The providers with these names, as a providers file would describe them."""

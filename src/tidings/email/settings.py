@@ -174,12 +174,8 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
                 dkim_selector=self.dkim_selector,
                 dkim_domain=self.dkim_domain,
             )
-        domains = {
-            name: open_domain(
-                name,
-                replace(config, bounce_domain=config.bounce_domain or self.bounce_domain),
-                key_settings[name],
-            )
-            for name, config in tables.items()
-        }
+        domains = {}
+        for name, table in tables.items():
+            config = replace(table, bounce_domain=table.bounce_domain or self.bounce_domain)
+            domains[name] = open_domain(name, config, key_settings[name])
         return EmailSenders(sender, domains)

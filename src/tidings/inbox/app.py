@@ -49,18 +49,14 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
         provider = InboxProvider(ArrivalStore(database), trimmer.note)
         providers = in_order({provider.name: InboxConfig()})
         jobs = _jobs(settings, database, given, trimmer=trimmer, changes=changes, due=due)
+        production = settings.environment == "production"
         async with (
             open_runtime(InboxChannel(given.renderer, provider), providers, given) as runtime,
             jobs.running(),
             open_channel_app(
                 runtime,
                 API,
-                look_at_database(
-                    database,
-                    settings.database_url,
-                    schema="inbox",
-                    production=settings.environment == "production",
-                ),
+                look_at_database(database, settings.database_url, schema="inbox", production=production),
                 provides=[ItemStore(database), changes, due, AuditLog(database)],
                 checks={"postgresql": database.ping},
                 on_stop=[changes.end_streams],

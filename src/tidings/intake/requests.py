@@ -111,15 +111,12 @@ def read_email(raw: bytes) -> ReadEmail:
         files = (*files, text_file("subject.txt", subject))
     text = content.text or (None if content.html else "\n")  # some providers reject emails without any text
     options = msgspec.structs.replace(options_of(email), attachments=_attachments(files))
+    subject = subject[:MAX_SUBJECT_CHARS] or NO_SUBJECT
     defaults = BatchDefaults(
         channel=Channel.EMAIL,
         priority=priority_of(email),
         category=category_of(email),
-        content=InlineContent(
-            email=InlineEmail(
-                subject=subject[:MAX_SUBJECT_CHARS] or NO_SUBJECT, text=text, html=content.html or None
-            )
-        ),
+        content=InlineContent(email=InlineEmail(subject=subject, text=text, html=content.html or None)),
         email=options,
     )
     if is_confidential(email):

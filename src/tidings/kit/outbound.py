@@ -107,10 +107,7 @@ class Outbound:
 
 @asynccontextmanager
 async def open_outbound(
-    *,
-    allow: frozenset[str] = frozenset(),
-    connections: int = 50,
-    resolver: AbstractResolver | None = None,
+    *, allow: frozenset[str] = frozenset(), connections: int = 50, resolver: AbstractResolver | None = None
 ) -> AsyncIterator[Outbound]:
     """A client with at most `connections` at the same time; 0 means no limit.
 

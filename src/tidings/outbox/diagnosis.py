@@ -91,9 +91,8 @@ class OutboxChecks:
                     f"{self._table} has refused a change by the relay, with {cause}. Such a row {effect}"
                 )
                 remedy = "Read `change_refused` in the relay's log, and change that constraint or trigger"
-                found.append(
-                    (_TABLE.error if step in {"claim", "record"} else _TABLE.warning)(message, remedy)
-                )
+                judge = _TABLE.error if step in {"claim", "record"} else _TABLE.warning
+                found.append(judge(message, remedy))
                 break
         return found or [_TABLE.ok(f"No row of {self._table} is overdue")]
 

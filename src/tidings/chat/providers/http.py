@@ -125,14 +125,10 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
         return await self._ask(self._url(outbound.target), body, self._headers(outbound, body))
 
     async def _ask(self, url: str, body: bytes, headers: Mapping[str, str]) -> ApiReply | Refused:
+        headers = {**_HEADERS, **headers}
         try:
             fetched = await self._outbound.request(
-                "POST",
-                url,
-                headers={**_HEADERS, **headers},
-                body=body,
-                limit_bytes=MAX_REPLY_BYTES,
-                seconds=self._seconds,
+                "POST", url, headers=headers, body=body, limit_bytes=MAX_REPLY_BYTES, seconds=self._seconds
             )
         except TooLarge:  # only raised for a success: the body of an error is cut
             return ApiReply(HTTPStatus.OK, {}, b"<too large to be read>")  # it counts as a web page

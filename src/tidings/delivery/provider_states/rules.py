@@ -62,10 +62,7 @@ def merged(
 
 
 def _state(
-    channel: Channel,
-    by_worker: Mapping[str, ProviderReport],
-    budget: BudgetLeft | None,
-    recent: RecentCalls,
+    channel: Channel, by_worker: Mapping[str, ProviderReport], budget: BudgetLeft | None, recent: RecentCalls
 ) -> ProviderState:
     reports = list(by_worker.values())
     worst = min(reports, key=_rank)

@@ -294,19 +294,11 @@ class FailoverRouter(Generic[Content, Target]):
         return answer, send.in_batch
 
     def _send_to(
-        self,
-        provider: Provider[Content, Target],
-        routed: _Routed[Content, Target],
-        permit: CallPermit | None,
+        self, provider: Provider[Content, Target], routed: _Routed[Content, Target], permit: CallPermit | None
     ) -> OpenSend:
-        result = self.dispatcher.loop.create_future()
+        claim, result = routed.claim, self.dispatcher.loop.create_future()
         return OpenSend(
-            routed.outbound,
-            provider=provider,
-            claim=routed.claim,
-            permit=permit,
-            shown=routed.shown,
-            result=result,
+            routed.outbound, provider=provider, claim=claim, permit=permit, shown=routed.shown, result=result
         )
 
     def _order(

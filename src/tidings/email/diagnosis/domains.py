@@ -67,9 +67,8 @@ def _dkim(records: DnsRecords, signer: DkimSigner) -> DiagnosticCheck:
 def _dmarc(records: DnsRecords, name: str) -> DiagnosticCheck:
     async def judged(subject: Subject) -> Finding:
         place, found = await _policies(records, name)
-        return replace(
-            rules.judge_dmarc(subject, name, place, found), record=dmarc_record(place or name, found)
-        )
+        finding = rules.judge_dmarc(subject, name, place, found)
+        return replace(finding, record=dmarc_record(place or name, found))
 
     return _look(f"DMARC of {name}", judged, dmarc_record(name, ()))
 
@@ -116,8 +115,7 @@ def _look(
                 return [await judged(subject)]
         except (DnsSilent, TimeoutError) as error:
             remedy = "Check the DNS resolver of this machine, or set another one in TIDINGS_EMAIL_DNS_SERVER"
-            return [
-                replace(subject.unknown(str(error) or "The DNS is not responding", remedy), record=unseen)
-            ]
+            finding = subject.unknown(str(error) or "The DNS is not responding", remedy)
+            return [replace(finding, record=unseen)]
 
     return DiagnosticCheck(subject, examine)

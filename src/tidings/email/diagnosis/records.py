@@ -42,8 +42,7 @@ def spf_records(texts: Sequence[str]) -> list[str]:
 
 
 def dkim_record(name: str, texts: Sequence[str], public_key: bytes) -> DnsRecord:
-    value = dkim_value(public_key)
-    return DnsRecord(kind="DKIM", type="TXT", name=name, value=value, found=tuple(texts))
+    return DnsRecord(kind="DKIM", type="TXT", name=name, value=dkim_value(public_key), found=tuple(texts))
 
 
 def dkim_value(public_key: bytes) -> str:
@@ -53,31 +52,19 @@ def dkim_value(public_key: bytes) -> str:
 
 def dmarc_record(domain: str, records: Sequence[str]) -> DnsRecord:
     """The DMARC record. At first, it asks receivers to do nothing about forged emails."""
-    good = records[0] if len(records) == 1 and "p=" in records[0].replace(" ", "") else None
-    return DnsRecord(
-        kind="DMARC",
-        type="TXT",
-        name=f"_dmarc.{domain}",
-        value=good or "v=DMARC1; p=none",
-        found=tuple(records),
-    )
+    value = records[0] if len(records) == 1 and "p=" in records[0].replace(" ", "") else "v=DMARC1; p=none"
+    return DnsRecord(kind="DMARC", type="TXT", name=f"_dmarc.{domain}", value=value, found=tuple(records))
 
 
 def mail_server_record(domain: str, hosts: Sequence[str], mailbox: str | None) -> DnsRecord:
     """The MX record for bounces. It names the host of our `mailbox`, if there is one."""
-    return DnsRecord(
-        kind="MX",
-        type="MX",
-        name=domain,
-        value=f"10 {mailbox}" if mailbox else None,
-        found=tuple(sorted(host for host in hosts if host)),
-    )
+    value, found = f"10 {mailbox}" if mailbox else None, tuple(sorted(filter(None, hosts)))
+    return DnsRecord(kind="MX", type="MX", name=domain, value=value, found=found)
 
 
 def _mechanism(relay: str) -> str:
     host = relay.lower().rstrip(".")
-    known = next((term for end, term in _RELAYS.items() if f".{host}".endswith(end)), None)
-    if known:
+    if known := next((term for end, term in _RELAYS.items() if f".{host}".endswith(end)), None):
         return known
     try:
         address = ip_address(host)

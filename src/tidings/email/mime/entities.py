@@ -61,10 +61,8 @@ def head_of(headers: Headers) -> str:
 
 def as_read(headers: Headers) -> list[HeaderField]:
     """The headers of a finished email, decoded and unfolded as mail programs show them."""
-    return [
-        HeaderField(name=name, value=str(value))
-        for name, value in message_from_string(head_of(headers), policy=default).items()
-    ]
+    parsed = message_from_string(head_of(headers), policy=default)
+    return [HeaderField(name=name, value=str(value)) for name, value in parsed.items()]
 
 
 def _text_entity(kind: TextKind, text: str) -> Entity:

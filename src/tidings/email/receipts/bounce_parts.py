@@ -81,13 +81,8 @@ def take_apart(mail: bytes) -> BounceMail:
         texts.append(("plain", _text_of(parts[0])))  # a multipart without its boundaries
     plain = [text for subtype, text in texts if subtype != "html" and text.strip()]
     explanation, rest = _parted("\n".join(plain or [_without_tags(text) for _, text in texts]))
-    return BounceMail(
-        parts[0],
-        explanation[:_TEXT_CHARS],
-        reports["delivery-status"],
-        reports["feedback-report"],
-        returned or rest,
-    )
+    status_blocks, feedback = reports["delivery-status"], reports["feedback-report"]
+    return BounceMail(parts[0], explanation[:_TEXT_CHARS], status_blocks, feedback, returned or rest)
 
 
 def fields_of(text: str) -> list[Fields]:

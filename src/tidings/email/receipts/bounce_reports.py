@@ -81,9 +81,8 @@ def _findings(mail: BounceMail, bounced: Bounced) -> Iterator[bounce_words.Findi
         yield from _complaint(complaint, mail, bounced)
     # Outlook.com's junk mail reports (JMRP) are the email itself, with a header that names the recipient who
     # complained.
-    for address in filter(
-        bounced.fits, bounce_words.addresses_in(mail.returned_headers["x-hmxmroriginalrecipient"][0])
-    ):
+    complainants = bounce_words.addresses_in(mail.returned_headers["x-hmxmroriginalrecipient"][0])
+    for address in filter(bounced.fits, complainants):
         yield verdicts.COMPLAINT, address, "complaint: junk mail report"
     yield from _deliveries(blocks, mail, bounced)
     if not blocks and not mail.feedback:
@@ -118,9 +117,8 @@ def _deliveries(blocks: list[Fields], mail: BounceMail, bounced: Bounced) -> Ite
     if not chosen:
         return
     explanation = bounce_words.passage_about(mail.text, bounced).about
-    quoted = next(
-        filter(cause_of, (bounce_words.reply_in(explanation), bounce_words.reason_in(explanation))), ""
-    )
+    reasons = bounce_words.reply_in(explanation), bounce_words.reason_in(explanation)
+    quoted = next(filter(cause_of, reasons), "")
     for fields, address in sorted(chosen, key=lambda one: one[1] is None)[:_MAX_RECIPIENTS]:
         if verdict := _verdict(fields, address, explanation, quoted):
             yield verdict, address, f"{fields['status'][0]} {fields['diagnostic-code'][0]}"

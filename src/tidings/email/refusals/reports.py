@@ -51,11 +51,8 @@ class RemoteRefusal:
     @property
     def is_about_us(self) -> bool:
         """Whether the server replied before it knew the recipient, or may mean our address or domain."""
-        return (
-            _ABOUT_US.search(self.explanation or self.reply) is not None
-            or self._misses_another_domain
-            or self._names_only_others
-        )
+        is_early = _ABOUT_US.search(self.explanation or self.reply) is not None
+        return is_early or self._misses_another_domain or self._names_only_others
 
     @property
     def is_doubtful(self) -> bool:
@@ -116,10 +113,8 @@ class RemoteRefusal:
     @property
     def _is_after_body(self) -> bool:
         """Whether the report says that the server had accepted the recipient."""
-        return bool(
-            _END_OF_DATA.search(self._all)
-            or (_DATA.search(self._all) and not _NO_RECIPIENT.search(self._all))
-        )
+        is_reply_to_data = _DATA.search(self._all) and not _NO_RECIPIENT.search(self._all)
+        return bool(is_reply_to_data or _END_OF_DATA.search(self._all))
 
     @property
     def _is_elsewhere(self) -> bool:

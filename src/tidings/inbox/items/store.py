@@ -131,12 +131,7 @@ class ItemStore(SqlStore):
             return changed
 
     async def mark(
-        self,
-        part: Part,
-        marks: Marks,
-        *,
-        ids: Sequence[UUID] | None,
-        up_to: UUID | None,
+        self, part: Part, marks: Marks, *, ids: Sequence[UUID] | None, up_to: UUID | None
     ) -> InboxCounts:
         """Set marks of the messages in `ids`, or of all that arrived no later than `up_to`.
 

@@ -76,10 +76,8 @@ class Routes:
         path, options = self._declared[of]
         responses = options["responses"]
         if answer is not None:
-            responses = {
-                **{status: one for status, one in responses.items() if status != of.status_code},
-                200: answer,
-            }
+            others = {status: one for status, one in responses.items() if status != of.status_code}
+            responses = {**others, 200: answer}
         own = {"operation_id": name, "summary": summary, "description": text, "status_code": 200}
         marked = {**options.get("opt", {}), DRY_RUN: True}
         self._handlers.append(

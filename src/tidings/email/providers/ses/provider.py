@@ -86,19 +86,14 @@ class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
 
     def _request(self, outbound: OutboundEmail) -> ApiRequest:
         whom = recipients(outbound)
+        destination = {"ToAddresses": [whom.to.address], "CcAddresses": whom.cc, "BccAddresses": whom.bcc}
+        tags = {"notification_id": reference_of(outbound, whom, self._paths)}
+        tags.update(zip(_FEEDBACK_TAGS, feedback_identifiers(outbound), strict=False))
         body: dict[str, Any] = {
-            "Destination": {
-                "ToAddresses": [whom.to.address],
-                "CcAddresses": whom.cc,
-                "BccAddresses": whom.bcc,
-            },
+            "Destination": destination,
             "Content": {"Raw": {"Data": write_email(outbound, signed=False, feedback_id=False)}},
-            "EmailTags": [{"Name": "notification_id", "Value": reference_of(outbound, whom, self._paths)}],
+            "EmailTags": [{"Name": name, "Value": value} for name, value in tags.items()],
         }
-        body["EmailTags"] += [
-            {"Name": name, "Value": value}
-            for name, value in zip(_FEEDBACK_TAGS, feedback_identifiers(outbound), strict=False)
-        ]
         if self._configuration_set is not None:
             body["ConfigurationSetName"] = self._configuration_set
         return ApiRequest(self._send_url, JSON, msgspec.json.encode(body))

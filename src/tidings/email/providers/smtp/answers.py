@@ -43,12 +43,9 @@ def accepted(
         )
         deferred = [envelope.copies[to] for to, one in rejected if defers_recipient(one.code, one.text)]
         refused = [key for to, _ in rejected if (key := envelope.copies[to]) not in deferred]
+    later = (*deferred, *apart)
     return ProviderAccepted(
-        provider=provider,
-        detail=words(detail),
-        at=now(),
-        deferred=(*deferred, *apart),
-        rejected=tuple(refused),
+        provider=provider, detail=words(detail), at=now(), deferred=later, rejected=tuple(refused)
     )
 
 

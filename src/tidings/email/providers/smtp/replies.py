@@ -115,12 +115,8 @@ def _of_permanent(code: int, text: str, cause: Cause | None, stage: Stage) -> Bl
         return Blame(ErrorOwner.CONTENT, Affected.EMAIL, elsewhere=code_in(text) != _TOO_LARGE_FOR_MAILBOX)
     if not stage.knows_recipient:
         # An error before the first recipient would affect all recipients.
-        ours = (
-            cause
-            and cause.blame.affects in {Affected.SENDER, Affected.PROVIDER}
-            and cause is not Cause.SYSTEM
-        )
-        return cause.blame if cause and ours else Cause.ACCOUNT.blame
+        is_wide = cause and cause.blame.affects in {Affected.SENDER, Affected.PROVIDER}
+        return cause.blame if cause and is_wide and cause is not Cause.SYSTEM else Cause.ACCOUNT.blame
     if cause is Cause.SYSTEM:
         return Blame(ErrorOwner.CONTENT, Affected.EMAIL, elsewhere=True)
     if stage is not Stage.BODY and cause_of_code(code_in(text)) is Cause.GONE:

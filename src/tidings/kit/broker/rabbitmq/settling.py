@@ -109,12 +109,8 @@ class MessageSettler:
             route = self._layout.waiting_route(following.queue, seconds)
         else:
             route = self._layout.route(following.queue)
-        return route, outgoing(
-            following.message,
-            attempt=following.attempt,
-            not_before=not_before,
-            redelivered=following.redelivered,
-        )
+        message, attempt, redelivered = following.message, following.attempt, following.redelivered
+        return route, outgoing(message, attempt=attempt, not_before=not_before, redelivered=redelivered)
 
     async def _replace(self, original: Original, copies: Iterable[_Copy]) -> bool:
         publishing = [self._publish(original, *copy) for copy in copies]

@@ -115,11 +115,8 @@ async def _declare_queue(
 def _working_arguments(queue: str, layout: Layout) -> dict[str, str | int]:
     if queue == layout.failed_queue:
         return {"x-max-length": _FAILED_LENGTH, "x-delivery-limit": _NO_HANDOUT_LIMIT}
-    return {
-        "x-max-length": _WORK_LENGTH,
-        "x-delivery-limit": HANDOUT_LIMIT,
-        **_dead_lettering(Destination(layout.dead, _FAILED_KEY)),
-    }
+    dead = Destination(layout.dead, _FAILED_KEY)
+    return {"x-max-length": _WORK_LENGTH, "x-delivery-limit": HANDOUT_LIMIT, **_dead_lettering(dead)}
 
 
 def _waiting_arguments(back: Destination, tier: float) -> dict[str, str | int]:

@@ -49,13 +49,12 @@ def _aps(outbound: OutboundPush) -> dict[str, Any]:
     content, manner = outbound.content, outbound.content.manner
     if manner.silent:
         return {"content-available": 1}
-    return present(
-        {
-            "alert": present({"title": content.title, "body": content.body}),
-            "badge": content.badge,
-            "sound": manner.sound,
-            "interruption-level": _INTERRUPTION.get(urgency(outbound)),
-            # An extension of the app has to download the image, and only runs with this field.
-            "mutable-content": 1 if content.image else None,
-        }
-    )
+    fields = {
+        "alert": present({"title": content.title, "body": content.body}),
+        "badge": content.badge,
+        "sound": manner.sound,
+        "interruption-level": _INTERRUPTION.get(urgency(outbound)),
+        # An extension of the app has to download the image, and only runs with this field.
+        "mutable-content": 1 if content.image else None,
+    }
+    return present(fields)

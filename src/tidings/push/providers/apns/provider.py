@@ -26,10 +26,7 @@ from tidings.push.providers.apns.provider_token import ProviderTokens, SigningPr
 from tidings.push.providers.apns.transport import Transport
 from tidings.push.providers.resources import PushResources
 
-_SERVERS = {
-    "production": "https://api.push.apple.com",
-    "development": "https://api.sandbox.push.apple.com",
-}
+_SERVERS = {"production": "https://api.push.apple.com", "development": "https://api.sandbox.push.apple.com"}
 _NO_DEVICE = "none"
 _NOTHING = b'{"aps":{"content-available":1}}'
 

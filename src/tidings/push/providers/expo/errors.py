@@ -25,10 +25,7 @@ _BY_ERROR = {
 _ONE_DEVICE = frozenset({"MessageRateExceeded", "MismatchSenderId", NO_KEY})
 """Errors that do not affect all other devices: credentials belong to one platform, and for a project's limit,
 Expo rejects the whole request."""
-_BY_CODE = {
-    "TOO_MANY_REQUESTS": ErrorOwner.THROTTLE,
-    "UNAUTHORIZED": ErrorOwner.CREDENTIAL,
-}
+_BY_CODE = {"TOO_MANY_REQUESTS": ErrorOwner.THROTTLE, "UNAUTHORIZED": ErrorOwner.CREDENTIAL}
 
 
 class ExpoVerdict(msgspec.Struct):

@@ -105,14 +105,9 @@ def _apns(outbound: OutboundPush) -> dict[str, Any]:
         aps = {"content-available": 1}
     elif content.image:
         aps["mutable-content"] = 1  # an extension of the app has to download the image
-    image = content.image if not manner.silent else None
-    return present(
-        {
-            "headers": present(headers),
-            "payload": {"aps": aps} if aps else None,
-            "fcm_options": present({"image": image}),
-        }
-    )
+    options = {} if manner.silent else present({"image": content.image})
+    payload = {"aps": aps} if aps else None
+    return present({"headers": present(headers), "payload": payload, "fcm_options": options})
 
 
 def _webpush(outbound: OutboundPush) -> dict[str, Any]:
@@ -123,13 +118,8 @@ def _webpush(outbound: OutboundPush) -> dict[str, Any]:
         "Urgency": None if urgency(outbound) == "normal" else urgency(outbound),
     }
     buttons = [{"action": action.id, "title": action.title} for action in content.actions]
-    shown = {"tag": tag(outbound), "actions": buttons}
+    shown = {} if manner.silent else present({"tag": tag(outbound), "actions": buttons})
     # FCM rejects a link without https.
     link = content.link if content.link and content.link.startswith("https://") else None
-    return present(
-        {
-            "headers": present(headers),
-            "notification": {} if manner.silent else present(shown),
-            "fcm_options": present({"link": link}),
-        }
-    )
+    options = present({"link": link})
+    return present({"headers": present(headers), "notification": shown, "fcm_options": options})

@@ -134,15 +134,10 @@ class WebPushProvider(PushProvider):
             "Topic": push.topic(outbound),
         }
 
-    async def _post(self, endpoint: str, headers: Mapping[str, str], body: bytes) -> Fetched | Refused:
+    async def _post(self, url: str, headers: Mapping[str, str], body: bytes) -> Fetched | Refused:
         try:
             return await self._outbound.request(
-                "POST",
-                endpoint,
-                headers=headers,
-                body=body,
-                limit_bytes=MAX_REPLY_BYTES,
-                seconds=self._seconds,
+                "POST", url, headers=headers, body=body, limit_bytes=MAX_REPLY_BYTES, seconds=self._seconds
             )
         except ForbiddenAddress as error:
             detail = f"The subscription's endpoint may not be asked: {error}"
@@ -153,10 +148,8 @@ class WebPushProvider(PushProvider):
 
     def _answer(self, reply: Fetched) -> Answer:
         if HTTPStatus.OK <= reply.status < HTTPStatus.MULTIPLE_CHOICES:
-            ref = reply.headers.get("Location")
-            return ProviderAccepted(
-                provider=self.name, provider_ref=ref, detail=f"HTTP {reply.status}", at=now()
-            )
+            ref, detail = reply.headers.get("Location"), f"HTTP {reply.status}"
+            return ProviderAccepted(provider=self.name, provider_ref=ref, detail=detail, at=now())
         return refusal(self.name, reply)
 
 

@@ -112,12 +112,9 @@ class AwsSmsProvider(AwsProvider[ComposedSms, str], HttpSmsProvider):
         return COMMON_ERRORS.get(error_code(reply)) or super()._owner_by_ping(reply)
 
     def _operation(self, operation: str, fields: dict[str, Any]) -> ApiRequest:
-        body = msgspec.json.encode(fields)
-        headers = {
-            "Content-Type": "application/x-amz-json-1.0",
-            "X-Amz-Target": f"PinpointSMSVoiceV2.{operation}",
-        }
-        return ApiRequest(self._url, headers, body)
+        target = f"PinpointSMSVoiceV2.{operation}"
+        headers = {"Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": target}
+        return ApiRequest(self._url, headers, msgspec.json.encode(fields))
 
 
 def _registration(outbound: OutboundSms, india: IndiaRegistration | None) -> dict[str, str]:

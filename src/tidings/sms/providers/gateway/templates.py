@@ -11,21 +11,8 @@ from urllib.parse import quote
 
 NUMBERS: Final = frozenset({"minutes:number", "seconds:number"})
 """Placeholders that become a JSON number if they are the whole value."""
-PLACEHOLDERS: Final = NUMBERS.union(
-    (
-        "to",
-        "digits",
-        "from",
-        "text",
-        "hex",
-        "coding",
-        "id",
-        "minutes",
-        "seconds",
-        "milliseconds",
-        "report_url",
-    )
-)
+_LIFETIMES: Final = NUMBERS | {"minutes", "seconds", "milliseconds"}
+PLACEHOLDERS: Final = _LIFETIMES | {"to", "digits", "from", "text", "hex", "coding", "id", "report_url"}
 
 _PLACEHOLDER: Final = re.compile(r"\{\{([^{}]*)\}\}")
 

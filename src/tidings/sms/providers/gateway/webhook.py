@@ -84,9 +84,8 @@ class GatewayWebhook:
         secret = self._reports.secret
         if self._reports.signature_header is not None:
             shown = request.headers.get(self._reports.signature_header.lower(), "")
-            if not _is_signature(
-                shown, hmac.digest(secret.encode(), _signed(self._reports.signed, request), "sha256")
-            ):
+            expected = hmac.digest(secret.encode(), _signed(self._reports.signed, request), "sha256")
+            if not _is_signature(shown, expected):
                 raise Forged("The signature does not match the body. Compare the `secret` with the gateway's")
             return None
         token, notification_id = query.get(TOKEN, "").encode(), uuid_of(query.get(NOTIFICATION, ""))
