@@ -8,12 +8,13 @@ from litestar import Litestar
 import tidings
 from tidings.client.http import open_session
 from tidings.intake.certificates import open_certificates
-from tidings.intake.diagnosis import CertificateCheck, read_findings
+from tidings.intake.diagnosis import CertificateCheck
 from tidings.intake.sending import Sending
 from tidings.intake.server import serve_smtp
 from tidings.intake.settings import IntakeSettings
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.http.monitoring import read_findings
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import HttpApi, build_app
 

@@ -5,12 +5,10 @@ from datetime import timedelta
 from typing import Final
 
 from cryptography import x509
-from litestar import get
-from litestar.di import NamedDependency
 
 from tidings.intake.certificates import Certificates
 from tidings.kit.datetimes import written
-from tidings.kit.diagnosis.examination import DiagnosticCheck, Examination
+from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Severity, Subject
 from tidings.kit.ids import now
 
@@ -85,10 +83,3 @@ def _judge_chain(chain: Sequence[x509.Certificate]) -> Iterable[Finding]:
     # Public authorities say where their certificate is. A private one may be a root that programs trust.
     public = any(isinstance(one.value, x509.AuthorityInformationAccess) for one in own.extensions)
     yield (_SUBJECT.error if public else _SUBJECT.warning)(message, remedy)
-
-
-# There is no guard, because the intake does not have the service secret. Like its health, this is not secret.
-@get("/health/findings", include_in_schema=False)
-async def read_findings(examination: NamedDependency[Examination]) -> list[Finding]:
-    """For the gateway, which shows this at `GET /v1/diagnosis`."""
-    return await examination.findings()

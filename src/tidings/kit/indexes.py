@@ -111,9 +111,8 @@ async def _build_on(connection: asyncpg.Connection, name: str, table: str, rest:
 
 def _wanted(package: str) -> list[Index]:
     script = Path(str(files(package))) / "migrations" / "indexes.sql"
-    return (
-        [Index(*found.groups()) for found in _INDEX.finditer(script.read_text())] if script.exists() else []
-    )
+    text = script.read_text() if script.exists() else ""
+    return [Index(*found.groups()) for found in _INDEX.finditer(text)]
 
 
 async def _missing(connection: asyncpg.Connection, indexes: Sequence[Index]) -> list[Index]:

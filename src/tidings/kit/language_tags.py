@@ -80,11 +80,8 @@ def same_tags(tag: str) -> set[str]:
     """A known tag with each code of its language: `he-IL` and `iw-IL`, `nb` and `no`."""
     language, hyphen, rest = tag.partition("-")
     usual = _usual_code(language)
-    codes = {
-        language,
-        usual,
-        *(code for code in (*LANGUAGE_REPLACEMENTS, *SAME_LANGUAGE) if _usual_code(code) == usual),
-    }
+    aliases = (code for code in (*LANGUAGE_REPLACEMENTS, *SAME_LANGUAGE) if _usual_code(code) == usual)
+    codes = {language, usual, *aliases}
     return {f"{code}{hyphen}{rest}" for code in codes if _PLAIN.fullmatch(code)}
 
 

@@ -12,12 +12,13 @@ import tidings
 from tidings.client.http import RemoteProblem, open_session
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.http.monitoring import read_findings
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.jobs import Job, Jobs
 from tidings.outbox.client import RelayClient
 from tidings.outbox.database import open_application_database
-from tidings.outbox.diagnosis import OutboxChecks, read_findings
+from tidings.outbox.diagnosis import OutboxChecks
 from tidings.outbox.inspection import TableInspection
 from tidings.outbox.settings import OutboxSettings
 from tidings.outbox.store import OutboxStore

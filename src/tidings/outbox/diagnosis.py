@@ -3,12 +3,10 @@
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from litestar import get
-from litestar.di import NamedDependency
 from prometheus_client import Gauge
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.kit.diagnosis.examination import DiagnosticCheck, Examination
+from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Severity, Subject
 from tidings.kit.gauges import GaugeReading
 from tidings.outbox.client import RelayClient
@@ -151,10 +149,3 @@ def _raise_problem(findings: Iterable[Finding]) -> None:
     for one in findings:
         if one.severity is not Severity.OK:
             raise ValueError(one.detail)
-
-
-# There is no guard, because the relay does not have the service secret. Like its health, this is not secret.
-@get("/health/findings", include_in_schema=False)
-async def read_findings(examination: NamedDependency[Examination]) -> list[Finding]:
-    """For the gateway, which shows this at `GET /v1/diagnosis`."""
-    return await examination.findings()

@@ -6,11 +6,14 @@ from time import perf_counter, time
 from typing import Any, Literal
 
 import msgspec
-from litestar import MediaType, Request, Response
+from litestar import MediaType, Request, Response, get
 from litestar.datastructures import State
+from litestar.di import NamedDependency
 from prometheus_client import CONTENT_TYPE_LATEST, Gauge, generate_latest
 
 from tidings.kit.auth import from_this_machine
+from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.diagnosis.findings import Finding
 from tidings.kit.http.routes import Routes
 
 CHECK_TIMEOUT = 2.0
@@ -71,6 +74,14 @@ async def metrics(request: Request[Any, Any, Any]) -> Response[bytes]:
         return Response(page.encode(), headers={"Content-Type": CONTENT_TYPE_LATEST})
     await asyncio.gather(*(reading() for reading in request.app.state.readings))
     return Response(generate_latest(), headers={"Content-Type": CONTENT_TYPE_LATEST})
+
+
+# There is no guard, because the intake and the relay, which add this route, do not have the service secret.
+# Like their health, this is not secret.
+@get("/health/findings", include_in_schema=False)
+async def read_findings(examination: NamedDependency[Examination]) -> list[Finding]:
+    """For the gateway, which shows this at `GET /v1/diagnosis`."""
+    return await examination.findings()
 
 
 async def _readiness(state: State) -> Response[Health]:

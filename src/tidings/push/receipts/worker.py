@@ -131,7 +131,7 @@ class TicketsConsumer:
         ]
         for push, ticket, receipt in known:
             if isinstance(receipt, Refused) and receipt.dead:
-                await self._remove_if_dead(push.user_id, ticket, receipt)
+                await self._remove_device(push.user_id, ticket, receipt)
         events = [event for push in pushes for event in events_of(push, receipts)]
         await self._reporter.report(*await self._quotes.hidden(events))
         left = [one for push in pushes if (one := still_open(push, receipts))]
@@ -146,7 +146,7 @@ class TicketsConsumer:
         for _, ticket, receipt in known:
             RECEIPTS.labels(ticket.provider, receipt.owner if isinstance(receipt, Refused) else "taken").inc()
 
-    async def _remove_if_dead(self, user_id: UUID, ticket: PushTicket, refused: Refused) -> None:
+    async def _remove_device(self, user_id: UUID, ticket: PushTicket, refused: Refused) -> None:
         """Remove a device that no longer exists, unless it was registered again after the push."""
         contact = await self._users.contact(str(user_id))
         tokens = contact.tokens if contact else []
