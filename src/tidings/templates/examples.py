@@ -49,9 +49,7 @@ DIFFERENCE = {
     "id": ID,
     "from_version": 2,
     "to_version": 3,
-    "fields": [
-        {"field": "content.en.email.subject", "diff": "@@ -1 +1 @@\n-Hello\n+Welcome, {{ name }}"},
-    ],
+    "fields": [{"field": "content.en.email.subject", "diff": "@@ -1 +1 @@\n-Hello\n+Welcome, {{ name }}"}],
     "breaking": [
         {
             "code": "variable_required",

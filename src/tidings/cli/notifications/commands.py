@@ -56,13 +56,7 @@ id_argument = click.argument("notification_id", metavar="ID", type=click.UUID)
 @json_option
 @with_client(Tidings)
 async def send(
-    *,
-    wanted: NewNotification,
-    dry_run: bool,
-    wait: bool,
-    seconds: float,
-    as_json: bool,
-    client: Tidings,
+    *, wanted: NewNotification, dry_run: bool, wait: bool, seconds: float, as_json: bool, client: Tidings
 ) -> None:
     """Send a notification and print its id.
 

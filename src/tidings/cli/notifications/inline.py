@@ -17,9 +17,7 @@ INLINE_OPTIONS: Final = [
         help="Subject of an email without a template. Add --text, --html or both.",
     ),
     click.option(
-        "--text",
-        metavar="TEXT",
-        help="Plain text of that email, or the whole text of a text message.",
+        "--text", metavar="TEXT", help="Plain text of that email, or the whole text of a text message."
     ),
     click.option(
         "--html",

@@ -115,11 +115,7 @@ def _print_or_write(rendered: Rendered, *, show: str, output: Path | None) -> No
 def _parts(rendered: Rendered) -> dict[str, str]:
     parts: dict[str, str | None] = {}
     if rendered.email:
-        parts = {
-            "subject": rendered.email.subject,
-            "text": rendered.email.text,
-            "html": rendered.email.html,
-        }
+        parts = {"subject": rendered.email.subject, "text": rendered.email.text, "html": rendered.email.html}
     for channel in SHORT:
         if fields := rendered.on(channel):
             parts[channel] = msgspec.json.format(msgspec.json.encode(fields)).decode()

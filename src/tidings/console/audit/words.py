@@ -110,10 +110,7 @@ PAGES: Final = {
     "category": "/categories/",
 }
 ACTORS: Final = {"recipient": "A recipient", "tidings": "Tidings", "cli": "The tidings command"}
-LOGS: Final = {
-    "users": "users, audiences, categories and senders",
-    "templates": "templates and partials",
-}
+LOGS: Final = {"users": "users, audiences, categories and senders", "templates": "templates and partials"}
 """The changes that these services record. The service of a channel records changes to its messages."""
 SERVICES: Final = frozenset({"gateway", "users", "templates", *Channel})
 

@@ -20,12 +20,7 @@ from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.layout.words import indented
-from tidings.contracts.callbacks import (
-    CallbackTest,
-    DeliveryStatus,
-    EventType,
-    NewCallbackEndpoint,
-)
+from tidings.contracts.callbacks import CallbackTest, DeliveryStatus, EventType, NewCallbackEndpoint
 from tidings.contracts.keys import ApiKey
 from tidings.contracts.scopes import Scope
 from tidings.kit.http.routes import Routes
@@ -94,10 +89,7 @@ async def delivery(
 ) -> Response[str]:
     """One event: its body, and the response to each attempt."""
     its_id, callbacks = _id(endpoint_id), context.tidings.callbacks
-    found, to = await asyncio.gather(
-        callbacks.delivery(its_id, _id(delivery_id)),
-        callbacks.read(its_id),
-    )
+    found, to = await asyncio.gather(callbacks.delivery(its_id, _id(delivery_id)), callbacks.read(its_id))
     return context.render(
         "callbacks/delivery.html",
         one=found,

@@ -23,8 +23,7 @@ CAUSES: Final = {
         "Publish a corrected template, or fix the variables. A replay uses the newest version.",
     ),
     Reason.ATTEMPTS_EXHAUSTED: CauseExplanation(
-        "All delivery attempts failed",
-        "Replay once the provider is working again.",
+        "All delivery attempts failed", "Replay once the provider is working again."
     ),
     Reason.RECIPIENT_REFUSED: CauseExplanation(
         "Recipient rejected by the provider",

@@ -16,10 +16,7 @@ ASSETS: Final = {
     "icon.svg": "image/svg+xml",
     "icons.svg": "image/svg+xml",
 }
-_CACHED: Final = {
-    "Cache-Control": "public, max-age=31536000, immutable",
-    "X-Content-Type-Options": "nosniff",
-}
+_CACHED: Final = {"Cache-Control": "public, max-age=31536000, immutable", "X-Content-Type-Options": "nosniff"}
 
 routes = Routes()
 

@@ -34,14 +34,7 @@ NAMES: Final = {
     Step.PROVIDER: "Provider",
     Step.CLAIM: "Claimed by a worker",
 }
-MATTERS: Final = {
-    Step.ACCEPTED,
-    Step.SCHEDULE,
-    Step.FALLBACK,
-    Step.STATUS,
-    Step.DEAD_LETTER,
-    Step.REPLAY,
-}
+MATTERS: Final = {Step.ACCEPTED, Step.SCHEDULE, Step.FALLBACK, Step.STATUS, Step.DEAD_LETTER, Step.REPLAY}
 """Steps that are always shown, whatever their result."""
 _ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _SUPPRESSED = re.compile(rf": ({'|'.join(SuppressionReason)})\b")

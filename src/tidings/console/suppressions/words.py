@@ -28,8 +28,7 @@ STANDINGS: Final = {
         "emails.",
     ),
     SuppressionReason.UNSUBSCRIBE: SuppressionWords(
-        "The recipient unsubscribed",
-        "Remove it only if the recipient asked you to.",
+        "The recipient unsubscribed", "Remove it only if the recipient asked you to."
     ),
     SuppressionReason.STOPPED: SuppressionWords(
         "The recipient asked for no more text messages",

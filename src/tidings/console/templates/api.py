@@ -206,9 +206,7 @@ async def _template_use(context: RequestContext, template_id: str) -> TemplateUs
         ),
     )
     return TemplateUse(
-        results=results,
-        schedules=schedules.schedules,
-        more_schedules=schedules.next_cursor is not None,
+        results=results, schedules=schedules.schedules, more_schedules=schedules.next_cursor is not None
     )
 
 

@@ -126,11 +126,7 @@ async def save(template_id: FromPath[str], context: SignedIn) -> Response[Any]:
     status = 200 if "saved" in values else 422
     if context.region == STATE:
         return context.render(
-            "templates/state.html",
-            status=status,
-            template_id=template_id,
-            person_of=person_of,
-            **values,
+            "templates/state.html", status=status, template_id=template_id, person_of=person_of, **values
         )
     if "saved" not in values:
         return await editor_page(context, template_id, fields, status=status, unsaved=True, **values)

@@ -81,13 +81,7 @@ class Journal(Generic[T]):
         return JournalPage(entries, total, entries[-1][0] if more else None)
 
     async def page_with(
-        self,
-        count: int,
-        seconds: float,
-        *,
-        limit: int,
-        before: int | None,
-        only: Callable[[T], bool] | None,
+        self, count: int, seconds: float, *, limit: int, before: int | None, only: Callable[[T], bool] | None
     ) -> JournalPage[T]:
         """A page, as soon as there are enough matching entries, or when the time is over."""
         with suppress(TimeoutError):

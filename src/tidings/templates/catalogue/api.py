@@ -73,8 +73,7 @@ Version = Annotated[
 ]
 Draft = Annotated[bool, QueryParameter(description="Return the draft instead of a version")]
 VersionCursor = Annotated[
-    int | None,
-    QueryParameter(ge=1, le=MAX_VERSION, description="The `next_cursor` of the previous page"),
+    int | None, QueryParameter(ge=1, le=MAX_VERSION, description="The `next_cursor` of the previous page")
 ]
 From = Annotated[
     int | None,

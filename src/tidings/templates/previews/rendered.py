@@ -126,8 +126,7 @@ def preview_email(
         raise _refusal(template, error.faults) from error
     if email is None:
         raise Unprocessable(
-            f"{_name(template)} has no content for emails. Add some",
-            code="template_lacks_channel",
+            f"{_name(template)} has no content for emails. Add some", code="template_lacks_channel"
         )
     return email
 

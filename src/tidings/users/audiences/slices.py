@@ -165,12 +165,7 @@ class AudienceSlices:
         found: list[Any] = []
         reached = None
         async for step in steps(
-            self.database,
-            selection,
-            span,
-            result=lambda _: members,
-            seconds=SLICE_SECONDS,
-            limit=query.limit,
+            self.database, selection, span, result=lambda _: members, seconds=SLICE_SECONDS, limit=query.limit
         ):
             found += step.result
             reached = step.reached

@@ -14,14 +14,7 @@ from tidings.contracts.users.imports import Adjustment, ImportFault
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.users.imports.batches import Report, note
-from tidings.users.imports.lines import (
-    MAX_BYTES,
-    MAX_LINE,
-    Chunks,
-    Line,
-    TooLargeImport,
-    UnreadableImport,
-)
+from tidings.users.imports.lines import MAX_BYTES, MAX_LINE, Chunks, Line, TooLargeImport, UnreadableImport
 from tidings.users.imports.sheets import Sheet
 
 if TYPE_CHECKING:

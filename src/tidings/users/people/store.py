@@ -415,9 +415,7 @@ def fields_given(new: NewUser) -> list[str]:
 def _taken(external_id: str | None) -> Conflict:
     fault = FieldFault(field="$.external_id", message="Another user has this `external_id`")
     return Conflict(
-        f"Another user already has the external id {external_id!r}",
-        code="external_id_taken",
-        errors=[fault],
+        f"Another user already has the external id {external_id!r}", code="external_id_taken", errors=[fault]
     )
 
 

@@ -173,10 +173,7 @@ async def read_suppression(suppression_id: IdInPath, suppression_store: Store) -
     errors={404: "`unknown_suppression`: This is not a valid id"},
 )
 async def remove_suppression(
-    suppression_id: IdInPath,
-    suppression_store: Store,
-    request: AuthenticatedRequest,
-    why: Why = None,
+    suppression_id: IdInPath, suppression_store: Store, request: AuthenticatedRequest, why: Why = None
 ) -> None:
     """Removes an entry. The address gets notifications again, unless another entry suppresses it.
 

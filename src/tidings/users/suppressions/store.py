@@ -225,10 +225,7 @@ def _digest(token: str) -> bytes:
 
 
 def _audited(action: str, row: asyncpg.Record, why: str | None = None) -> AuditedAction:
-    detail = {
-        "reason": row["reason"],
-        "of": next(kind.name for kind in ADDRESS_KINDS if row.get(kind.name)),
-    }
+    detail = {"reason": row["reason"], "of": next(kind.name for kind in ADDRESS_KINDS if row.get(kind.name))}
     if why is not None:
         detail["why"] = why
     return AuditedAction(action=action, subject=str(row["id"]), detail=detail)

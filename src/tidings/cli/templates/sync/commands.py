@@ -57,13 +57,7 @@ async def pull(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
 @target_options
 @run_async
 async def push(
-    *,
-    only: tuple[str, ...],
-    folder: Path,
-    dry_run: bool,
-    force: bool,
-    note: str | None,
-    target: Target,
+    *, only: tuple[str, ...], folder: Path, dry_run: bool, force: bool, note: str | None, target: Target
 ) -> None:
     """Publish the templates that you have changed.
 

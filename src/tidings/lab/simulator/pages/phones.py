@@ -11,13 +11,7 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, FromQuery
 
 from tidings.lab.simulator.pages.render import InboxPages
-from tidings.lab.simulator.phones.messages import (
-    ReplyJournal,
-    SmsJournal,
-    TextMessages,
-    digits,
-    is_number,
-)
+from tidings.lab.simulator.phones.messages import ReplyJournal, SmsJournal, TextMessages, digits, is_number
 from tidings.lab.simulator.phones.parts import SmsParts, parts_of
 
 MAX_SHOWN: Final = 100

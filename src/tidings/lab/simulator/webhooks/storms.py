@@ -63,8 +63,7 @@ class Storms:
         events = self._chosen(order)
         if not events:
             raise Conflict(
-                f"No event of {order.provider} is known: send an email through it first",
-                code="no_events",
+                f"No event of {order.provider} is known: send an email through it first", code="no_events"
             )
         self.report = StormReport(
             provider=order.provider,

@@ -23,14 +23,7 @@ from tidings.lab.simulator.chats.messages import ChatLink, Display, Paragraph, P
 from tidings.lab.simulator.chats.rates import RateLimit
 from tidings.lab.simulator.providers.chat.markup import URL, read_markup
 from tidings.lab.simulator.providers.chat.responder import ChatFault, ChatResponder, ChatService, chat_api
-from tidings.lab.simulator.providers.http import (
-    API_KEY,
-    ApiError,
-    Reply,
-    json_reply,
-    phrase,
-    wait_header,
-)
+from tidings.lab.simulator.providers.http import API_KEY, ApiError, Reply, json_reply, phrase, wait_header
 from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 
 BOT_TOKEN: Final = f"123456:{API_KEY}"

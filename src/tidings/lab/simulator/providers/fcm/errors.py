@@ -120,10 +120,7 @@ def unauthenticated(reason: str, *, retry_after: int | None = None) -> ApiError:
     missing = reason == "CREDENTIALS_MISSING"
     first = "Request is missing required" if missing else "Request had invalid"
     message = f"{first} authentication credential{'' if missing else 's'}. {_EXPECTED}"
-    metadata = {
-        "service": "fcm.googleapis.com",
-        "method": "google.firebase.fcm.v1.FcmService.SendMessage",
-    }
+    metadata = {"service": "fcm.googleapis.com", "method": "google.firebase.fcm.v1.FcmService.SendMessage"}
     info = {"@type": _ERROR_INFO, "reason": reason, "domain": "googleapis.com", "metadata": metadata}
     challenge = 'Bearer realm="https://accounts.google.com/"' + ("" if missing else ', error="invalid_token"')
     headers = {"WWW-Authenticate": challenge, **wait_header(retry_after)}

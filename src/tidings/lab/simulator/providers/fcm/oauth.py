@@ -28,10 +28,7 @@ from tidings.lab.simulator.providers.http import (
 
 GRANT_TYPE = "urn:ietf:params:oauth:grant-type:jwt-bearer"
 SCOPES = frozenset(
-    {
-        "https://www.googleapis.com/auth/firebase.messaging",
-        "https://www.googleapis.com/auth/cloud-platform",
-    }
+    {"https://www.googleapis.com/auth/firebase.messaging", "https://www.googleapis.com/auth/cloud-platform"}
 )
 LIFETIME = timedelta(seconds=3599)
 MAX_ASSERTION_LIFETIME = timedelta(hours=1)

@@ -56,10 +56,7 @@ _ERRORS = {
     "invalid_idempotent_request": (409, "Same idempotency key used with a different request payload."),
     "missing_api_key": (401, "Missing API key in the authorization header."),
     "monthly_quota_exceeded": (429, "You have reached your monthly email sending quota."),
-    "rate_limit_exceeded": (
-        429,
-        "Too many requests. You can only make 5 requests per second.",
-    ),
+    "rate_limit_exceeded": (429, "Too many requests. You can only make 5 requests per second."),
     "restricted_api_key": (401, "This API key is restricted to only send emails."),
     "security_error": (451, "We may have found a security issue with the request."),
 }

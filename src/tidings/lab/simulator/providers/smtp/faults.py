@@ -101,12 +101,7 @@ class SmtpFault(BaseFault, frozen=True, kw_only=True, tag_field="provider", tag=
 
 
 def fault_at(
-    faults: Faults,
-    stage: SmtpStage,
-    recipients: Sequence[str] = (),
-    *,
-    older: int = 0,
-    email: bytes = b"",
+    faults: Faults, stage: SmtpStage, recipients: Sequence[str] = (), *, older: int = 0, email: bytes = b""
 ) -> SmtpFault | None:
     """The fault that occurs now, if any.
 
