@@ -67,8 +67,7 @@ async def remove(*, topic: str, users: Sequence[str], listed: IO[bytes] | None, 
 @with_client(Tidings)
 async def followed(*, user: str, topic: str | None, as_json: bool, client: Tidings) -> None:
     """List the topics that a user follows."""
-    found = client.topics.followed(user, topic=topic)
-    answer([one async for one in found], show_followed, as_json=as_json)
+    answer([one async for one in client.topics.followed(user, topic=topic)], show_followed, as_json=as_json)
 
 
 @topics.command()

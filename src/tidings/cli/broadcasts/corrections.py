@@ -94,8 +94,7 @@ def _corrected(old: BroadcastNotification, parts: dict[str, Any]) -> BroadcastNo
     new = replace(old, variables=old.variables | values)
     if "template_id" in parts:
         new = replace(new, template_id=parts["template_id"], content=None, category=None)
-    texts = {name: parts[name] for name in OF_INLINE if name in parts}
-    if texts:
+    if texts := {name: parts[name] for name in OF_INLINE if name in parts}:
         own = new.content and new.content.on(new.channel)
         if new.content is None or own is None:
             raise click.UsageError("This broadcast sends a template. Use --var or --template-version.")

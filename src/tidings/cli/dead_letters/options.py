@@ -22,8 +22,7 @@ _MOMENT = "2026-01-31T12:00:00Z, or 30m, 2h, 7d ago."
 
 def parse_moment(text: str) -> datetime:
     """Parse a time in RFC 3339, or an age such as 2h."""
-    ago = _AGO.fullmatch(text)
-    if ago:
+    if ago := _AGO.fullmatch(text):
         return now() - timedelta(**{_UNITS[ago[2]]: int(ago[1])})
     try:
         return msgspec.convert(text, datetime, strict=False)
@@ -76,8 +75,7 @@ def patch_of(
 ) -> DeadLetterPatch:
     """The changes in the options of `edit`."""
     changes: dict[str, Any] = {}
-    values = parse_variables(variables, merged)
-    if values:
+    if values := parse_variables(variables, merged):
         changes["variables"] = values
     if content is not None:
         changes["content"] = parse_object(content, "--content")

@@ -175,8 +175,7 @@ def parse_wall(_context: click.Context, _option: click.Parameter, text: str | No
     """An option's time without a UTC offset."""
     wall = _time(text, WALL)
     if wall is not None and wall.tzinfo is not None:
-        message = f"{text!r} has a UTC offset. Write it as {WALL}, or use --send-at."
-        raise click.BadParameter(message)
+        raise click.BadParameter(f"{text!r} has a UTC offset. Write it as {WALL}, or use --send-at.")
     return wall
 
 

@@ -150,8 +150,7 @@ def _event(event: TimelineEvent) -> tuple[str, ...]:
 
 def _show_decisions(steps: Sequence[ExplainedStep]) -> None:
     """Print the decisions of a dry run, which have no times."""
-    rows = [(" ", *_decision(step)) for step in steps]
-    if rows:
+    if rows := [(" ", *_decision(step)) for step in steps]:
         table(rows, styles=[_STYLES.get(step.verdict) for step in steps])
 
 

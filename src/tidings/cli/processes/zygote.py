@@ -99,8 +99,7 @@ class Zygote:
         # The signal handler interrupts the wait for the next line, and Python then continues to wait.
         signal.signal(signal.SIGCHLD, lambda *_: self._reap())
         for line in sys.stdin.buffer:
-            request = _decode_request(line)
-            self._fork(request)
+            self._fork(_decode_request(line))
 
     def _fork(self, request: Request) -> None:
         # The start of a fork must be reported before its end.

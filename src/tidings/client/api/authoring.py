@@ -245,8 +245,7 @@ class AuthoringClient:
 
     async def send_test(self, template_id: str, request: TestRequest) -> TestResult:
         """Send a test email to yourself. `sent` tells whether the mail server accepted it."""
-        answer = await self._http.call("POST", self._of(template_id, "/test"), body=request)
-        return answer.read(TestResult)
+        return (await self._http.call("POST", self._of(template_id, "/test"), body=request)).read(TestResult)
 
     def _of(self, template_id: str, below: str = "") -> str:
         return f"{self._prefix}/templates/{_slug(template_id)}{below}"

@@ -31,13 +31,11 @@ class CallbacksClient(HttpClient):
 
     async def create(self, endpoint: NewCallbackEndpoint) -> CallbackEndpointWithSecret:
         """Add a callback endpoint. Only this response contains the signing secret."""
-        answer = await self._http.once("POST", PATH, body=endpoint)
-        return answer.read(CallbackEndpointWithSecret)
+        return (await self._http.once("POST", PATH, body=endpoint)).read(CallbackEndpointWithSecret)
 
     async def put(self, name: str, endpoint: NamedCallbackEndpoint) -> PutCallbackEndpoint:
         """Create or update the endpoint with this name. Applications can do this at each start."""
-        answer = await self._http.once("PUT", f"{PATH}/named/{name}", body=endpoint)
-        return answer.read(PutCallbackEndpoint)
+        return (await self._http.once("PUT", f"{PATH}/named/{name}", body=endpoint)).read(PutCallbackEndpoint)
 
     async def read(self, endpoint_id: UUID) -> CallbackEndpoint:
         """An endpoint without its secret."""
@@ -73,8 +71,7 @@ class CallbacksClient(HttpClient):
 
     async def delivery(self, endpoint_id: UUID, delivery_id: UUID) -> CallbackDeliveryDetail:
         """One event, with the body that is posted."""
-        path = f"{PATH}/{endpoint_id}/deliveries/{delivery_id}"
-        return await self._http.read(CallbackDeliveryDetail, path)
+        return await self._http.read(CallbackDeliveryDetail, f"{PATH}/{endpoint_id}/deliveries/{delivery_id}")
 
     async def resend(self, endpoint_id: UUID, delivery_id: UUID) -> CallbackDelivery:
         """Send an event again now, whatever its state."""

@@ -54,8 +54,7 @@ class ApiKeysClient(HttpClient):
 
         The last key that can create keys needs `force`.
         """
-        params = query(force=force)
-        await self._http.call("DELETE", f"{API_KEYS}/{key_id}", params=params, attempts=REPEATS)
+        await self._http.call("DELETE", f"{API_KEYS}/{key_id}", params=query(force=force), attempts=REPEATS)
 
 
 class SessionsClient(HttpClient):

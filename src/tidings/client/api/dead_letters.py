@@ -67,8 +67,7 @@ class DeadLettersClient(HttpClient):
 
     async def edit(self, letter_id: UUID, patch: DeadLetterPatch) -> DeadLetterDetail:
         """Edit the notification that a replay will send."""
-        answer = await self._http.once("PATCH", f"{PATH}/{letter_id}", body=patch)
-        return answer.read(DeadLetterDetail)
+        return (await self._http.once("PATCH", f"{PATH}/{letter_id}", body=patch)).read(DeadLetterDetail)
 
     async def replay(
         self,
@@ -81,8 +80,7 @@ class DeadLettersClient(HttpClient):
         """Replay a dead letter as a new notification. Calls with the same `key` replay it only once."""
         path = f"{PATH}/{letter_id}/replay"
         wanted = NewReplay(again=again, to_current_address=to_current_address)
-        answer = await self._http.once("POST", path, body=wanted, key=key)
-        return answer.read(Replayed)
+        return (await self._http.once("POST", path, body=wanted, key=key)).read(Replayed)
 
     async def plan(self, wanted: NewReplayJob) -> ReplayPlan:
         """Plan a replay job without starting it."""
@@ -92,8 +90,7 @@ class DeadLettersClient(HttpClient):
     async def start(self, wanted: NewReplayJob, *, key: str | None = None) -> ReplayJob:
         """Start a replay job. Calls with the same `key` start only one."""
         body = msgspec.structs.replace(wanted, dry_run=False)
-        answer = await self._http.once("POST", f"{PATH}/replays", body=body, key=key)
-        return answer.read(ReplayJob)
+        return (await self._http.once("POST", f"{PATH}/replays", body=body, key=key)).read(ReplayJob)
 
     def jobs(self) -> Listing[ReplayJob, ReplayJobs]:
         """Running and finished replay jobs, newest first."""
@@ -110,14 +107,12 @@ class DeadLettersClient(HttpClient):
 
     async def cancel(self, job_id: UUID) -> ReplayJob:
         """Stop a replay job permanently."""
-        answer = await self._http.once("DELETE", f"{PATH}/replays/{job_id}")
-        return answer.read(ReplayJob)
+        return (await self._http.once("DELETE", f"{PATH}/replays/{job_id}")).read(ReplayJob)
 
     async def discard(self, wanted: DeadLetterFilter, *, everything: bool = False) -> Discarded:
         """Delete matching dead letters permanently. Without a filter, this needs `everything`."""
         params = query(**_filters(wanted), everything=everything or None)
-        answer = await self._http.once("DELETE", PATH, params=params)
-        return answer.read(Discarded)
+        return (await self._http.once("DELETE", PATH, params=params)).read(Discarded)
 
 
 def _filters(wanted: DeadLetterFilter) -> dict[str, Filter]:

@@ -53,5 +53,4 @@ class SuppressionsClient(HttpClient):
 
     async def remove(self, suppression_id: UUID, *, why: str | None = None) -> None:
         """Remove an entry; removing it twice is not an error. `why` is stored in the audit log."""
-        params = query(why=why)
-        await self._http.call("DELETE", f"{PATH}/{suppression_id}", params=params, attempts=REPEATS)
+        await self._http.call("DELETE", f"{PATH}/{suppression_id}", params=query(why=why), attempts=REPEATS)

@@ -185,8 +185,7 @@ class PeopleClient(HttpClient):
 
         If another user had the device, it moves to this one.
         """
-        path = path_of(user_id, "tokens")
-        return await self._http.repeatable(PushToken, "POST", path, body=device)
+        return await self._http.repeatable(PushToken, "POST", path_of(user_id, "tokens"), body=device)
 
     async def remove_device(self, user_id: UserName, token_id: UUID, *, reason: str | None = None) -> None:
         """Remove a device; removing it twice is not an error."""

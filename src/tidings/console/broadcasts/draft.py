@@ -89,8 +89,7 @@ class BroadcastDraft:
 async def draft_of(context: RequestContext, form: Form) -> BroadcastDraft:
     """The values in a form or an address."""
     (audiences, more), content = await asyncio.gather(_audiences(context), content_of(context, form))
-    draft = BroadcastDraft(form, content, pace_of(form), audiences, more)
-    return _timed(draft, context)
+    return _timed(BroadcastDraft(form, content, pace_of(form), audiences, more), context)
 
 
 def _timed(draft: BroadcastDraft, context: RequestContext) -> BroadcastDraft:

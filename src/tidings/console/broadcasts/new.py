@@ -52,8 +52,7 @@ class Shown:
 async def ask_for_broadcast(context: SignedIn) -> Response[str]:
     """The first step, with the values from the address: `audience` and `template`."""
     context.require(Scope.NOTIFICATIONS_WRITE)
-    form = Form.of(context.query)
-    return await _page(context, await draft_of(context, form), Shown("who"))
+    return await _page(context, await draft_of(context, Form.of(context.query)), Shown("who"))
 
 
 @routes.post("/new")

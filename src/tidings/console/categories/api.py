@@ -85,8 +85,7 @@ async def delete_category(category_id: FromPath[str], context: SignedIn) -> Resp
     deleted = await submit(context.tidings.categories.delete(category_id), only={HTTPStatus.CONFLICT})
     if isinstance(deleted, Rejection):
         category = await context.tidings.categories.read(category_id)
-        faults = {"delete": deleted.detail}
-        return await _form(context, _typed(category), category=category, faults=faults)
+        return await _form(context, _typed(category), category=category, faults={"delete": deleted.detail})
     return redirect("/categories")
 
 

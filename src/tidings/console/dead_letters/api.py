@@ -68,8 +68,7 @@ async def filter_dead_letters(context: SignedIn) -> Response[Any]:
 @routes.get("/discard")
 async def ask_before_discarding(context: SignedIn) -> Response[str]:
     """Ask for confirmation, with the number of dead letters that would be deleted."""
-    chosen = (await chosen_by(context, context.query)).frozen
-    return await _discard_page(context, chosen)
+    return await _discard_page(context, (await chosen_by(context, context.query)).frozen)
 
 
 @routes.post("/discard")

@@ -45,8 +45,7 @@ routes = Routes("/dead-letters/{letter_id:uuid}")
 async def dead_letter(letter_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """The failure and its reason, beside a preview of the replay."""
     letter = await context.tidings.dead_letters.read(letter_id)
-    correction = await opened(context, letter)
-    return await _page(context, letter, correction, saved="saved" in context.query)
+    return await _page(context, letter, await opened(context, letter), saved="saved" in context.query)
 
 
 @routes.post()

@@ -68,8 +68,7 @@ routes = Routes("/notifications")
 @routes.get()
 async def list_notifications(context: SignedIn, cursor: FromQuery[str | None] = None) -> Response[str]:
     """The notifications that match the filter in the address, newest first."""
-    wanted = await asked_in(context.query, context)
-    return await _list(context, wanted, cursor)
+    return await _list(context, await asked_in(context.query, context), cursor)
 
 
 @routes.post()
@@ -158,8 +157,7 @@ async def stop_notification(notification_id: FromPath[UUID], context: SignedIn) 
     reason = context.form.text("reason").strip()
     stopped = await submit(context.tidings.notifications.cancel(notification_id, reason=reason[:200] or None))
     if isinstance(stopped, Rejection):
-        refused = RefusedForm("stop", stopped.detail, reason)
-        return await show_one(notification_id, context, refused=refused)
+        return await show_one(notification_id, context, refused=RefusedForm("stop", stopped.detail, reason))
     return redirect(f"/notifications/{notification_id}")
 
 

@@ -31,8 +31,7 @@ class StopProgress:
     @classmethod
     def of(cls, form: Form) -> Self:
         """The results in the form that the previous page sent."""
-        last = uuid_of(form.text("before"))
-        return cls(form.number("stopped") or 0, form.texts("refused"), last)
+        return cls(form.number("stopped") or 0, form.texts("refused"), uuid_of(form.text("before")))
 
     def after(self, answer: CancelAnswer) -> "StopProgress":
         """The results with those of the next thousand."""

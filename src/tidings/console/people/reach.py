@@ -80,8 +80,7 @@ def _switched_off(
         choice = user.preferences.categories.get(category.id)
         if choice is None or category.required:
             continue
-        channels = tuple(channel for channel in present if getattr(choice, channel) is False)
-        if channels:
+        if channels := tuple(channel for channel in present if getattr(choice, channel) is False):
             times = [since for one in channels if (since := _refused_since(user, category.id, one))]
             everywhere = len(channels) == len(present)
             yield SwitchedOff(category.name, () if everywhere else channels, min(times, default=None))

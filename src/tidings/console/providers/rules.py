@@ -66,8 +66,7 @@ def standing_of(provider: ProviderState) -> ProviderMark:
 
 def answer(channels: Sequence[ChannelStates]) -> str:
     """One sentence about the worst problem: who has to fix it, and the effect on notifications."""
-    away = [channel.gap for channel in channels if channel.workers == 0 and channel.gap]
-    if away:
+    if away := [channel.gap for channel in channels if channel.workers == 0 and channel.gap]:
         gap = f"{away[0][0].lower()}{away[0][1:]}"
         return f"The problem is on your side: {gap}, so the state of its providers is unknown."
     every = [(standing_of(one), one, channel) for channel in channels for one in channel.providers]
@@ -94,8 +93,7 @@ def _meanwhile(standing: ProviderMark, provider: ProviderState, channel: Channel
     notifications = definition.plural.capitalize()
     if definition.address and not definition.address.is_single:
         return f"{notifications} that need this provider wait, which does not count as a failed attempt."
-    stand_in = next((one.name for one in channel.providers if _takes_over(one)), None)
-    if stand_in:
+    if stand_in := next((one.name for one in channel.providers if _takes_over(one)), None):
         return f"{notifications} are sent through {stand_in} instead."
     return f"{notifications} wait, which does not count as a failed attempt."
 

@@ -85,8 +85,7 @@ def _provider(steps: Iterable[ExplainedStep]) -> str:
 async def write(context: SignedIn) -> Response[str]:
     """The form with the values from the address: `user`, `template` and `channel`."""
     context.require(Scope.NOTIFICATIONS_WRITE)
-    asked = Form.of(context.query)
-    return await _page(context, await draft_of(context, asked))
+    return await _page(context, await draft_of(context, Form.of(context.query)))
 
 
 @routes.post()
@@ -152,8 +151,7 @@ async def _outlook(context: RequestContext, draft: NotificationDraft) -> SendPre
 async def _preview(context: RequestContext, draft: NotificationDraft) -> Preview | None:
     if draft.template is None:
         return None
-    wrong = {name: message for name, message in draft.faults.items() if name in draft.typed}
-    if wrong:
+    if wrong := {name: message for name, message in draft.faults.items() if name in draft.typed}:
         return unreadable(draft.channel, wrong)
     locale = draft.person.locale if draft.person else None
     return await preview_of(context.tidings, draft.template.id, draft.channel, draft.variables, locale=locale)

@@ -47,8 +47,7 @@ async def suppressions(context: SignedIn) -> Response[str]:
 @routes.post()
 async def find_suppressions(context: SignedIn) -> Response[str]:
     """The entry of an address or a device, or all entries that match the other filters."""
-    form = context.form
-    return await _matching(context, form.typed())
+    return await _matching(context, context.form.typed())
 
 
 @routes.get("/of/{user_id:uuid}")
@@ -69,8 +68,7 @@ async def suppression_of(
 async def ask_whom_to_add(context: SignedIn) -> Response[str]:
     """The form for a new entry."""
     context.require(Scope.USERS_WRITE)
-    typed = Form({"address": [context.query.get("email", "")]})
-    return _adding(context, typed)
+    return _adding(context, Form({"address": [context.query.get("email", "")]}))
 
 
 @routes.post("/add")

@@ -62,8 +62,7 @@ def unshown_in(content: Mapping[str, LocalContent]) -> Iterator[SourceFault]:
     for locale, local in content.items():
         fields = local.email.fields() if local.email else {}
         for name in ("html", "mjml"):
-            found = _text_outside(fields.get(name) or "")
-            if found:
+            if found := _text_outside(fields.get(name) or ""):
                 line, text = found
                 message = f"“{text}” is outside of the blocks, so it is never shown. Move it into a block"
                 yield SourceFault(f"{locale}.email.source", message, line)

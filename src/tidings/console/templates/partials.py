@@ -27,8 +27,7 @@ async def list_partials(
     """All partials; or, if a new name was typed, the page to write it."""
     fault = ""
     if name:
-        slug = slug_of(name)
-        if slug:
+        if slug := slug_of(name):
             return redirect(f"/partials/{slug}")
         fault = NO_NAME
     found = await context.tidings.authoring.find_partials().page(cursor=cursor)

@@ -65,8 +65,7 @@ def _text(shape: Shape, value: object) -> str | None:
 
 def rows_of(typed: Typed, name: str) -> int:
     """The number of rows in a list."""
-    count = typed.get(name + ROWS, "")
-    return min(whole_number(count) or 0, MOST_ROWS)
+    return min(whole_number(typed.get(name + ROWS, "")) or 0, MOST_ROWS)
 
 
 def turned(typed: Typed, do: str) -> dict[str, str]:

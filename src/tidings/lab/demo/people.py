@@ -46,8 +46,7 @@ class DemoPeople:
         """Noah, whose address has two letters in the wrong order."""
         async for entry in self._tidings.suppressions.find(email=MISSPELT):
             await self._tidings.suppressions.remove(entry.id, why="The demo starts again")
-        noah = NewUser(name="Noah Keller", email=MISSPELT)
-        return await self._tidings.users.put(f"{PREFIX}noah", noah)
+        return await self._tidings.users.put(f"{PREFIX}noah", NewUser(name="Noah Keller", email=MISSPELT))
 
     async def customers(self, count: int) -> list[User]:
         """Create that many other customers."""

@@ -147,8 +147,7 @@ def _name_the_field(request: Request[Any, Any, Any], error: ValidationException)
     message, _, place = str(error.__cause__ or error.detail).partition(" - at ")
     field = place.strip("`").replace("$.data", "$") or "$"
     fault = FieldFault(field=field, message=message)
-    refusal = Unprocessable(f"{field}: {message}", code="invalid_fault", errors=[fault])
-    return render_problem(request, refusal)
+    return render_problem(request, Unprocessable(f"{field}: {message}", code="invalid_fault", errors=[fault]))
 
 
 @routes.put(

@@ -104,8 +104,7 @@ def _narrowed(old: Schema, new: Schema, path: str) -> Iterator[BreakingChange]:
         yield _is_required(f"{path}.{one}", f"{name}.{one}" if name != "variables" else one)
     for message in _stricter(old, new):
         yield BreakingChange(code="variable_narrowed", field=path, message=f"`{name}` {message}")
-    changed = [word for word in COMPOSED if old.get(word) != new.get(word)]
-    if changed:
+    if changed := [word for word in COMPOSED if old.get(word) != new.get(word)]:
         message = (
             f"the schema of `{name}` has another {', '.join(changed)}: check that requests still match it"
         )
@@ -120,8 +119,7 @@ def _parts(old: Schema, new: Schema, path: str) -> Iterator[BreakingChange]:
         if one in before or old.get("additionalProperties") is not False:
             yield from _narrowed(before.get(one, {}), schema, f"{path}.{one}")
     for one in before.keys() - after.keys() if new.get("additionalProperties") is False else ():
-        message = f"`{one}` is rejected"
-        yield BreakingChange(code="variable_narrowed", field=f"{path}.{one}", message=message)
+        yield BreakingChange(code="variable_narrowed", field=f"{path}.{one}", message=f"`{one}` is rejected")
     items = new.get("items")
     if isinstance(items, dict):
         former = old.get("items")
@@ -133,8 +131,7 @@ def _schemas(schema: Schema, word: str) -> Mapping[str, Schema]:
 
     `true` and `false` become schemas that accept everything and nothing.
     """
-    found = schema.get(word, {})
-    return {name: one if isinstance(one, dict) else {} for name, one in found.items()}
+    return {name: one if isinstance(one, dict) else {} for name, one in schema.get(word, {}).items()}
 
 
 def _stricter(old: Schema, new: Schema) -> Iterator[str]:

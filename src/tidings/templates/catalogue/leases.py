@@ -40,8 +40,7 @@ class NewestLeases:
 
     async def run_out(self, template_id: str) -> None:
         """Wait until no service uses an earlier newest version. Call this after the commit."""
-        in_use = await self._database.fetchval(_IN_USE, template_id)
-        if in_use:
+        if await self._database.fetchval(_IN_USE, template_id):
             await asyncio.sleep(NEWEST_SECONDS + MARGIN_SECONDS)
 
 

@@ -51,8 +51,7 @@ def check_partial(source: str) -> None:
     Raises:
         Unprocessable: `template_does_not_compile`.
     """
-    faults = rendering.check_partial(readable(source, markup=True))
-    if faults:
+    if faults := rendering.check_partial(readable(source, markup=True)):
         raise _does_not_compile(field_faults(faults))
 
 

@@ -38,8 +38,7 @@ class HeldPartial:
 
     async def users(self) -> list[str]:
         """The first templates whose draft or newest version uses the partial, without archived ones."""
-        rows = await self.connection.fetch(_USERS, self.name, SHOWN_USERS)
-        return [row["id"] for row in rows]
+        return [row["id"] for row in await self.connection.fetch(_USERS, self.name, SHOWN_USERS)]
 
     async def delete(self) -> None:
         """Delete the partial. Published versions keep the source that they were published with."""
@@ -52,8 +51,7 @@ class PartialStore(SqlStore):
 
     async def sources(self) -> dict[str, str]:
         """The sources of all partials by name."""
-        rows = await self._database.fetch(_SOURCES)
-        return {row["name"]: row["source"] for row in rows}
+        return {row["name"]: row["source"] for row in await self._database.fetch(_SOURCES)}
 
     async def find(self, name: str) -> Partial | None:
         row = await self._database.fetchrow(_FIND, name)

@@ -32,8 +32,7 @@ class TestEmails:
         """
         try:
             params = {"category": category, "senders": ",".join(senders)}
-            answer = await self._http.call("POST", "/test-emails", body=test, params=params)
-            return answer.read(TestResult)
+            return (await self._http.call("POST", "/test-emails", body=test, params=params)).read(TestResult)
         except RemoteProblem as refused:
             problem = refused.problem
             if problem.code == INVALID:

@@ -54,8 +54,7 @@ async def add_template(
     draft: AsDraft = False,
 ) -> Response[Template]:
     """Publishes version 1 of a new template, or stores it as a draft. The source must compile."""
-    added = await publishing.add(data, draft=draft, actor=request.user.owner)
-    return _created(added)
+    return _created(await publishing.add(data, draft=draft, actor=request.user.owner))
 
 
 @routes.put(

@@ -131,8 +131,7 @@ class AudienceStore(SqlStore):
         Raises:
             NotFound: there is no such audience.
         """
-        definitions = await self.definitions(audience_id)
-        return selection_of(member_of(audience_id), definitions)
+        return selection_of(member_of(audience_id), await self.definitions(audience_id))
 
     async def definitions(self, audience_id: str) -> dict[str, Definition]:
         """An audience and all those that its filter names, by id.

@@ -53,8 +53,7 @@ async def list_categories(category_store: Store, cursor: Cursor = None, limit: P
     """Lists the categories by id, with their defaults."""
     if cursor is not None and not is_slug(cursor):
         raise bad_cursor()
-    found = await category_store.page(after=cursor, limit=limit + 1)
-    page, next_cursor = page_of(found, limit)
+    page, next_cursor = page_of(await category_store.page(after=cursor, limit=limit + 1), limit)
     return Categories(categories=page, next_cursor=next_cursor)
 
 

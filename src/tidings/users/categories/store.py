@@ -55,8 +55,7 @@ class CategoryStore(SqlStore):
 
     async def page(self, *, after: str | None, limit: int) -> list[Category]:
         """Categories by id, from the one that follows `after`."""
-        rows = await self._database.fetch(_PAGE, after, limit)
-        return [_category(row) for row in rows]
+        return [_category(row) for row in await self._database.fetch(_PAGE, after, limit)]
 
     async def find(self, category_id: str) -> Category | None:
         """One category."""
@@ -119,8 +118,7 @@ class CategoryStore(SqlStore):
 
 async def categories_by_id(connection: Connection) -> dict[str, Category]:
     """All categories without translations, as the transaction of `connection` sees them."""
-    rows = await connection.fetch(_READ_ALL)
-    return {row["id"]: _category(row) for row in rows}
+    return {row["id"]: _category(row) for row in await connection.fetch(_READ_ALL)}
 
 
 async def _check_caller(

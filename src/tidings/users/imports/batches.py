@@ -201,5 +201,4 @@ async def _batches(
 
 
 def _ended(line: int, text: str) -> ImportEvent:
-    message = f"{text}. {NOT_IMPORTED}"
-    return ImportEvent(error=ImportFault(line=line, field="$", message=message))
+    return ImportEvent(error=ImportFault(line=line, field="$", message=f"{text}. {NOT_IMPORTED}"))

@@ -101,8 +101,7 @@ async def put_user(
     new = checked_user(msgspec.structs.replace(data, external_id=external_id), phone_numbers)
     user, is_new = await store.put_user(new, actor=request.user.owner)
     headers = {"Location": f"../{user.id}"}
-    shown = shown_to(request.user, user, new)
-    return Response(shown, status_code=201 if is_new else 200, headers=headers)
+    return Response(shown_to(request.user, user, new), status_code=201 if is_new else 200, headers=headers)
 
 
 @routes.get(
@@ -139,8 +138,7 @@ async def list_users(
         after=_position_of(cursor) if cursor is not None else None,
         limit=limit + 1,
     )
-    found = await store.page(query)
-    page, next_cursor = page_of(found, limit, _cursor_after)
+    page, next_cursor = page_of(await store.page(query), limit, _cursor_after)
     return Users(users=page, next_cursor=next_cursor)
 
 

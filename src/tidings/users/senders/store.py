@@ -63,8 +63,7 @@ class SenderStore(SqlStore):
         """
         async with self._database.transaction() as connection:
             await connection.execute(_NO_CATEGORY_CHANGES)
-            categories = [row["id"] for row in await connection.fetch(_CATEGORIES, sender_id)]
-            if categories:
+            if categories := [row["id"] for row in await connection.fetch(_CATEGORIES, sender_id)]:
                 message = (
                     f"Emails of these categories come from the sender {sender_id}: {', '.join(categories)}. "
                     "Give the categories another sender first"

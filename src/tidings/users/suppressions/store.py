@@ -165,8 +165,7 @@ class SuppressionStore:
     ) -> list[Suppression]:
         """Entries, newest first, from the one that follows `before`."""
         statement, values = _page(wanted, before, limit)
-        rows = await self._database.fetch(statement, *values)
-        return [_suppression(row) for row in rows]
+        return [_suppression(row) for row in await self._database.fetch(statement, *values)]
 
     async def read(self, suppression_id: UUID) -> Suppression | None:
         """An entry, even if it has expired."""
@@ -194,8 +193,7 @@ class SuppressionStore:
         self, actor: str, statements: Sequence[str], *values: object, why: str | None = None
     ) -> None:
         async with self._database.transaction() as connection:
-            gone = [row for one in statements for row in await connection.fetch(one, *values)]
-            if gone:
+            if gone := [row for one in statements for row in await connection.fetch(one, *values)]:
                 actions = [_audited("suppression.removed", row, why) for row in gone]
                 await record_all(connection, actor, actions)
                 await self._forget_owners(connection, gone)

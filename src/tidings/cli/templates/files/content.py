@@ -109,8 +109,7 @@ def _locale(name: str) -> str:
     try:
         return msgspec.convert(locale_of(name), Locale)
     except msgspec.ValidationError as error:
-        message = f"`{locale_of(name)}` is not a locale such as en or pt-BR"
-        raise Faulty(FileFault(name, message)) from error
+        raise Faulty(FileFault(name, f"`{locale_of(name)}` is not a locale such as en or pt-BR")) from error
 
 
 def _head_file(files: Mapping[str, str], locale: str) -> str | None:

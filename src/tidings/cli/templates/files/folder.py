@@ -57,8 +57,7 @@ class Folder:
         self._read_partials(contents)
         folders = {path.name: path for path in _visible(self.root) if path.is_dir()}
         folders.pop(PARTIALS, None)
-        unknown = sorted(set(only) - folders.keys())
-        if unknown:
+        if unknown := sorted(set(only) - folders.keys()):
             raise CannotContinue(f"There is no template {', '.join(unknown)} in {self.root}.")
         for name in sorted(only or folders):
             self._read_template(folders[name], contents)

@@ -32,8 +32,7 @@ async def pull(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
     printer = Printer(folder)
     async with target.open(AuthoringClient.open) as authoring:
         server = await _read(authoring, printer, only or None)
-    absent = sorted(set(only) - server.templates.keys())
-    if absent:
+    if absent := sorted(set(only) - server.templates.keys()):
         raise CannotContinue(f"{target.url} has published no template {', '.join(absent)}.")
     run = TemplatePull(Folder(folder), Synced(folder, target.url))
     written = 0

@@ -77,8 +77,7 @@ class TemplatePush:
         return FileFault(change.path, _PULL_FIRST)
 
     async def _try(self, change: Change) -> list[FileFault]:
-        overwritten = self.overwrites(change)
-        if overwritten:
+        if overwritten := self.overwrites(change):
             return [overwritten]
         try:
             etag, result = await self._make(change)

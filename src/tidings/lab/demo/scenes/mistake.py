@@ -57,8 +57,7 @@ async def mistake(stage: StoryStage) -> None:
             reason, cause = group.reason, f"{group.reason}_cause"
             seen: dict[str, Value] = {reason: group.count, cause: group.cause}
             narrator.saw(f"{{{reason}}} with {reason}: {{{cause}}}", **seen)
-        causes = stage.console(f"/dead-letters?template_id={ORDER}")
-        narrator.show("causes", "dead letters by cause", causes)
+        narrator.show("causes", "dead letters by cause", stage.console(f"/dead-letters?template_id={ORDER}"))
         await narrator.pause("fix both mistakes")
         await stage.cast.publish(ORDER, FIXED, "The new checkout says `amount`")
         await stage.tidings.users.change(noah.id, UserPatch(email=f"noah.keller@{DOMAIN}"))

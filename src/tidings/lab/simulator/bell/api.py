@@ -80,8 +80,7 @@ async def _post(settings: SimulatorSettings, path: str, body: dict[str, Any]) ->
     headers = {"Authorization": f"Bearer {settings.demo_api_key}"}
     try:
         async with aiohttp.request("POST", url, json=body, headers=headers, timeout=TIMEOUT) as answer:
-            content_type = answer.headers.get("Content-Type", "")
-            sent = {**_HEADERS, "Content-Type": content_type}
+            sent = {**_HEADERS, "Content-Type": answer.headers.get("Content-Type", "")}
             return Response(await answer.read(), status_code=answer.status, headers=sent)
     except (aiohttp.ClientError, TimeoutError, OSError) as error:
         message = f"The gateway is not responding at {url}: {error!r}"

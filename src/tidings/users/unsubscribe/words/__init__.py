@@ -135,8 +135,7 @@ def language_for(locale: str | None, accept_language: str) -> Language:
     """
     wanted = [*([locale] if locale else []), *_by_preference(accept_language)]
     languages = _languages()
-    chosen = negotiate_locale(wanted, list(languages), sep="-")
-    return languages[chosen or DEFAULT]
+    return languages[negotiate_locale(wanted, list(languages), sep="-") or DEFAULT]
 
 
 def named(category: Category, language: Language, locale: str | None) -> Category:

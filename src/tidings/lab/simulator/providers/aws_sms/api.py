@@ -134,8 +134,7 @@ def _fault_error(fault: AwsSmsFault, status: int) -> ApiError:
 
 
 def _refusal(status: int, text: str) -> ApiError:
-    name = _BY_STATUS.get(status, "ValidationException")
-    return aws_sms_error(name, text, status=status)
+    return aws_sms_error(_BY_STATUS.get(status, "ValidationException"), text, status=status)
 
 
 aws_sms_routes = provider_api("/aws-sms", [operate], _refusal)

@@ -80,8 +80,7 @@ def _ticket(
     if message.payload_bytes() > MAX_PAYLOAD_BYTES:
         return errors.refused("MessageTooBig", "The total notification payload is more than 4096 bytes")
     ticket_id = str(uuid4())
-    stored = ArrivedPush(provider="expo", project="expo", token=message.to, name=ticket_id, message=raw)
-    pushes.add(stored)
+    pushes.add(ArrivedPush(provider="expo", project="expo", token=message.to, name=ticket_id, message=raw))
     tickets.keep(ticket_id, message.to)
     return {"status": "ok", "id": ticket_id}
 

@@ -109,8 +109,7 @@ class OAuthTokens:
             case jwt.InvalidIssuerError():
                 return "Invalid grant: account not found"
             case jwt.InvalidAudienceError():
-                right = self._account.token_uri
-                return f"Invalid JWT: Failed audience check. The right audience is {right}"
+                return f"Invalid JWT: Failed audience check. The right audience is {self._account.token_uri}"
             case jwt.ExpiredSignatureError() | jwt.ImmatureSignatureError() | jwt.MissingRequiredClaimError():
                 return _TIMEFRAME
             case _:

@@ -140,8 +140,7 @@ def read_request(body: bytes) -> FcmRequest:
         sent = msgspec.json.decode(body)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise unreadable(str(error)) from error
-    violations = list(_request("", sent))
-    if violations:
+    if violations := list(_request("", sent)):
         raise malformed(violations)
     asked = _present(sent)
     fields = _present(asked.get("message") or {})

@@ -204,8 +204,7 @@ def _read(body: bytes) -> tuple[ArrivedEmail, dict[str, object]]:
     message = "OK"
     if inactive:
         message = f"Message OK, but will not deliver to these inactive addresses: {', '.join(inactive)}"
-    moment = now().isoformat()
-    answer: dict[str, object] = {"To": asked.to, "SubmittedAt": moment, "MessageID": message_id}
+    answer: dict[str, object] = {"To": asked.to, "SubmittedAt": now().isoformat(), "MessageID": message_id}
     if any(address.lower().startswith(DELAYED_PREFIX) for address in recipients):
         # https://github.com/anymail/django-anymail/issues/392
         return taken, answer | {"Message": "Message accepted, but delivery may be delayed."}

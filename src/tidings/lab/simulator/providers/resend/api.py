@@ -285,8 +285,7 @@ def _mail(asked: _Request) -> Mail:
         raise _error("missing_required_field", 422, "Missing `html` or `text` field.")
     for tag in asked.tags:
         if not (_TAG.fullmatch(tag.name) and _TAG.fullmatch(tag.value)):
-            message = "Tags should only contain ASCII letters, numbers, underscores, or dashes."
-            raise _invalid(422, message)
+            raise _invalid(422, "Tags should only contain ASCII letters, numbers, underscores, or dashes.")
     if any(not requests.HEADER_NAME.fullmatch(name) for name in asked.headers):
         raise _invalid(422, "Invalid `headers` field. A name cannot contain spaces or colons.")
     [sender, *others] = _mailboxes("from", asked.sender or "")

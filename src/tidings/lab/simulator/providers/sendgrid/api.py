@@ -90,8 +90,7 @@ def _read(body: bytes, message_id: str) -> tuple[SendGridRequest, list[ArrivedEm
         raise _refused(
             400, SendGridViolation(unknown or f"Invalid type. {error.words}", error.path)
         ) from error
-    wrong = list(violations(asked))
-    if wrong:
+    if wrong := list(violations(asked)):
         raise _refused(400, *wrong)
     try:
         return asked, [_email(asked, each, message_id) for each in asked.personalizations]

@@ -94,8 +94,7 @@ class SesFault(CodedFault, frozen=True, kw_only=True, tag_field="provider", tag=
 @post("/outbound-emails", status_code=200, operation_id="sendWithSes", summary="SES: send an email")
 async def send(request: Request[Any, Any, Any], responder: NamedDependency[ApiResponder]) -> Response[bytes]:
     """SendEmail. The request must be signed (Signature Version 4)."""
-    body = await _signed_body(request)
-    email = await asyncio.to_thread(_read, body)
+    email = await asyncio.to_thread(_read, await _signed_body(request))
     reply = json_reply(200, {"MessageId": email.reference}, _request_id())
     return await responder.serve_emails(request, SesFault, [email], reply, refuse=_fault_error)
 
@@ -245,8 +244,7 @@ def _fault_error(fault: SesFault, status: int) -> ApiError:
 
 
 def _refusal(status: int, text: str) -> ApiError:
-    name = _BY_STATUS.get(status, "BadRequestException")
-    return _error(name, status, text)
+    return _error(_BY_STATUS.get(status, "BadRequestException"), status, text)
 
 
 ses_routes = provider_api("/ses/v2/email", [send, account], _refusal, max_body_bytes=MAX_BODY_BYTES)

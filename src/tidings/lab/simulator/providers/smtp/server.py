@@ -52,8 +52,7 @@ class SmtpCommands:
         """Offer the features of aiosmtpd."""
         # aiosmtpd reads commands from a buffer, one by one. PIPELINING needs nothing else.
         offer = [*usual[:-1], "250-PIPELINING", usual[-1]]
-        refusal = await self.refusal(server, "ehlo", "\r\n".join(offer))
-        if refusal:
+        if refusal := await self.refusal(server, "ehlo", "\r\n".join(offer)):
             return [refusal]
         session.host_name = hostname
         return offer
@@ -72,8 +71,7 @@ class SmtpCommands:
         self, server: SMTP, _session: Session, envelope: Envelope, address: str, options: list[str]
     ) -> str:
         usual = "250 2.1.0 Ok"
-        refusal = await self.refusal(server, "mail", usual)
-        if refusal:
+        if refusal := await self.refusal(server, "mail", usual):
             return refusal
         envelope.mail_from = address
         envelope.mail_options.extend(options)
@@ -83,8 +81,7 @@ class SmtpCommands:
         self, server: SMTP, _session: Session, envelope: Envelope, address: str, _options: list[str]
     ) -> str:
         usual = "250 2.1.5 Ok"
-        refusal = await self.refusal(server, "rcpt", usual, address)
-        if refusal:
+        if refusal := await self.refusal(server, "rcpt", usual, address):
             return refusal
         envelope.rcpt_tos.append(address)
         return usual
@@ -168,8 +165,7 @@ class SmtpConnection(SMTP):
             del reader.readuntil
 
     async def _handle_client(self) -> None:
-        refusal = await self._handler.refusal(self, "connect", f"220 {HOSTNAME} {IDENT}")
-        if refusal:
+        if refusal := await self._handler.refusal(self, "connect", f"220 {HOSTNAME} {IDENT}"):
             await say_and_hang_up(self, refusal)
         await super()._handle_client()
 

@@ -140,8 +140,7 @@ def _error(status: int, errno: int, message: str, headers: Mapping[str, str] | N
 def _fault_error(fault: WebPushFault, status: int) -> ApiError:
     numbers = {401: _UNIDENTIFIED, 403: _UNIDENTIFIED, 404: _BAD_SUBSCRIPTION, 410: _GONE, 413: _TOO_LARGE}
     errno = numbers.get(status, _BACK_OFF if status in {429, 503} else _UNKNOWN)
-    headers = wait_header(fault.retry_after)
-    return _error(status, errno, phrase(status), headers)
+    return _error(status, errno, phrase(status), wait_header(fault.retry_after))
 
 
 def _misidentified(message: str) -> ApiError:
