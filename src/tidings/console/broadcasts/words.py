@@ -5,8 +5,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any, Final
 
-from tidings.console.layout.titles import title_of
-from tidings.console.layout.words import MARKS, StateLabel, in_words
+from tidings.console.layout.words import MARKS, StateLabel, in_words, title_of
 from tidings.contracts.broadcast_changes import FINAL_REASONS
 from tidings.contracts.broadcasts import (
     Broadcast,

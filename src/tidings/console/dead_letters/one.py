@@ -19,13 +19,13 @@ from tidings.console.dead_letters.correction import (
     typed_into,
     written,
 )
+from tidings.console.dead_letters.replays import titled
 from tidings.console.dead_letters.words import cause_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
-from tidings.console.layout.titles import titled
 from tidings.console.variables.fields import by_field, fields_of
 from tidings.console.variables.previews import Preview, preview_of, unreadable
 from tidings.console.variables.typed import as_json
@@ -173,14 +173,9 @@ async def _preview(context: RequestContext, correction: DeadLetterCorrection | N
     message = correction.message
     if correction.faults:
         return unreadable(message.channel, correction.faults)
-    version, locale = correction.chosen_version, correction.locale or None
+    version, locale, variables = correction.chosen_version, correction.locale or None, correction.variables
     return await preview_of(
-        context.tidings,
-        message.template_id,
-        message.channel,
-        correction.variables,
-        version=version,
-        locale=locale,
+        context.tidings, message.template_id, message.channel, variables, version=version, locale=locale
     )
 
 

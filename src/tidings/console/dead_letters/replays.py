@@ -1,7 +1,7 @@
 """Replays all matching dead letters: the preview, the start, and the page of the replay job."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 from uuid import UUID
@@ -16,8 +16,8 @@ from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import names_of
 from tidings.console.layout.request_context import RequestContext, SignedIn
-from tidings.console.layout.submitting import Rejection, submit
-from tidings.console.layout.titles import titled
+from tidings.console.layout.submitting import Rejection, optional, submit
+from tidings.console.layout.words import title_of
 from tidings.contracts.broadcasts import Broadcast
 from tidings.contracts.codes import Status
 from tidings.contracts.dead_letters import DEFAULT_RATE, NewReplayJob, ReplayItem, ReplayPlan
@@ -86,6 +86,12 @@ class Plan:
     def may_go_again(self) -> int:
         """The number of dead letters that `again` would add."""
         return sum(self.counts.skipped.get(code, 0) for code in AGAIN)
+
+
+async def titled(context: RequestContext, ids: Iterable[UUID]) -> list[tuple[str, Broadcast | None]]:
+    """Broadcasts with their titles. If the reader cannot see a broadcast, its title is its id."""
+    found = [(one, await optional(context.tidings.broadcasts.read(one), None)) for one in ids]
+    return [(title_of(broadcast) if broadcast else str(one), broadcast) for one, broadcast in found]
 
 
 async def plan_of(context: RequestContext, chosen: Chosen, terms: Terms) -> Plan:

@@ -6,6 +6,7 @@ from typing import Any, Final, get_args
 
 import msgspec
 
+from tidings.contracts.broadcasts import Broadcast
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.contents import SHORT
@@ -220,3 +221,10 @@ def changed_address(one: Notification, person: User | None) -> str | None:
     current = CHANNELS[one.channel].address_of(person) if person else None
     recorded = one.recipient.address if one.recipient else None
     return current if current and recorded and current.lower() != recorded.lower() else None
+
+
+def title_of(broadcast: Broadcast) -> str:
+    """The name of a broadcast. Without one, its template, subject or request id."""
+    content = broadcast.notification.content
+    subject = content.email.subject if content and content.email else None
+    return broadcast.name or broadcast.notification.template_id or subject or broadcast.request_id

@@ -23,30 +23,23 @@ class ProviderMark(StateLabel):
     does: str = ""
 
 
+OURS, THEIRS = "The problem is on your side", "The problem is at the provider"
 GOOD: Final = ProviderMark("Healthy", "✓", "good")
 UNUSED: Final = ProviderMark("Idle", "○", "off")
-SHAKY: Final = ProviderMark(
-    "Some calls fail", "!", "late", "The problem is at the provider", "sometimes fails"
-)
-PROBED: Final = ProviderMark("Recovering", "↻", "late", "The problem is at the provider", "is recovering")
+SHAKY: Final = ProviderMark("Some calls fail", "!", "late", THEIRS, "sometimes fails")
+PROBED: Final = ProviderMark("Recovering", "↻", "late", THEIRS, "is recovering")
 BY_REASON: Final = {
     Reason.CREDENTIAL_REFUSED: ProviderMark(
-        "Credentials rejected", "✕", "bad", "The problem is on your side", "rejects your credentials"
+        "Credentials rejected", "✕", "bad", OURS, "rejects your credentials"
     ),
-    Reason.PROVIDER_UNAVAILABLE: ProviderMark(
-        "Unavailable", "✕", "bad", "The problem is at the provider", "is down"
-    ),
-    Reason.PROVIDER_THROTTLED: ProviderMark(
-        "Rate limited", "‖", "late", "The problem is at the provider", "asked for a pause"
-    ),
+    Reason.PROVIDER_UNAVAILABLE: ProviderMark("Unavailable", "✕", "bad", THEIRS, "is down"),
+    Reason.PROVIDER_THROTTLED: ProviderMark("Rate limited", "‖", "late", THEIRS, "asked for a pause"),
     Reason.BUDGET_SPENT: ProviderMark(
-        "Budget used up", "‖", "late", "The problem is on your side", "has used up the budget that you set"
+        "Budget used up", "‖", "late", OURS, "has used up the budget that you set"
     ),
 }
 """The states, the worst first."""
-NO_SENDER: Final = ProviderMark(
-    "Sender rejected", "✕", "bad", "The problem is on your side", "rejects a sender"
-)
+NO_SENDER: Final = ProviderMark("Sender rejected", "✕", "bad", OURS, "rejects a sender")
 _WORST_FIRST: Final = [*BY_REASON.values(), NO_SENDER, PROBED, SHAKY, UNUSED, GOOD]
 
 

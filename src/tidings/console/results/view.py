@@ -11,7 +11,7 @@ from tidings.console.layout.choices import categories_of, senders_of, template_i
 from tidings.console.layout.pages import address_of
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import optional
-from tidings.console.layout.titles import title_of
+from tidings.console.layout.words import title_of
 from tidings.console.overview.spans import CHOICES, TimeChoice
 from tidings.console.results.measures import MEASURES, Measure
 from tidings.contracts.channels import CHANNELS

@@ -31,27 +31,25 @@ MOST_SUBJECTS: Final = 50
 OLDER_SECONDS: Final = 3.0
 """How long one click on "Search older notifications" continues while nothing matches."""
 
+Finder = NamedDependency[DestinationFinder]
+
 routes = Routes("/search")
 
 
 @routes.get()
-async def search(
-    context: SignedIn, destination_finder: NamedDependency[DestinationFinder], q: FromQuery[str] = ""
-) -> Response[Any]:
+async def search(context: SignedIn, destination_finder: Finder, q: FromQuery[str] = "") -> Response[Any]:
     """Open the page of the only result, or list all results."""
     return await _results(context, destination_finder, q)
 
 
 @routes.post()
-async def search_for(
-    context: SignedIn, destination_finder: NamedDependency[DestinationFinder]
-) -> Response[Any]:
+async def search_for(context: SignedIn, destination_finder: Finder) -> Response[Any]:
     """Open the page of the only result, or list all results."""
     return await _results(context, destination_finder, context.form.text("q"))
 
 
 @routes.post("/suggestions")
-async def suggest(context: SignedIn, destination_finder: NamedDependency[DestinationFinder]) -> Response[str]:
+async def suggest(context: SignedIn, destination_finder: Finder) -> Response[str]:
     """The best results for a text that is still being typed."""
     text = context.form.text("q").strip()[:MOST_CHARACTERS]
     people, destinations = await asyncio.gather(

@@ -12,7 +12,7 @@ from cachetools import TTLCache
 from tidings.console.layout.navigation import NAVIGATION
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import optional
-from tidings.console.layout.titles import title_of
+from tidings.console.layout.words import title_of
 from tidings.console.schedules.words import title_of as schedule_title
 from tidings.contracts.scopes import Scope
 

@@ -25,6 +25,9 @@ from tidings.kit.ids import now
 
 MOST_DECODINGS: Final = 5
 
+Contexts = NamedDependency[RequestContexts]
+Console = NamedDependency[ConsoleSettings]
+
 routes = Routes()
 
 
@@ -36,10 +39,7 @@ async def ask(pages: NamedDependency[Pages], next: FromQuery[str] = "/") -> Resp
 
 @routes.post("/sign-in")
 async def sign_in(
-    request: AnyRequest,
-    pages: NamedDependency[Pages],
-    contexts: NamedDependency[RequestContexts],
-    console: NamedDependency[ConsoleSettings],
+    request: AnyRequest, pages: NamedDependency[Pages], contexts: Contexts, console: Console
 ) -> Response[Any]:
     """Exchange an API key for a session. After an expired session, offer the form that was lost again."""
     form = form_of(request)
@@ -68,9 +68,7 @@ async def sign_in(
 
 
 @routes.post("/sign-out")
-async def sign_out(
-    request: AnyRequest, contexts: NamedDependency[RequestContexts], console: NamedDependency[ConsoleSettings]
-) -> Redirect:
+async def sign_out(request: AnyRequest, contexts: Contexts, console: Console) -> Redirect:
     """End the session, here and in the gateway."""
     secure = is_secure(console)
     if token := session_in(request.cookies, secure=secure):

@@ -13,21 +13,19 @@ from tidings.client.http import RemoteUnavailable
 from tidings.console.layout.pages import Pages
 from tidings.console.layout.request_context import (
     AnyRequest,
-    RequestContexts,
     begun_cookie,
     begun_in,
     is_secure,
     session_cookie,
 )
 from tidings.console.layout.submitting import Rejection, submit
-from tidings.console.sessions.api import own_path, seconds_of
+from tidings.console.sessions.api import Console, Contexts, own_path, seconds_of
 from tidings.console.sessions.provider import RETURN_PATH, PendingSignIn, SignInProvider
 from tidings.console.settings import ConsoleSettings
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.routes import Routes
 
 Provider = NamedDependency[SignInProvider | None]
-Console = NamedDependency[ConsoleSettings]
 
 routes = Routes()
 
@@ -57,7 +55,7 @@ async def finish(
     *,
     request: AnyRequest,
     provider: Provider,
-    contexts: NamedDependency[RequestContexts],
+    contexts: Contexts,
     pages: NamedDependency[Pages],
     console: Console,
 ) -> Response[Any]:

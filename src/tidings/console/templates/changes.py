@@ -133,7 +133,7 @@ def _whole(text: str, end: int) -> int:
     return end
 
 
-def _common(one: str, other: str) -> int:
+def _common(one: Sequence[str], other: Sequence[str]) -> int:
     """The length of the common beginning."""
     pairs = enumerate(zip(one, other, strict=False))
     return next((place for place, (left, right) in pairs if left != right), min(len(one), len(other)))
@@ -141,12 +141,8 @@ def _common(one: str, other: str) -> int:
 
 def _replaced(old: str, new: str) -> Iterator[str]:
     before, after = old.split("\n") if old else [], new.split("\n") if new else []
-    start = 0
-    while start < min(len(before), len(after)) and before[start] == after[start]:
-        start += 1
-    end = 0
-    while end < min(len(before), len(after)) - start and before[-1 - end] == after[-1 - end]:
-        end += 1
+    start = _common(before, after)
+    end = _common(before[start:][::-1], after[start:][::-1])
     yield from (f" {line}" for line in before[max(0, start - AROUND) : start])
     yield from (f"-{line}" for line in before[start : len(before) - end])
     yield from (f"+{line}" for line in after[start : len(after) - end])

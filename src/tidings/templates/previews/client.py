@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp, open_session
+from tidings.client.http import HttpClient, RemoteProblem, RemoteUnavailable, ServiceHttp, open_session
 from tidings.contracts.email import TestEmail
 from tidings.contracts.templates import TestResult
 from tidings.kit.errors import Unavailable, Unprocessable
@@ -14,11 +14,8 @@ TIMEOUT = 8.0
 INVALID = "invalid_request"
 
 
-class TestEmails:
+class TestEmails(HttpClient):
     """Sends test emails."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def send(self, test: TestEmail, category: str, senders: Sequence[str]) -> TestResult:
         """Send a test email of this category; returns the provider's response.

@@ -54,6 +54,10 @@ def _google_error(
     return ApiError(json_reply(code, {"error": error}, headers))
 
 
+def _error_info(reason: str, metadata: dict[str, str], domain: str = "googleapis.com") -> dict[str, Any]:
+    return {"@type": _ERROR_INFO, "reason": reason, "domain": domain, "metadata": metadata}
+
+
 def fcm_error(code: int, message: str | None = None, *, retry_after: int | None = None) -> ApiError:
     """FCM's usual response with this HTTP status. 502 and 504 come from the front end."""
     headers = wait_header(retry_after)
@@ -85,12 +89,7 @@ def quota_exceeded(project: str, *, retry_after: int | None = None) -> ApiError:
         "quota_limit_value": "600000",
         "consumer": f"projects/{project}",
     }
-    info = {
-        "@type": _ERROR_INFO,
-        "reason": "RATE_LIMIT_EXCEEDED",
-        "domain": "googleapis.com",
-        "metadata": metadata,
-    }
+    info = _error_info("RATE_LIMIT_EXCEEDED", metadata)
     message = (
         "Quota exceeded for quota metric 'Send requests' and limit 'Send requests per minute' of service "
         f"'fcm.googleapis.com' for consumer 'project_number:{project}'."
@@ -121,7 +120,7 @@ def unauthenticated(reason: str, *, retry_after: int | None = None) -> ApiError:
     first = "Request is missing required" if missing else "Request had invalid"
     message = f"{first} authentication credential{'' if missing else 's'}. {_EXPECTED}"
     metadata = {"service": "fcm.googleapis.com", "method": "google.firebase.fcm.v1.FcmService.SendMessage"}
-    info = {"@type": _ERROR_INFO, "reason": reason, "domain": "googleapis.com", "metadata": metadata}
+    info = _error_info(reason, metadata)
     challenge = 'Bearer realm="https://accounts.google.com/"' + ("" if missing else ', error="invalid_token"')
     headers = {"WWW-Authenticate": challenge, **wait_header(retry_after)}
     return _google_error(401, "UNAUTHENTICATED", message, [info], headers=headers)
@@ -131,12 +130,8 @@ def wrong_project(project: str) -> ApiError:
     """The 403 for a project that the credential does not belong to."""
     resource = f"//cloudresourcemanager.googleapis.com/projects/{project}"
     permission = "cloudmessaging.messages.create"
-    info = {
-        "@type": _ERROR_INFO,
-        "reason": "IAM_PERMISSION_DENIED",
-        "domain": "cloudresourcemanager.googleapis.com",
-        "metadata": {"permission": permission, "resource": f"projects/{project}"},
-    }
+    metadata = {"permission": permission, "resource": f"projects/{project}"}
+    info = _error_info("IAM_PERMISSION_DENIED", metadata, "cloudresourcemanager.googleapis.com")
     message = f"Permission '{permission}' denied on resource '{resource}' (or it may not exist)."
     return _google_error(403, "PERMISSION_DENIED", message, [info])
 
