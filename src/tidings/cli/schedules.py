@@ -110,16 +110,8 @@ def show_schedule(one: Schedule) -> None:
 
 def _row(one: Schedule) -> tuple[str, ...]:
     following = moment(one.next_at[0]) if one.next_at else "-"
-    counts = (str(one.made), str(one.skipped))
-    return (
-        str(one.id),
-        one.status,
-        following,
-        *counts,
-        one.notification.template_id or INLINE_ID,
-        one.rrule,
-        one.name or "-",
-    )
+    counts, template = (str(one.made), str(one.skipped)), one.notification.template_id or INLINE_ID
+    return (str(one.id), one.status, following, *counts, template, one.rrule, one.name or "-")
 
 
 def _ways(sent: RecurringNotification) -> str:

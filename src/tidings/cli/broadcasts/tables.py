@@ -77,11 +77,5 @@ def _count(one: Broadcast, outcome: BroadcastOutcome) -> str | None:
 def _row(one: Broadcast) -> tuple[str, ...]:
     progress = one.progress
     counts = (progress.people, progress.waiting + progress.on_hold, progress.failed)
-    return (
-        str(one.id),
-        one.status,
-        moment(one.created_at),
-        *(f"{count:,}" for count in counts),
-        one.audience,
-        one.name or "-",
-    )
+    shown = (f"{count:,}" for count in counts)
+    return (str(one.id), one.status, moment(one.created_at), *shown, one.audience, one.name or "-")

@@ -104,10 +104,8 @@ def show_dry_run(outlook: DryRun) -> None:
     code = f" ({outlook.code})" if outlook.code else ""
     out(f"{_outlook(outlook)}{code}")
     if outlook.recipients is not None:
-        out(
-            counted(outlook.recipients, "recipient")
-            + ". The channels are those of the first" * (outlook.recipients > 1)
-        )
+        note = ". The channels are those of the first" if outlook.recipients > 1 else ""
+        out(counted(outlook.recipients, "recipient") + note)
     _show_left_out(outlook.left_out, outlook.left_out_count)
     _show_decisions(outlook.steps)
     for one in outlook.channels:

@@ -104,9 +104,7 @@ def rows_of(source: Filter) -> tuple[list[Row], bool] | None:
     rows = [_row(condition) for condition in conditions]
     every = group != "any"
     found = [row for row in rows if row]
-    same = len(found) == len(rows) and [_spelled(_condition(row)) for row in found] == [
-        *map(_spelled, conditions)
-    ]
+    same = [_spelled(_condition(row)) for row in found] == [*map(_spelled, conditions)]
     return (found, every) if same else None
 
 
@@ -141,18 +139,13 @@ def _row(source: Any) -> Row | None:  # noqa: ANN401 - any JSON
     (operator, value) = next(((name, one) for name, one in condition.items() if name != "field"), ("", None))
     field = str(condition.get("field", ""))
     attribute = field.removeprefix(ATTRIBUTES) if field.startswith(ATTRIBUTES) else ""
+    wanted = (ATTRIBUTES if attribute else field, "is" if operator == "in" else operator, negated)
     for name, kind in KINDS.items():
-        same = (kind.field, kind.operator, kind.negated) == (
-            ATTRIBUTES if attribute else field,
-            "is" if operator == "in" else operator,
-            negated,
-        )
+        same = (kind.field, kind.operator, kind.negated) == wanted
         if same and kind.value is not None and kind.value == value:
             return Row(name, attribute)
         if same and kind.value is None:
-            return Row(
-                name, attribute, ", ".join(map(_text, value)) if isinstance(value, list) else _text(value)
-            )
+            return Row(name, attribute, ", ".join(map(_text, value if isinstance(value, list) else [value])))
     return None
 
 

@@ -101,9 +101,8 @@ def _timed(draft: BroadcastDraft, context: RequestContext) -> BroadcastDraft:
             if start == "at":
                 times["send_at"] = datetimes.typed(form.text("time"), context.zone)
             else:
-                times["send_at_local"] = datetime.fromisoformat(form.text("time").strip()).replace(
-                    tzinfo=None
-                )
+                local = datetime.fromisoformat(form.text("time").strip())
+                times["send_at_local"] = local.replace(tzinfo=None)
         except ValueError:
             faults["time"] = "Enter a time such as 2027-01-31T09:00"
         if times.get("send_at") and times["send_at"] < now():
@@ -128,9 +127,8 @@ def place_of(field: str) -> tuple[str, str]:
     name = field.removeprefix("$.")
     if name in FIELDS["who"]:
         return "who", name
-    return "when", name if name in FIELDS["when"] else PACE_FIELDS.get(
-        field, "limit" if name == "warm_up" else "time"
-    )
+    other = PACE_FIELDS.get(field, "limit" if name == "warm_up" else "time")
+    return "when", name if name in FIELDS["when"] else other
 
 
 def belongs_to(name: str, step: str) -> bool:

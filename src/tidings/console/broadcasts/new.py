@@ -103,15 +103,11 @@ async def _go(context: RequestContext, draft: BroadcastDraft, wanted: str) -> Sh
 
 async def _planned(context: RequestContext, draft: BroadcastDraft) -> Shown:
     """The confirmation with the number of recipients, or the step with a value that the API rejects."""
-    required = ""
-    plan = await submit(
-        context.tidings.broadcasts.plan(draft.request(confirm_required=False)), unless=NO_ACCESS
-    )
+    required, client = "", context.tidings.broadcasts
+    plan = await submit(client.plan(draft.request(confirm_required=False)), unless=NO_ACCESS)
     if isinstance(plan, Rejection) and plan.code == REQUIRED:
         required = draft.content.category
-        plan = await submit(
-            context.tidings.broadcasts.plan(draft.request(confirm_required=True)), unless=NO_ACCESS
-        )
+        plan = await submit(client.plan(draft.request(confirm_required=True)), unless=NO_ACCESS)
     return _rejected(plan) if isinstance(plan, Rejection) else Shown("check", plan=plan, required=required)
 
 

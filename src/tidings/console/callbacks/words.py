@@ -46,11 +46,9 @@ def mark_of_endpoint(endpoint: CallbackEndpoint) -> StateLabel:
         return StateLabel("Disabled", "■", "off")
     if endpoint.failures:
         return StateLabel("Failing", "↻", "late")
-    return (
-        StateLabel("Healthy", "✓", "good")
-        if endpoint.last_attempt
-        else StateLabel("No events yet", "○", "open")
-    )
+    if endpoint.last_attempt:
+        return StateLabel("Healthy", "✓", "good")
+    return StateLabel("No events yet", "○", "open")
 
 
 def undone(backlog: CallbackBacklog) -> str | None:

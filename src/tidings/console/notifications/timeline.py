@@ -132,11 +132,8 @@ def _name(step: ExplainedStep) -> str:
         case Step.DIGEST if step.at and step.verdict is Verdict.WAITS:
             return "Held for a digest"
         case Step.REPLAY:
-            return (
-                "Sent again"
-                if (step.detail or "").startswith("replayed")
-                else "Resends an earlier notification"
-            )
+            is_original = (step.detail or "").startswith("replayed")
+            return "Sent again" if is_original else "Resends an earlier notification"
         case _:
             return NAMES.get(Step(step.step), "") if step.step in NAMES else in_words(step.step).capitalize()
 

@@ -69,11 +69,8 @@ def rows_of(
         return Switch(name, channel, on if since or turned is None else name in turned, since)
 
     whole = [switch(None, channel, on=getattr(user.preferences, channel)) for channel in channels]
-    rows = [
-        PreferenceRow(
-            "", "Everything", "A channel that is off here is off for every category below", False, whole
-        )
-    ]
+    description = "A channel that is off here is off for every category below"
+    rows = [PreferenceRow("", "Everything", description, False, whole)]
     for category in categories:
         choice = user.preferences.categories.get(category.id, StoredChoice())
         chosen = {channel: getattr(choice, channel) for channel in channels}

@@ -65,11 +65,8 @@ def _on_channel(dry: DryRun | ChannelOutlook, channel: ChannelOutlook | None) ->
                 "note", f"It would wait ({in_words(reason)})" + (" until" if until else "."), until
             )
         case Would.NOT_SEND:
-            detail = (
-                dry.detail
-                or (channel and channel.detail)
-                or in_words(getattr(dry, "code", None) or dry.reason)
-            )
+            reason_words = in_words(getattr(dry, "code", None) or dry.reason)
+            detail = dry.detail or (channel and channel.detail) or reason_words
             return SendPreview("fault", "It would not be sent.", detail=detail)
     return SendPreview("note", "Could not check what would happen: the channel's service is not responding.")
 

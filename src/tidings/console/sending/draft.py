@@ -105,11 +105,8 @@ async def draft_of(context: RequestContext, form: Form, *, version: int | None =
         senders_of(context),
     )
     template_id = form.text("template").strip()
-    found = (
-        await context.tidings.authoring.template(template_id, version=version)
-        if is_slug(template_id)
-        else None
-    )
+    authoring = context.tidings.authoring
+    found = await authoring.template(template_id, version=version) if is_slug(template_id) else None
     template = found.value if found else None
     channels = _channels(template)
     wanted = form.text("channel")

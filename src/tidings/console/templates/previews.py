@@ -74,10 +74,8 @@ class Appearance:
         email = self.rendered.email if self.rendered else None
         if self.rendered and email and email.html and email.text and _differs(email.text, email.html):
             field = f"{self.rendered.locales[Channel.EMAIL]}.email.text"
-            yield (
-                "other_text",
-                SourceFault(field, "the text differs from the email. Clear it to generate it from the email"),
-            )
+            message = "the text differs from the email. Clear it to generate it from the email"
+            yield "other_text", SourceFault(field, message)
 
 
 def _differs(text: str, html: str) -> bool:

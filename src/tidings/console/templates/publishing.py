@@ -45,9 +45,8 @@ async def show_next(
     template_id: FromPath[str], context: SignedIn, locale: FromQuery[str] = "", images: FromQuery[str] = ""
 ) -> Response[str]:
     """The email that would be published: the draft's, or the live version's with the newest partials."""
-    draft, newest = await gather(
-        context.tidings.authoring.draft(template_id), context.tidings.authoring.template(template_id)
-    )
+    authoring = context.tidings.authoring
+    draft, newest = await gather(authoring.draft(template_id), authoring.template(template_id))
     shown = draft or newest
     if shown is None:
         raise NotFoundException
@@ -111,6 +110,7 @@ async def _review(
     languages = _languages(shown.value, difference) if shown else []
     chosen = locale if locale in languages else next(iter(languages), "")
     email = shown.value.content[chosen].email if shown and chosen else None
+    outdated = outdated_plain_texts(newest.value.content, draft.value.content) if draft and newest else ()
     return context.render_form(
         "templates/publish.html",
         template_id=template_id,
@@ -120,9 +120,7 @@ async def _review(
         difference=difference,
         rejections=rejections,
         broadcasts=broadcasts,
-        outdated=[*outdated_plain_texts(newest.value.content, draft.value.content)]
-        if draft and newest
-        else [],
+        outdated=[*outdated],
         changes=changes_in(difference.fields) if difference else [],
         languages=languages,
         locale=chosen,
@@ -144,11 +142,8 @@ async def _unfinished_broadcasts(context: RequestContext, template_id: str) -> l
 
 def _languages(template: Template, difference: TemplateDifference | None) -> list[str]:
     """The languages with an email, beginning with those that differ from the live version."""
-    changed = (
-        {one.field.removeprefix("content.").partition(".")[0] for one in difference.fields}
-        if difference
-        else set()
-    )
+    fields = difference.fields if difference else ()
+    changed = {one.field.removeprefix("content.").partition(".")[0] for one in fields}
     emails = (code for code, local in template.content.items() if local.email)
     return sorted(emails, key=lambda code: (code not in changed, code != template.default_locale, code))
 

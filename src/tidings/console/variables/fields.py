@@ -62,12 +62,8 @@ def _field(shape: Shape, typed: Typed, faults: Mapping[str, str], path: str, lab
     label = shape.label or label
     if path != ROOT and (shape.kind is FieldKind.JSON or path + JSON in typed):
         return _json_field(typed, faults, path, label, shape.hint, required=shape.required)
-    kind, text, fields, options = (
-        str(shape.kind),
-        typed.get(path, ""),
-        list[FormField](),
-        list[tuple[str, str]](),
-    )
+    kind, text = str(shape.kind), typed.get(path, "")
+    fields, options = list[FormField](), list[tuple[str, str]]()
     match shape.kind:
         case FieldKind.GROUP:
             fields = [

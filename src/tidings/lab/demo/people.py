@@ -63,12 +63,8 @@ class DemoPeople:
 
     async def publish_all(self) -> None:
         """Publish the templates that the shop has at the beginning."""
-        await asyncio.gather(
-            *(
-                self.publish(name, content, "First version of the demo")
-                for name, content in first_templates().items()
-            )
-        )
+        note, templates = "First version of the demo", first_templates()
+        await asyncio.gather(*(self.publish(name, content, note) for name, content in templates.items()))
 
     async def publish(self, template_id: str, content: TemplateContent, note: str) -> None:
         """Publish the next version of one of the story's templates.

@@ -56,9 +56,8 @@ class StoryStage:
             batch = NewBatch(notifications=list(items[start : start + MAX_ITEMS]), defaults=defaults)
             for item in (await self.tidings.notifications.send_batch(batch)).items:
                 if item.id is None:
-                    why = (
-                        f"{item.problem.detail} ({item.problem.code})" if item.problem else "no reason given"
-                    )
+                    problem = item.problem
+                    why = f"{problem.detail} ({problem.code})" if problem else "no reason given"
                     raise CannotContinue(f"The gateway rejected a notification of the demo: {why}")
                 found.append(item.id)
         return found

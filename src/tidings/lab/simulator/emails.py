@@ -104,7 +104,7 @@ def summarise(email_id: int, stored: ArrivedEmail) -> ReceivedEmail:
 def read(email_id: int, stored: ArrivedEmail, *, with_headers: bool = False) -> ReceivedEmail:
     """Read headers and bodies. This never raises, whatever the message contains."""
     message = message_from_bytes(stored.raw)
-    headers = list(_headers(message))
+    headers = _headers(message)
     return msgspec.structs.replace(
         _received(email_id, stored, headers),
         text=_body(message, "text/plain"),
@@ -116,7 +116,7 @@ def read(email_id: int, stored: ArrivedEmail, *, with_headers: bool = False) -> 
 
 def headers_of(stored: ArrivedEmail) -> list[Header]:
     """All header fields in order."""
-    return list(_headers(BytesHeaderParser().parsebytes(stored.raw)))
+    return _headers(BytesHeaderParser().parsebytes(stored.raw))
 
 
 def _received(email_id: int, stored: ArrivedEmail, headers: list[Header]) -> ReceivedEmail:
@@ -137,9 +137,8 @@ def _received(email_id: int, stored: ArrivedEmail, headers: list[Header]) -> Rec
     )
 
 
-def _headers(message: Message) -> Iterator[Header]:
-    for name, value in message.raw_items():
-        yield Header(name, _decode(str(value)))
+def _headers(message: Message) -> list[Header]:
+    return [Header(name, _decode(str(value))) for name, value in message.raw_items()]
 
 
 def _decode(value: str) -> str:

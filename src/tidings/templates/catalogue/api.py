@@ -26,7 +26,7 @@ from tidings.templates import examples
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.comparison import Comparison
 from tidings.templates.catalogue.leases import NewestLeases
-from tidings.templates.catalogue.store import MAX_VERSION, StoredSource, TemplateStore
+from tidings.templates.catalogue.store import MAX_VERSION, TemplateStore
 from tidings.templates.entity_tags import fresh, tag_of
 from tidings.templates.errors import TEMPLATE, template_id_in
 from tidings.templates.parameters import (
@@ -140,15 +140,12 @@ async def _with_sources(store: TemplateStore, page: list[TemplateSummary]) -> li
     """The page up to the first template whose source does not fit."""
     published = [line.id for line in page if line.version]
     found = await store.sources(published, limit_bytes=SOURCES_BYTES)
+    sources = {
+        name: TemplateSource(template=one.template, etag=tag_of(one.template), partials=one.partials)
+        for name, one in found.items()
+    }
     fits = takewhile(lambda line: not line.version or line.id in found, page)
-    return [
-        msgspec.structs.replace(line, source=_source(found[line.id])) if line.version else line
-        for line in fits
-    ]
-
-
-def _source(found: StoredSource) -> TemplateSource:
-    return TemplateSource(template=found.template, etag=tag_of(found.template), partials=found.partials)
+    return [msgspec.structs.replace(line, source=sources[line.id]) if line.version else line for line in fits]
 
 
 @routes.get(

@@ -109,12 +109,9 @@ def _unfit_channels(content: TemplateContent) -> Iterator[FieldFault]:
 def _lacking_in_default(default: str, by_locale: Mapping[str, set[Channel]]) -> list[FieldFault]:
     if default not in by_locale:
         return [_fault("$.default_locale", f"the default locale {default} has no content")]
-    lacking = set().union(*by_locale.values()) - by_locale[default]
+    field, lacking = f"$.content.{default}", set().union(*by_locale.values()) - by_locale[default]
     return [
-        _fault(
-            f"$.content.{default}",
-            f"the default locale {default} has no {channel}, but other locales have it",
-        )
+        _fault(field, f"the default locale {default} has no {channel}, but other locales have it")
         for channel in sorted(lacking)
     ]
 

@@ -150,10 +150,8 @@ async def roll_back(
 
     The warning `partial_changed` names each partial that has changed since that version.
     """
-    rolled_back = await publishing.roll_back(
-        template_id_in(template_id), data, if_match, actor=request.user.owner
-    )
-    return tagged(rolled_back)
+    known_id, actor = template_id_in(template_id), request.user.owner
+    return tagged(await publishing.roll_back(known_id, data, if_match, actor=actor))
 
 
 @routes.put(
@@ -175,9 +173,8 @@ async def save_draft(
 
     If there is no draft yet, `If-Match` names the version that the draft is based on.
     """
-    draft, is_new = await publishing.save_draft(
-        template_id_in(template_id), data, if_match, actor=request.user.owner
-    )
+    known_id, actor = template_id_in(template_id), request.user.owner
+    draft, is_new = await publishing.save_draft(known_id, data, if_match, actor=actor)
     return tagged(draft, status=HTTPStatus.CREATED if is_new else HTTPStatus.OK)
 
 
@@ -197,10 +194,8 @@ async def publish_draft(
     if_match: IfMatch = None,
 ) -> Response[Template]:
     """Publishes the draft as the next version, with the current partials. `If-Match` names the draft."""
-    published = await publishing.publish_draft(
-        template_id_in(template_id), if_match, actor=request.user.owner, publication=data
-    )
-    return tagged(published)
+    known_id, actor = template_id_in(template_id), request.user.owner
+    return tagged(await publishing.publish_draft(known_id, if_match, actor=actor, publication=data))
 
 
 @routes.delete(

@@ -98,14 +98,9 @@ class TemplatePublisher:
         source = await self.store.version(template_id, version)
         if source is None:
             raise await self.store.absent(template_id, version)
-        detail = {"rolled_back_to": version}
+        content, detail = content_of(source.template), {"rolled_back_to": version}
         restored = await self.replace(
-            template_id,
-            content_of(source.template),
-            if_match,
-            actor=actor,
-            publication=rollback,
-            detail=detail,
+            template_id, content, if_match, actor=actor, publication=rollback, detail=detail
         )
         published = errors.TEMPLATE.found(
             await self.store.version(template_id, restored.version), template_id

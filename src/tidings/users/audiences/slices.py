@@ -114,10 +114,8 @@ class AudienceSlices:
     async def address_keys(self, query: AddressKeysQuery) -> dict[str, str]:
         """The key that a user with each of these addresses would have."""
         statement = _KEYS_OF.format(key=_DIGEST.format(address="address"))
-        return {
-            row[0]: row[1]
-            for row in await self.database.fetch(statement, query.addresses, limit=KEYS_TIMEOUT)
-        }
+        rows = await self.database.fetch(statement, query.addresses, limit=KEYS_TIMEOUT)
+        return {row[0]: row[1] for row in rows}
 
     async def reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
         """Count how many of the next users of an audience can get a notification, and why others cannot.

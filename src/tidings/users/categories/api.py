@@ -75,14 +75,8 @@ async def put_category(
     request: AuthenticatedRequest,
 ) -> Response[Category]:
     """Stores a category. A `required` category cannot be off by default or have a `digest`."""
-    refuse(
-        [
-            *id_faults(category_id, field="$.category_id"),
-            *unstorable(data),
-            *_required_but_off(data),
-            *_digest_faults(data),
-        ]
-    )
+    wrong = [*_required_but_off(data), *_digest_faults(data)]
+    refuse([*id_faults(category_id, field="$.category_id"), *unstorable(data), *wrong])
     category, is_new = await category_store.put(category_id, data, request.user)
     return Response(category, status_code=201 if is_new else 200)
 

@@ -72,19 +72,9 @@ class CategoryStore(SqlStore):
         """
         if category_id in BUILT_IN and not new.required:
             raise _built_in(category_id)
-        translations = msgspec.to_builtins(new.translations)
+        translations, digest = msgspec.to_builtins(new.translations), msgspec.to_builtins(new.digest)
         others = {channel: getattr(new, channel) for channel in Channel if channel not in _OWN_COLUMNS}
-        fields = (
-            new.name,
-            new.description,
-            new.required,
-            new.email,
-            new.push,
-            others,
-            translations,
-            new.sender,
-            msgspec.to_builtins(new.digest),
-        )
+        fields = (new.name, new.description, new.required, new.email, new.push, others, translations)
         async with self._database.transaction() as connection:
             await connection.execute(_ONE_WRITER)  # so no sender that is named here can be deleted meanwhile
             await _check_caller(connection, caller, category_id, new)
@@ -95,7 +85,7 @@ class CategoryStore(SqlStore):
                     f"There are {MAX_CATEGORIES} categories, which is the limit. Delete one first",
                     code="too_many_categories",
                 )
-            (row,) = await connection.fetch(_PUT, category_id, *fields)
+            (row,) = await connection.fetch(_PUT, category_id, *fields, new.sender, digest)
             action = "category.replaced" if counts["known"] else "category.created"
             await record(connection, caller.owner, action, category_id, msgspec.to_builtins(new))
         return _category(row), not counts["known"]

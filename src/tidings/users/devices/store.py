@@ -136,9 +136,8 @@ def _registered(user_id: UUID, token: PushToken, moved_from: UUID | None) -> Aud
 
 def _removed(user_id: UUID, token_id: UUID, why: str | None = None) -> AuditedAction:
     # A caller's reason is free text. It often quotes a provider's response, which may contain an address.
-    return AuditedAction(
-        action="device.removed", subject=str(token_id), detail={"user_id": user_id, "why": why}
-    )
+    detail = {"user_id": user_id, "why": why}
+    return AuditedAction(action="device.removed", subject=str(token_id), detail=detail)
 
 
 async def delete_old_removals(database: Database, days: int) -> bool:

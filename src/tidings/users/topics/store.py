@@ -101,9 +101,8 @@ class FollowerStore(SqlStore):
                 )
                 raise Conflict(message, code="too_many_followers")
             if added or removed:
-                await record(
-                    connection, actor, "followers.changed", topic, {"added": added, "removed": removed}
-                )
+                detail = {"added": added, "removed": removed}
+                await record(connection, actor, "followers.changed", topic, detail)
         unknown = [name for name, user_id in found.items() if user_id is None]
         return ChangedFollowers(added=added, removed=removed, unknown=unknown, topic=topic, user_ids=leaving)
 

@@ -96,7 +96,9 @@ def _files(
     else:
         line = _translated(_subject(export, subject), dialect, faults, html=False).strip()
         if export.layout:
-            forms = {field: _within(_layout(export.layout, field), text) for field, text in forms.items()}
+            for field, text in forms.items():
+                layout = _layout(export.layout, field)
+                forms[field] = f'{{% extends "{layout}" %}}{{% block content %}}{text}{{% endblock %}}'
         email = EmailContent(subject=line, **forms)
         content = TemplateContent(
             default_locale=locale, content={locale: LocalContent(email=email)}, sample=export.sample
@@ -131,10 +133,6 @@ def _subject(export: Export, given: str | None) -> ExportedText:
 
 def _layout(name: str, field: str) -> str:
     return f"{name}-text" if field == "text" else name
-
-
-def _within(layout: str, text: str) -> str:
-    return f'{{% extends "{layout}" %}}{{% block content %}}{text}{{% endblock %}}'
 
 
 def _faults(folder: Folder, template_id: str) -> Sequence[FileFault]:

@@ -78,9 +78,8 @@ def content_of(files: Mapping[str, str]) -> TemplateContent:
         except Faulty as found:
             faults += found.faults
     if not content and not faults:
-        faults.append(
-            FileFault(ABOUT, "has no content beside it. Add email.en.mjml, email.en.txt or push.en.yaml")
-        )
+        message = "has no content beside it. Add email.en.mjml, email.en.txt or push.en.yaml"
+        faults.append(FileFault(ABOUT, message))
     if faults:
         raise Faulty(*faults)
     local = {locale: msgspec.to_builtins(LocalContent(**forms)) for locale, forms in content.items()}

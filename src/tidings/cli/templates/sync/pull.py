@@ -43,11 +43,8 @@ class TemplatePull:
 
     def _template(self, template_id: str, content: TemplateContent) -> Iterator[str]:
         if template_id == PARTIALS:
-            raise Faulty(
-                FileFault(
-                    PARTIALS, "is the folder of the partials, so a template with this id cannot be written"
-                )
-            )
+            message = "is the folder of the partials, so a template with this id cannot be written"
+            raise Faulty(FileFault(PARTIALS, message))
         files, existing = files_of(content), self._folder.texts(template_id)
         for name, text in files.items():
             alone = stands_alone(name, files)

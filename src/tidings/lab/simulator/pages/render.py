@@ -32,8 +32,7 @@ class InboxPages:
     def render(self, name: str, values: dict[str, object], *, found: bool = True) -> Response[str]:
         """A page, in which all values are escaped."""
         html = self._environment.render_template(name, smtp=self._smtp, url=self._url, **values)
-        status = 200 if found else 404
-        return Response(html, status_code=status, media_type=MediaType.HTML, headers=_HEADERS)
+        return Response(html, status_code=200 if found else 404, media_type=MediaType.HTML, headers=_HEADERS)
 
 
 def frame_of(

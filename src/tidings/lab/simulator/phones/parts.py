@@ -72,17 +72,11 @@ def parts_of(text: str, reference: int = 0) -> SmsParts:
     if sum(len(units) for _, units in whole) * bits <= _BITS:
         return SmsParts(encoding, [_part(whole, [], encoding)])
     pieces = list(_split(whole, (_BITS - _HEADER_BITS) // bits))
-    headers = [
-        bytes([5, 0, 3, reference % 256, len(pieces) % 256, number % 256])
-        for number, _ in enumerate(pieces, start=1)
-    ]
-    return SmsParts(
-        encoding,
-        [
-            _part(piece, _misread(header, encoding), encoding)
-            for piece, header in zip(pieces, headers, strict=True)
-        ],
-    )
+    parts = []
+    for number, piece in enumerate(pieces, start=1):
+        header = bytes([5, 0, 3, reference % 256, len(pieces) % 256, number % 256])
+        parts.append(_part(piece, _misread(header, encoding), encoding))
+    return SmsParts(encoding, parts)
 
 
 _Encoded = tuple[str, Sequence[int]]

@@ -105,16 +105,11 @@ async def view(
 
 
 def _send(asked: _Request, message: dict[str, Any], pushes: PushJournal) -> Reply:
-    unknown = [each for each in asked.include_subscription_ids if each.startswith(UNKNOWN_PREFIX)]
-    reached = [
-        each
-        for each in asked.include_subscription_ids
-        if not each.startswith((UNKNOWN_PREFIX, UNSUBSCRIBED_PREFIX))
-    ]
+    tokens = asked.include_subscription_ids
+    unknown = [each for each in tokens if each.startswith(UNKNOWN_PREFIX)]
+    reached = [each for each in tokens if not each.startswith((UNKNOWN_PREFIX, UNSUBSCRIBED_PREFIX))]
     if not reached:
-        errors: Any = (
-            {"invalid_player_ids": unknown} if unknown else ["All included players are not subscribed"]
-        )
+        errors = {"invalid_player_ids": unknown} if unknown else ["All included players are not subscribed"]
         return json_reply(200, {"id": "", "errors": errors})
     notification_id = str(uuid4())
     for token in reached:
@@ -163,9 +158,8 @@ def _error(status: int, message: str, headers: dict[str, str] | None = None) -> 
 
 
 def _fault_error(fault: OneSignalFault, status: int) -> ApiError:
-    headers = wait_header(fault.retry_after)
     message = "API rate limit exceeded" if status == 429 else phrase(status)  # noqa: PLR2004 - as in its documents
-    return _error(status, message, headers)
+    return _error(status, message, wait_header(fault.retry_after))
 
 
 onesignal_routes = provider_api("/onesignal", [create, view], _error)

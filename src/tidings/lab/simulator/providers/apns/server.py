@@ -99,7 +99,6 @@ async def _answer(
         end = None if fault is None else await suffer(fault)
         if end is not None:
             return end
-        graceful = fault is not None and fault.goaway == "graceful"
         push = check(headers, body, key)
     except ApnsRejection as refused:
         return _refusal(refused, headers.get("apns-id"))
@@ -116,7 +115,7 @@ async def _answer(
         return ConnectionEnd.ABORT
     if fault is not None and fault.goaway == "processed":
         return ConnectionEnd.GOAWAY_PROCESSED
-    return ApnsAnswer(200, {"apns-id": apns_id}, farewell=graceful)
+    return ApnsAnswer(200, {"apns-id": apns_id}, farewell=fault is not None and fault.goaway == "graceful")
 
 
 def _refusal(refused: ApnsRejection, apns_id: str | None) -> ApnsAnswer:

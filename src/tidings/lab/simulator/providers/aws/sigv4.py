@@ -47,22 +47,6 @@ async def signed_body(request: Request[Any, Any, Any], *, service: str) -> bytes
         NotSigned: the signature is invalid, with AWS's name and text.
     """
     body = await request.body()
-    _verify(request, body, service)
-    return body
-
-
-def _values(request: Request[Any, Any, Any], name: str) -> list[str]:
-    """The values of a header, in order."""
-    found = (value for key, value in request.scope["headers"] if key.lower() == name.encode())
-    return [" ".join(value.decode("utf-8", "replace").split()) for value in found]
-
-
-def _first(request: Request[Any, Any, Any], name: str) -> str:
-    """The first value of a header; empty if there is none."""
-    return next(iter(_values(request, name)), "")
-
-
-def _verify(request: Request[Any, Any, Any], body: bytes, service: str) -> None:
     authorization = _first(request, "authorization")
     if not authorization:
         raise NotSigned("MissingAuthenticationTokenException", "Missing Authentication Token")
@@ -87,6 +71,18 @@ def _verify(request: Request[Any, Any, Any], body: bytes, service: str) -> None:
     expected = _signature(request, body, signed, scope)
     if not hmac.compare_digest(expected, found["signature"]):
         raise NotSigned("InvalidSignatureException", _MISMATCH)
+    return body
+
+
+def _values(request: Request[Any, Any, Any], name: str) -> list[str]:
+    """The values of a header, in order."""
+    found = (value for key, value in request.scope["headers"] if key.lower() == name.encode())
+    return [" ".join(value.decode("utf-8", "replace").split()) for value in found]
+
+
+def _first(request: Request[Any, Any, Any], name: str) -> str:
+    """The first value of a header; empty if there is none."""
+    return next(iter(_values(request, name)), "")
 
 
 def _check_date(stamp: str, scope_date: str) -> None:

@@ -126,9 +126,8 @@ def _check(asked: SendTextMessage, opt_outs: OptOuts) -> None:
 
 
 def _fault_error(fault: AwsSmsFault, status: int) -> ApiError:
-    name = fault.error or _BY_STATUS.get(status)
-    if name is None:
-        name = "ValidationException" if status < 500 else "InternalServerException"  # noqa: PLR2004 - server errors
+    usual: AwsSmsError = "ValidationException" if status < 500 else "InternalServerException"  # noqa: PLR2004 - server errors
+    name = fault.error or _BY_STATUS.get(status, usual)
     more = {"Reason": fault.reason} if fault.reason else {}
     return aws_sms_error(name, status=status, headers=wait_header(fault.retry_after), **more)
 

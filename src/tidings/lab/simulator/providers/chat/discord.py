@@ -173,10 +173,8 @@ def _read(body: bytes) -> _Message:
         raise _error(400, 50109, "The request body contains invalid JSON.") from error
     except MisshapenBody as error:
         raise _invalid(error.path, error.words) from error
-    if (
-        sum(len(embed.title or "") + len(embed.description or "") for embed in message.embeds)
-        > _MOST_IN_EMBEDS
-    ):
+    length = sum(len(embed.title or "") + len(embed.description or "") for embed in message.embeds)
+    if length > _MOST_IN_EMBEDS:
         raise _invalid("embeds", f"Embed size exceeds maximum size of {_MOST_IN_EMBEDS}")
     return message
 

@@ -11,7 +11,7 @@ from litestar import Request, Response, post
 from litestar.di import NamedDependency
 
 from tidings.lab.simulator.providers.expo import errors
-from tidings.lab.simulator.providers.http import ApiResponder, Reply, json_reply
+from tidings.lab.simulator.providers.http import ApiResponder, json_reply
 
 MAX_IDS = 1000
 MAX_REMEMBERED = 100_000
@@ -79,13 +79,10 @@ async def get_receipts(
         message = f"The maximum number of push receipts per request is {MAX_IDS}"
         raise errors.expo_error(400, "PUSH_TOO_MANY_RECEIPTS", message)
 
-    def take() -> Reply:
-        return json_reply(200, {"data": expo_tickets.receipts(asked.ids)})
-
     return await responder.serve(
         request,
         errors.ExpoReceiptsFault,
         expo_tickets.tokens(asked.ids),
         refuse=errors.fault_error,
-        take=take,
+        take=lambda: json_reply(200, {"data": expo_tickets.receipts(asked.ids)}),
     )

@@ -143,9 +143,8 @@ async def exchange(
 
 
 def _fault_error(fault: GoogleTokenFault, status: int) -> Exception:
-    headers = wait_header(fault.retry_after)
     body = {"error": "internal_failure", "error_description": phrase(status)}
-    return ApiError(json_reply(status, body, headers))
+    return ApiError(json_reply(status, body, wait_header(fault.retry_after)))
 
 
 def _refused(error: str, description: str) -> ApiError:

@@ -192,9 +192,8 @@ def _bad(message: str) -> ApiError:
 
 
 def _error(status: int, message: str, *, retry_after: int | None = None) -> ApiError:
-    return ApiError(
-        json_reply(status, {"message": message}, rate_headers(retry_after, prefix="X-RateLimit-"))
-    )
+    headers = rate_headers(retry_after, prefix="X-RateLimit-")
+    return ApiError(json_reply(status, {"message": message}, headers))
 
 
 def _fault_error(fault: MailgunFault, status: int) -> ApiError:

@@ -60,11 +60,8 @@ def _details(event: Event) -> dict[str, Any]:
         case "accepted":
             return {"event": "accepted", "log-level": "info", "method": "HTTP"}
         case "delivered":
-            return {
-                "event": "delivered",
-                "log-level": "info",
-                "delivery-status": _status(250, "OK", attempt=1),
-            }
+            status = _status(250, "OK", attempt=1)
+            return {"event": "delivered", "log-level": "info", "delivery-status": status}
         case "deferred":
             status = _status(451, "4.3.0 Try again later", attempt=1) | {"retry-seconds": 600}
             return _failed("temporary", "generic", "warn", status)

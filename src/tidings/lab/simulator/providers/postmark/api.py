@@ -303,9 +303,8 @@ def _composed(asked: _Request, mail: Mail, message_id: str) -> bytes:
 def _error(
     code: int, status: int = 422, message: str | None = None, *, retry_after: int | None = None
 ) -> ApiError:
-    headers = wait_header(retry_after)
     body = {"ErrorCode": code, "Message": message or _WORDS.get(code, phrase(status))}
-    return ApiError(json_reply(status, body, headers))
+    return ApiError(json_reply(status, body, wait_header(retry_after)))
 
 
 def _fault_error(fault: PostmarkFault, status: int) -> ApiError:

@@ -353,9 +353,8 @@ def _error(
 
 
 def _fault_error(fault: ResendFault, status: int) -> ApiError:
-    name = fault.error or _BY_STATUS.get(status)
-    if name is None:
-        name = "validation_error" if status < 500 else "application_error"  # noqa: PLR2004 - server errors
+    usual = "validation_error" if status < 500 else "application_error"  # noqa: PLR2004 - server errors
+    name = fault.error or _BY_STATUS.get(status, usual)
     message = None if name in _ERRORS else phrase(status)
     if (name, status) == ("validation_error", 403):
         message = _UNVERIFIED

@@ -53,16 +53,14 @@ def resend_posting(event: Event, target: ResendTarget) -> EventPosting | None:
     message_id, timestamp = f"msg_{event.id.hex}", str(seconds(now()))
     secret = b64decode(target.secret.removeprefix("whsec_"))
     digest = hmac.digest(secret, f"{message_id}.{timestamp}.".encode() + body, "sha256")
-    return EventPosting(
-        body,
-        {
-            "Content-Type": "application/json",
-            "User-Agent": "Svix-Webhooks/1.62.0",
-            "svix-id": message_id,
-            "svix-timestamp": timestamp,
-            "svix-signature": f"v1,{b64encode(digest).decode()}",
-        },
-    )
+    headers = {
+        "Content-Type": "application/json",
+        "User-Agent": "Svix-Webhooks/1.62.0",
+        "svix-id": message_id,
+        "svix-timestamp": timestamp,
+        "svix-signature": f"v1,{b64encode(digest).decode()}",
+    }
+    return EventPosting(body, headers)
 
 
 def _event(event: Event) -> dict[str, Any]:

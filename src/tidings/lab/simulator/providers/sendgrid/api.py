@@ -87,9 +87,8 @@ def _read(body: bytes, message_id: str) -> tuple[SendGridRequest, list[ArrivedEm
         raise _error(400) from error
     except requests.MisshapenBody as error:
         unknown = error.unknown and f"Additional property {error.unknown} is not allowed"
-        raise _refused(
-            400, SendGridViolation(unknown or f"Invalid type. {error.words}", error.path)
-        ) from error
+        message = unknown or f"Invalid type. {error.words}"
+        raise _refused(400, SendGridViolation(message, error.path)) from error
     if wrong := list(violations(asked)):
         raise _refused(400, *wrong)
     try:

@@ -241,9 +241,8 @@ def _violations_of_headers(path: str, headers: Mapping[str, str]) -> Iterator[Se
             message = f"The header {name} is reserved and cannot be used."
             yield SendGridViolation(message, path, f"{_HELP}#message.headers")
         elif not HEADER_NAME.fullmatch(name):
-            yield SendGridViolation(
-                "A header key cannot contain spaces or colons.", path, f"{_HELP}#message.headers"
-            )
+            message = "A header key cannot contain spaces or colons."
+            yield SendGridViolation(message, path, f"{_HELP}#message.headers")
 
 
 def _invalid_address(path: str, kind: str) -> SendGridViolation:

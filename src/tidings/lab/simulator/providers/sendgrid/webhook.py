@@ -76,15 +76,13 @@ def sendgrid_posting(events: Sequence[Event], key: SendGridKey) -> EventPosting:
     """A batch of events. The signature covers the timestamp and the body, including its last line break."""
     body = b"[" + b",\r\n".join(msgspec.json.encode(_event(event)) for event in events) + b"]\r\n"
     timestamp = str(seconds(now()))
-    return EventPosting(
-        body,
-        {
-            "Content-Type": "application/json; charset=utf-8",
-            "User-Agent": "SendGrid Event API",
-            "X-Twilio-Email-Event-Webhook-Timestamp": timestamp,
-            "X-Twilio-Email-Event-Webhook-Signature": key.sign(timestamp.encode() + body),
-        },
-    )
+    headers = {
+        "Content-Type": "application/json; charset=utf-8",
+        "User-Agent": "SendGrid Event API",
+        "X-Twilio-Email-Event-Webhook-Timestamp": timestamp,
+        "X-Twilio-Email-Event-Webhook-Signature": key.sign(timestamp.encode() + body),
+    }
+    return EventPosting(body, headers)
 
 
 def _event(event: Event) -> dict[str, Any]:

@@ -202,10 +202,8 @@ def _simple(asked: SesRequest, content: Simple, message_id: str) -> tuple[tuple[
         html=content.body.html.data if content.body.html else None,
         headers=[(header.name, header.value) for header in content.headers],
         files=[
-            MailFile(
-                file.file_name, file.content_type, requests.read_base64(file.raw_content), file.content_id
-            )
-            for file in content.attachments
+            MailFile(one.file_name, one.content_type, requests.read_base64(one.raw_content), one.content_id)
+            for one in content.attachments
         ],
     )
     return mail.recipients, compose(mail, f"<{message_id}@email.amazonses.com>")
@@ -237,9 +235,8 @@ def _error(name: str, status: int, message: str, *, retry_after: int | None = No
 
 
 def _fault_error(fault: SesFault, status: int) -> ApiError:
-    name = fault.error or _BY_STATUS.get(status)
-    if name is None:
-        name = "BadRequestException" if status < 500 else "ServiceUnavailableException"  # noqa: PLR2004 - server errors
+    usual = "BadRequestException" if status < 500 else "ServiceUnavailableException"  # noqa: PLR2004 - server errors
+    name = fault.error or _BY_STATUS.get(status, usual)
     return _error(name, status, _ERRORS.get(name, phrase(status)), retry_after=fault.retry_after)
 
 

@@ -40,21 +40,13 @@ def gateway_reply(reply: SmsReply) -> SmsEvent:
 
     Without a receiver, the message goes to the address for reports about the message that it answers.
     """
-    fields = {
-        "message_id": reply.reference,
-        "from": reply.phone,
-        "to": reply.answers.sender,
-        "text": reply.text,
-    }
+    phone, reference = reply.phone, reply.reference
+    fields = {"message_id": reference, "from": phone, "to": reply.answers.sender, "text": reply.text}
 
     def prepare(target: EventTarget | None) -> tuple[str, EventPosting] | None:
         url = target.url if target else reply.answers.report_url
         return (url, gateway_posting(fields, as_form=False)) if url else None
 
     return SmsEvent(
-        provider=reply.provider,
-        kind="received",
-        phone=reply.phone,
-        reference=reply.reference,
-        prepare=prepare,
+        provider=reply.provider, kind="received", phone=phone, reference=reference, prepare=prepare
     )

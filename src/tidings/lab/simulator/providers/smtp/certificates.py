@@ -144,9 +144,7 @@ def _hosts(kind: str) -> x509.SubjectAlternativeName:
     if kind == "wrong_host":
         return x509.SubjectAlternativeName([x509.DNSName("mail.elsewhere.test")])
     names = [x509.DNSName(name) for name in _NAMES]
-    return x509.SubjectAlternativeName(
-        [*names, *(x509.IPAddress(ip_address(address)) for address in _ADDRESSES)]
-    )
+    return x509.SubjectAlternativeName([*names, *(x509.IPAddress(ip_address(one)) for one in _ADDRESSES)])
 
 
 def _name(common: str) -> x509.Name:

@@ -26,9 +26,8 @@ def check_password(
     _server: SMTP, _session: Session, _envelope: Envelope, _mechanism: str, login: LoginPassword
 ) -> AuthResult:
     """For aiosmtpd: whether PLAIN or LOGIN succeeds. If not, it replies with 535."""
-    good = compare_digest(login.login, USERNAME.encode()) and compare_digest(
-        login.password, PASSWORD.encode()
-    )
+    is_known = compare_digest(login.login, USERNAME.encode())
+    good = is_known and compare_digest(login.password, PASSWORD.encode())
     return AuthResult(success=good, handled=False)
 
 
