@@ -64,7 +64,7 @@ class Batcher(Generic[I, O]):
         self._enter((item, future, span_under_way.get()), flow)
         return future
 
-    def is_apart(self, flow: Flow) -> bool:
+    def _is_apart(self, flow: Flow) -> bool:
         """Whether a flow has a line of its own."""
         line = self._apart.get(flow)
         return line is not None and (line._running is not None or monotonic() < line._suspect_until)  # noqa: SLF001 - the same class
@@ -93,7 +93,7 @@ class Batcher(Generic[I, O]):
                 await asyncio.sleep(0)  # what has arrived meanwhile can share this batch
                 lines = self._waiting.take(self._max_size)
                 if self._apart:
-                    self._apart = {flow: line for flow, line in self._apart.items() if self.is_apart(flow)}
+                    self._apart = {flow: line for flow, line in self._apart.items() if self._is_apart(flow)}
                     for flow in lines.keys() & self._apart:
                         self._set_apart(flow, lines.pop(flow))
                 if batch := [entry for line in lines.values() for entry in line]:

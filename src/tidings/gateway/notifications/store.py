@@ -90,10 +90,6 @@ class NotificationStore:
         pairs = zip(requests, times, strict=True)
         return [self._lines[time].add(one, Flow(rank, source or one.owner)) for one, time in pairs]
 
-    def is_apart(self, flow: Flow) -> bool:
-        """Whether a flow's small requests have their own transactions, because one has just failed."""
-        return self._lines[DATABASE_TIMEOUT].is_apart(flow)
-
     async def commit_together(self, requests: Sequence[ResolvedRequest]) -> list[AcceptReceipt]:
         """Commit all requests in one transaction, or none. Each has a key of its own.
 

@@ -1,8 +1,8 @@
 """Responds to frequent, plain requests on their connection, without the layers of ASGI.
 
-Requests that arrive while others are answered form the next batch, so they share the work of the shortcut. If
-the shortcut leaves a request to the application, the request is still complete, because only the application
-takes the body from the connection.
+Requests that arrive together form a batch, so they share the work of the shortcut. If the shortcut leaves a
+request to the application, the request is still complete, because only the application takes the body from
+the connection.
 """
 
 import asyncio
@@ -26,9 +26,6 @@ from tidings.kit.tracing.spans import tracing
 
 BODY_SECONDS = 0.2
 """How long a body may take after its head. Slower requests are left to the application, which has limits."""
-AT_ONCE = 500
-"""The maximum size of a batch. Batches follow each other, so if the database hangs, callers wait for the time
-limit of each batch before theirs."""
 
 Application = Callable[..., Any]
 
@@ -104,7 +101,7 @@ class Shortcut(Protocol):
         """Whether it may respond to a request with this head."""
 
     async def respond(self, requests: Sequence[PlainRequest]) -> None:
-        """Respond to each request, or leave it to the application."""
+        """Respond to each request now or later, or leave it to the application."""
 
 
 def respond_to(responses: Mapping[PlainRequest, ShortResponse]) -> None:
@@ -129,7 +126,7 @@ class ShortcutBatcher:
     def __init__(self, shortcut: Shortcut) -> None:
         self.accepts = shortcut.accepts
         self._shortcut = shortcut
-        self._batcher: Batcher[PlainRequest, None] = Batcher(self._respond, max_size=AT_ONCE)
+        self._batcher: Batcher[PlainRequest, None] = Batcher(self._respond)
         self._waiting: set[asyncio.Task[None]] = set()
 
     def add(self, request: PlainRequest) -> None:

@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
-from cachetools import TTLCache
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Channel, Priority, Status
@@ -48,9 +47,9 @@ QUICK_BYTES = 64 * 1024
 """Attachments up to this size get their digests in 0.2 ms. Larger ones need a thread."""
 PATIENCE = 0.05
 """How many seconds requests wait for the look-ups of others that arrived with them, to share their commit."""
-SLOW_SECONDS = 1.0
-"""How long no request waits for a flow that has used up that patience."""
-MOST_SLOW_FLOWS = 500
+BUSY_GROUP = 8
+GATHER_SECONDS = 0.005
+"""The pause after a group with so many look-ups, so that more requests share the next round trips."""
 
 RANKS: Mapping[str, int] = {Priority.CRITICAL: URGENT, Priority.NORMAL: 0, Priority.BULK: 1}
 """The rank of each priority's flows. Work for no caller has 0."""
@@ -141,7 +140,6 @@ class Acceptance:
         self._dispatcher = dispatcher
         self._resolver = resolver
         self._tasks: set[asyncio.Task[None]] = set()
-        self._slow: TTLCache[Flow, None] = TTLCache(MOST_SLOW_FLOWS, SLOW_SECONDS)
         self.large_batch = FairSemaphore(1)
         """Held by the large batch that is being accepted, so that others wait and small requests do not."""
         self.room = resolver.room
@@ -173,32 +171,28 @@ class Acceptance:
         return await self._finish(submissions)
 
     async def accept_promptly(self, submissions: Sequence[Submission], respond: Respond) -> None:
-        """Accept requests together. Those that need more than `PATIENCE` finish after this has returned.
+        """Accept requests of one flow together. Those that take too long finish after this has returned.
 
         One task resolves the requests in turn, because a task for each would cost as much as resolving. If it
         has to wait for one request, the remaining requests get a task each, and share their look-ups.
         """
-        current_flow.set(Flow(URGENT))  # the next requests wait for the common steps, whatever their priority
+        current_flow.set(flow := submissions[0].flow)
         await self._admit(submissions)
-        unresolved, is_late = deque(submissions), False
-        awaited = {one for one in submissions if not self._slow or one.flow not in self._slow}
+        unresolved, awaited, is_late = deque(submissions), set(submissions), False
         all_resolved = asyncio.Event()
         ready: list[Submission] = []
 
         async def resolve_in_turn() -> None:
             while unresolved:
                 one = unresolved.popleft()
-                current_flow.set(one.flow)
                 await self._find_repeated([one])
                 await self._resolve(one)
-                awaited.discard(one)
+                awaited.remove(one)
                 if not awaited:
                     all_resolved.set()
-                if is_apart := self._store.is_apart(flow := Flow(URGENT, one.caller.owner)):
-                    current_flow.set(flow)  # its commit may fail again, so no other request waits for it
                 # Attachments wait for transactions of their own, and the warnings of a repeated request may
                 # wait for other services.
-                if is_late or is_apart or one.resolved is None or one.resolved.files:
+                if is_late or one.resolved is None or one.resolved.files:
                     await self._finish_and_respond([one], respond)
                     return
                 ready.append(one)
@@ -209,10 +203,13 @@ class Acceptance:
             for _ in unresolved:
                 self._start(resolve_in_turn())
             await asyncio.sleep(0)
-        if awaited and not await is_set_within(all_resolved, PATIENCE):
-            self._slow.update(dict.fromkeys({one.flow for one in awaited}))
+        is_busy = len(awaited) >= BUSY_GROUP and flow.rank != URGENT
+        if awaited:
+            await is_set_within(all_resolved, PATIENCE)
         is_late = True
         await self._finish_and_respond(ready, respond)
+        if is_busy:
+            await asyncio.sleep(GATHER_SECONDS)
 
     def _start(self, work: Coroutine[None, None, None]) -> None:
         task = asyncio.create_task(work)

@@ -1,13 +1,14 @@
 """`POST /v1/notifications` without the web framework, which costs as much as all other steps together.
 
-Plain requests that arrive at the same time are accepted together, in the same steps as in `api.py`. Requests
-that are not plain, or are for several people, go to the framework. So do those that cannot be read or lack a
-valid credential, because it explains the error.
+Plain requests of one flow that arrive at the same time are accepted together, in the steps of `api.py`.
+Requests that are not plain, or are for several people, go to the framework. So do those that cannot be read
+or lack a valid credential, because it explains the error.
 """
 
 import asyncio
 import re
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import Any, Final
 
 import msgspec
@@ -21,6 +22,7 @@ from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, Submi
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
 from tidings.gateway.sending.accept.reading import PlainNotification
 from tidings.kit.auth import Authenticator, Principal
+from tidings.kit.batching import Batcher
 from tidings.kit.errors import ProblemError
 from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
@@ -28,6 +30,10 @@ from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, fall_back, r
 from tidings.kit.telemetry import continue_logging
 
 MOST_BYTES: Final = 64 * 1024
+AT_ONCE: Final = 500
+"""The maximum size of a group. Groups follow each other, so if the database hangs, callers wait for the time
+limit of each group before theirs."""
+MOST_FLOWS: Final = 500
 
 _UNUSUAL = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
 _HOST = re.compile(rb"[\w.:\[\]-]+")
@@ -40,6 +46,7 @@ class PlainAccepts:
         self._authenticator = authenticator
         self._acceptance = acceptance
         self._limits = limits
+        self._line_of = lru_cache(MOST_FLOWS)(lambda _: Batcher(self._accept, max_size=AT_ONCE))
 
     def accepts(self, scope: HTTPScope) -> bool:
         """Whether the head of a request is plain."""
@@ -55,8 +62,23 @@ class PlainAccepts:
         )
 
     async def respond(self, requests: Sequence[PlainRequest]) -> None:
-        """Accept the requests, and respond to each."""
-        arrived = await self._read(requests)
+        """Let the valid requests of callers who may send wait in the lines of their flows.
+
+        The others are left to the framework.
+        """
+        credentials = [_credential(one) for one in requests]
+        distinct = set(credentials)
+        callers = dict(zip(distinct, await asyncio.gather(*map(self._caller, distinct)), strict=True))
+        for one, credential in zip(requests, credentials, strict=True):
+            caller = callers[credential]
+            if caller and (submission := self._submission(one, caller)):
+                one.scope["path_template"] = PATH
+                self._line_of(submission.flow).add((submission, one))
+            else:
+                one.leave_to_application()
+
+    async def _accept(self, group: list[tuple[Submission, PlainRequest]]) -> Sequence[None]:
+        arrived = dict(group)
 
         async def respond(outcomes: Mapping[Submission, Outcome]) -> None:
             responses = {}
@@ -72,22 +94,11 @@ class PlainAccepts:
                     fall_back([request], error)
             respond_to(responses)
 
-        await self._acceptance.accept_promptly(list(arrived), respond)
-
-    async def _read(self, requests: Sequence[PlainRequest]) -> dict[Submission, PlainRequest]:
-        """The valid requests of callers who may send. The others are left to the framework."""
-        credentials = [_credential(one) for one in requests]
-        distinct = set(credentials)
-        callers = dict(zip(distinct, await asyncio.gather(*map(self._caller, distinct)), strict=True))
-        arrived = {}
-        for one, credential in zip(requests, credentials, strict=True):
-            caller = callers[credential]
-            if caller and (submission := self._submission(one, caller)):
-                one.scope["path_template"] = PATH
-                arrived[submission] = one
-            else:
-                one.leave_to_application()
-        return arrived
+        try:
+            await self._acceptance.accept_promptly(list(arrived), respond)
+        except Exception as error:  # noqa: BLE001 - each request gets a response
+            fall_back(arrived.values(), error)
+        return [None] * len(group)
 
     async def _caller(self, credential: str) -> Principal | None:
         try:
