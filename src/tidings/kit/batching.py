@@ -7,6 +7,7 @@ from typing import Generic, TypeVar
 
 from tidings.kit.fair_queuing import URGENT, FairQueue, Flow, current_flow
 from tidings.kit.telemetry import span_under_way
+from tidings.kit.timeouts import is_set_within
 from tidings.kit.tracing.spans import tracing
 
 I = TypeVar("I")  # noqa: E741 - the item
@@ -52,6 +53,7 @@ class Batcher(Generic[I, O]):
         self._loop: asyncio.AbstractEventLoop | None = None
         self._apart: dict[Flow, Batcher[I, O]] = {}
         self._suspect_until = 0.0
+        self._missing, self._gathered = 0, asyncio.Event()
 
     async def submit(self, item: I) -> O:
         """Add an item to the next batch and wait for its result."""
@@ -69,6 +71,12 @@ class Batcher(Generic[I, O]):
         line = self._apart.get(flow)
         return line is not None and (line._running is not None or monotonic() < line._suspect_until)  # noqa: SLF001 - the same class
 
+    async def gather(self, count: int, seconds: float) -> None:
+        """At the end of `flush`, wait until so many more items have been added, at most `seconds`."""
+        self._missing = count
+        self._gathered.clear()
+        await is_set_within(self._gathered, seconds)
+
     async def join(self) -> None:
         """Wait until all items so far are processed."""
         while self._running is not None:
@@ -78,6 +86,9 @@ class Batcher(Generic[I, O]):
 
     def _enter(self, entry: _Entry[I, O], flow: Flow | None) -> None:
         self._waiting.add(entry, flow)
+        self._missing -= 1
+        if not self._missing:
+            self._gathered.set()
         if self._running is None:
             self._running = asyncio.create_task(self._drain())
 

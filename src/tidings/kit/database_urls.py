@@ -120,7 +120,8 @@ def create_pool(url: str, **options: Any) -> "asyncpg.Pool[Any]":  # noqa: ANN40
 async def _leave_as_it_is(_connection: asyncpg.Connection) -> None:
     """Skip the reset between two uses: it costs a round trip, and behind a pooler it reaches another session.
 
-    So all settings and locks of a statement must end with its transaction. Open transactions are rolled back.
+    So all settings and locks of a statement must end with its transaction, except those of `SessionPlans`.
+    Open transactions are rolled back.
     """
 
 

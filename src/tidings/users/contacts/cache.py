@@ -2,6 +2,7 @@
 
 import secrets
 from collections.abc import Awaitable, Callable, Collection, Mapping
+from contextlib import suppress
 from time import monotonic
 from uuid import UUID
 
@@ -20,6 +21,7 @@ from tidings.contracts.senders import Sender
 from tidings.contracts.users import Category, Contact
 from tidings.kit.cache import count_error
 from tidings.kit.database import Connection, Database
+from tidings.kit.errors import Unavailable
 from tidings.kit.redis_servers import UNREACHABLE
 from tidings.kit.redis_slots import ListScript, tagged
 from tidings.users.contacts.pause import CachePause
@@ -146,3 +148,10 @@ class ContactFinder:
             await self._cache.keep(fresh, generation)
             found |= fresh
         return found, generation
+
+    async def prefetch(self, user_ids: Collection[UUID]) -> None:
+        """Cache the contacts that are missing, if the cache can be used and the database responds."""
+        with suppress(Unavailable):
+            found, generation = await self._cache.read(user_ids)
+            if generation and (missing := [user_id for user_id in user_ids if user_id not in found]):
+                await self._cache.keep(await self._store.contacts(missing), generation)

@@ -1,7 +1,6 @@
 """Recipients over HTTP, for the gateway alone."""
 
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from uuid import UUID
 
@@ -14,7 +13,7 @@ from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.recipients import FoundRecipient, FoundRecipients, RecipientFault, RecipientQuery
 from tidings.contracts.users import Contact
 from tidings.kit.auth import only_services, requires
-from tidings.kit.errors import FieldFault, Unavailable
+from tidings.kit.errors import FieldFault
 from tidings.kit.http.routes import Routes
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.users.contacts.cache import ContactFinder
@@ -31,7 +30,7 @@ async def find_recipients(
     data: JSONBody[RecipientQuery],
     recipient_store: NamedDependency[RecipientStore],
     phone_numbers: NamedDependency[PhoneNumbers],
-    contact_finder: NamedDependency[ContactFinder],
+    finder: NamedDependency[ContactFinder],
     *,
     for_token: FromQuery[bool] = False,
     skip_locked: FromQuery[bool] = False,
@@ -52,14 +51,7 @@ async def find_recipients(
                 if one.key in error.keys and not faults and (error.fault is LOCKED or one.person.attributes):
                     faults.append(error.fault)
     # A changed user is barred from the cache, and a suppression that is being committed cannot see a new one.
-    return Response(
-        found, background=BackgroundTask(_cache, contact_finder, unchanged) if unchanged else None
-    )
-
-
-async def _cache(finder: ContactFinder, user_ids: set[UUID]) -> None:
-    with suppress(Unavailable):  # the worker asks for a contact that is missing
-        await finder.find(user_ids)
+    return Response(found, background=BackgroundTask(finder.prefetch, unchanged) if unchanged else None)
 
 
 async def _find(

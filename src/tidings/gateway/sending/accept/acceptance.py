@@ -47,9 +47,6 @@ QUICK_BYTES = 64 * 1024
 """Attachments up to this size get their digests in 0.2 ms. Larger ones need a thread."""
 PATIENCE = 0.05
 """How many seconds requests wait for the look-ups of others that arrived with them, to share their commit."""
-BUSY_GROUP = 8
-GATHER_SECONDS = 0.005
-"""The pause after a group with so many look-ups, so that more requests share the next round trips."""
 
 RANKS: Mapping[str, int] = {Priority.CRITICAL: URGENT, Priority.NORMAL: 0, Priority.BULK: 1}
 """The rank of each priority's flows. Work for no caller has 0."""
@@ -170,13 +167,14 @@ class Acceptance:
         await self.resolve_all(submissions)
         return await self._finish(submissions)
 
-    async def accept_promptly(self, submissions: Sequence[Submission], respond: Respond) -> None:
-        """Accept requests of one flow together. Those that take too long finish after this has returned.
+    async def accept_promptly(self, submissions: Sequence[Submission], respond: Respond) -> int:
+        """Accept requests of one flow together, and return how many had to wait for a look-up.
 
+        Those that take too long finish after this has returned.
         One task resolves the requests in turn, because a task for each would cost as much as resolving. If it
         has to wait for one request, the remaining requests get a task each, and share their look-ups.
         """
-        current_flow.set(flow := submissions[0].flow)
+        current_flow.set(submissions[0].flow)
         await self._admit(submissions)
         unresolved, awaited, is_late = deque(submissions), set(submissions), False
         all_resolved = asyncio.Event()
@@ -203,13 +201,11 @@ class Acceptance:
             for _ in unresolved:
                 self._start(resolve_in_turn())
             await asyncio.sleep(0)
-        is_busy = len(awaited) >= BUSY_GROUP and flow.rank != URGENT
-        if awaited:
+        if waited := len(awaited):
             await is_set_within(all_resolved, PATIENCE)
         is_late = True
         await self._finish_and_respond(ready, respond)
-        if is_busy:
-            await asyncio.sleep(GATHER_SECONDS)
+        return waited
 
     def _start(self, work: Coroutine[None, None, None]) -> None:
         task = asyncio.create_task(work)

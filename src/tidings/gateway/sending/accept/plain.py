@@ -8,7 +8,7 @@ or lack a valid credential, because it explains the error.
 import asyncio
 import re
 from collections.abc import Mapping, Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, Final
 
 import msgspec
@@ -24,6 +24,7 @@ from tidings.gateway.sending.accept.reading import PlainNotification
 from tidings.kit.auth import Authenticator, Principal
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import ProblemError
+from tidings.kit.fair_queuing import URGENT, Flow
 from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, fall_back, respond_to
@@ -33,6 +34,9 @@ MOST_BYTES: Final = 64 * 1024
 AT_ONCE: Final = 500
 """The maximum size of a group. Groups follow each other, so if the database hangs, callers wait for the time
 limit of each group before theirs."""
+BUSY_GROUP: Final = 8
+GATHER_SECONDS: Final = 0.01
+"""After a group with so many look-ups, the next one waits at most so long for the same callers to return."""
 MOST_FLOWS: Final = 500
 
 _UNUSUAL = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
@@ -46,7 +50,9 @@ class PlainAccepts:
         self._authenticator = authenticator
         self._acceptance = acceptance
         self._limits = limits
-        self._line_of = lru_cache(MOST_FLOWS)(lambda _: Batcher(self._accept, max_size=AT_ONCE))
+        self._line_of = lru_cache(MOST_FLOWS)(
+            lambda flow: Batcher(partial(self._accept, flow), max_size=AT_ONCE)
+        )
 
     def accepts(self, scope: HTTPScope) -> bool:
         """Whether the head of a request is plain."""
@@ -77,7 +83,7 @@ class PlainAccepts:
             else:
                 one.leave_to_application()
 
-    async def _accept(self, group: list[tuple[Submission, PlainRequest]]) -> Sequence[None]:
+    async def _accept(self, flow: Flow, group: list[tuple[Submission, PlainRequest]]) -> Sequence[None]:
         arrived = dict(group)
 
         async def respond(outcomes: Mapping[Submission, Outcome]) -> None:
@@ -95,7 +101,9 @@ class PlainAccepts:
             respond_to(responses)
 
         try:
-            await self._acceptance.accept_promptly(list(arrived), respond)
+            waited = await self._acceptance.accept_promptly(list(arrived), respond)
+            if waited >= BUSY_GROUP and flow.rank != URGENT:
+                await self._line_of(flow).gather(len(group), GATHER_SECONDS)
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(arrived.values(), error)
         return [None] * len(group)
