@@ -2,14 +2,20 @@
 
 import asyncio
 from datetime import datetime, timedelta
+from urllib.parse import urlsplit
 
 import asyncpg
 import pytest
+from structlog.testing import capture_logs
 
 from gateway.conftest import OpenGateway
 from gateway.upkeep.retention.stored import Stored, days_ago, storing
+from support.pgbouncer import pgbouncer, through
 from support.polling import eventually
-from tidings.gateway.upkeep.retention.partitions import MOST_KEPT, Week
+from support.servers import provision
+from tidings.gateway.upkeep.retention.partitions import MOST_KEPT, PartitionStore, Week
+from tidings.gateway.upkeep.retention.worker import DROP_TRIES
+from tidings.kit.database import open_database
 
 OLD = days_ago(100)
 FINISHED = 2_000
@@ -87,7 +93,7 @@ async def test_kept_reminders_are_sent_and_cancelled(opened: OpenGateway, stored
 async def test_older_snapshot_sees_kept_reminders(
     opened: OpenGateway, stored: Stored, database_url: str, week: str
 ) -> None:
-    """A reader or a backup that began just before the drop does not miss them."""
+    """A reader that began just before the drop does not miss them."""
     reminder = await stored.notification(OLD, status="scheduled")
     async with (
         opened() as gateway,
@@ -124,6 +130,75 @@ async def test_change_during_the_drop_is_kept(
         await dropping
         await gateway.run("retention")
     assert await stored.ids() == {reminder, late}
+    assert await stored.actions("partition.dropped") == [f"notifications_{week}"]
+
+
+async def test_interrupted_drops_end_in_deleting_rows(
+    opened: OpenGateway, stored: Stored, database_url: str, week: str
+) -> None:
+    """If a writer waits for a copied reminder in each try, retention warns and deletes the old rows."""
+    reminder = await stored.notification(OLD, status="scheduled")
+    change = "update notifications set updated_at = now() where id = $1"
+    # The trigger stops the gateway after it has locked and copied the reminder, before its events.
+    await stored.connection.execute(
+        f"""
+        create function pause() returns event_trigger language plpgsql as $$ begin
+            if to_regclass('kept_notifications_{week}') is not null then
+                perform pg_advisory_xact_lock(1);
+            end if;
+        end $$;
+        create event trigger pause on ddl_command_start when tag in ('CREATE TABLE') execute function pause()
+        """
+    )
+    is_blocked = "select cardinality(pg_blocking_pids($1)) > 0"
+    async with opened() as gateway, storing(database_url) as writer:
+        pid = writer.connection.get_server_pid()
+        with capture_logs() as logs:
+            for _ in range(DROP_TRIES):
+                assert await stored.count("notifications") == FINISHED + 1
+                await stored.connection.execute("select pg_advisory_lock(1)")
+                dropping = asyncio.create_task(gateway.run("retention"))
+                await eventually(lambda: stored.connection.fetchval(WAITING, "advisory"))
+                writing = asyncio.create_task(writer.connection.execute(change, reminder))
+                await eventually(lambda: stored.connection.fetchval(is_blocked, pid))
+                await stored.connection.execute("select pg_advisory_unlock(1)")
+                await asyncio.gather(dropping, writing)
+    levels = [one["log_level"] for one in logs if one["event"] == "partition_in_use"]
+    assert levels == ["info", "info", "warning"]
+    assert await stored.ids() == {reminder}
+    assert await stored.count("events") == 1
+
+
+async def test_week_waits_for_its_index(opened: OpenGateway, stored: Stored, week: str) -> None:
+    """Without its index, a week is not searched. Retention warns, and drops it once the index exists."""
+    definition = await stored.connection.fetchval(
+        "select pg_get_indexdef('notifications_changed_late'::regclass)"
+    )
+    async with opened() as gateway:
+        await stored.connection.execute("drop index notifications_changed_late")
+        with capture_logs() as logs:
+            for _ in range(DROP_TRIES):
+                await gateway.run("retention")
+        assert [one["log_level"] for one in logs if one["event"] == "partition_in_use"][-1] == "warning"
+        assert await stored.count("notifications") == FINISHED
+        await stored.connection.execute(definition.replace(" ON ONLY ", " ON "))
+        await gateway.run("retention")
+    assert not await stored.has_week(week)
+
+
+async def test_drop_through_pgbouncer(
+    stored: Stored, database_url: str, postgres_admin_url: str, week: str
+) -> None:
+    """A week is dropped and its reminder is kept through a pooler in transaction mode."""
+    reminder = await stored.notification(OLD, status="scheduled")
+    url = await provision(database_url, "gateway")
+    with pgbouncer(postgres_admin_url, [urlsplit(url).username]) as port:
+        async with open_database(
+            through(port, url), direct_url=url, schema="gateway", package="tidings.gateway", patience=20
+        ) as database:
+            store = PartitionStore(database)
+            await store.drop((await store.partitions())[0], unchanged_since=days_ago(90))
+    assert await stored.ids() == {reminder}
     assert await stored.actions("partition.dropped") == [f"notifications_{week}"]
 
 

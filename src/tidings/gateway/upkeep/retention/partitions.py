@@ -33,6 +33,10 @@ class Busy(Exception):
     """The tables were in use for longer than other queries can wait. A later try may succeed."""
 
 
+class Interrupted(Busy):
+    """Requests were in the way at the last step, so the try has delayed them and wasted its work."""
+
+
 @dataclass(frozen=True, slots=True)
 class Week:
     """Seven days from a Monday, 00:00 UTC, as a range of ids. UUIDv7 ids begin with their time."""
@@ -127,6 +131,8 @@ class PartitionStore(SqlStore):
     async def count_kept(self, partition: Partition, unchanged_since: datetime) -> int:
         """The number of notifications that wait or have changed since then; exact up to `MOST_KEPT`."""
         async with self._database.transaction(limit=LONGEST_USE) as connection:
+            if not await connection.fetchval(_HAS_INDEX):
+                raise Busy("the index notifications_changed_late is not built yet")
             return len(await _kept(connection, partition, unchanged_since))
 
     async def drop(self, partition: Partition, *, unchanged_since: datetime) -> int:
@@ -155,7 +161,7 @@ class PartitionStore(SqlStore):
                 await _copy(connection, table, part, kept)
             await _lock(connection, [*_KEYS, *parts.values(), *_DEFAULTS])
             if not set(await _kept(connection, partition, unchanged_since)) <= set(kept):
-                raise Busy("another of its notifications has changed")
+                raise Interrupted("another of its notifications has changed")
             await connection.execute(f"drop table {', '.join(parts.values())}")
             for table, part in parts.items() if kept else ():
                 await connection.execute(f"alter table kept_{part} rename to {part}")
@@ -185,7 +191,7 @@ async def _copy(connection: Connection, table: str, part: str, ids: Sequence[UUI
     for start in range(0, len(ids), COPY_BATCH):
         rows = BytesIO()
         await connection.copy_from_query(chosen, ids[start : start + COPY_BATCH], output=rows)
-        # Without `freeze`, a reader or a backup with an older snapshot would find the new table empty.
+        # Without `freeze`, a reader with an older snapshot would find the new table empty.
         await connection.copy_to_table(f"kept_{part}", source=BytesIO(rows.getvalue()), freeze=True)
 
 
@@ -207,7 +213,7 @@ async def _lock(
     try:
         await connection.execute(f"{lock_wait(seconds)}; lock table {names} in {mode} mode; {lock_wait(0)}")
     except (asyncpg.LockNotAvailableError, asyncpg.DeadlockDetectedError) as error:
-        raise Busy(str(error)) from error
+        raise (Interrupted if mode == "access exclusive" else Busy)(str(error)) from error
 
 
 async def _make(connection: Connection, table: str, key: str, week: Week) -> None:
@@ -241,6 +247,7 @@ _TRY_ALONE = """
 select pg_try_advisory_xact_lock(hashtext(current_schema || '.partitions'))
     and pg_try_advisory_xact_lock(hashtext('tidings-indexes-' || current_schema))
 """
+_HAS_INDEX = "select indisvalid from pg_index where indexrelid = to_regclass('notifications_changed_late')"
 _LIST = """
 select substring(part.relname from 'notifications_(.*)') as suffix,
     substring(bound from $$FROM \\('([0-9a-f-]{36})'$$)::uuid as first,

@@ -14,6 +14,7 @@ from tidings.gateway.history.results.store import ResultStore
 from tidings.gateway.history.statistics.store import OutcomeStore
 from tidings.gateway.notifications.redaction import RedactionStore
 from tidings.gateway.settings import GatewaySettings
+from tidings.gateway.upkeep.retention import partitions
 from tidings.gateway.upkeep.retention.partitions import MOST_KEPT, WEEK, Busy, Partition, PartitionStore, Week
 from tidings.gateway.upkeep.retention.store import RetentionStore
 from tidings.kit.database import Database
@@ -23,7 +24,8 @@ from tidings.kit.jobs import Wakeup
 
 WEEKS_AHEAD: Final = 4
 TRY_AGAIN_SECONDS: Final = 5.0
-"""Delay if the tables were in use."""
+"""Delay if the tables were in use. For a drop, it doubles with each failure, up to 320 s."""
+DROP_TRIES: Final = 3
 SMALL_WEEK: Final = 64_000
 LONGEST_ROW: Final = 3_000
 """Bytes. A week is only replaced if it is larger than its replacement can be, so this is not repeated."""
@@ -64,6 +66,7 @@ class RetentionWorker:
         self._results = ResultStore(database)
         self._delete_after = timedelta(days=settings.retention_days) or None
         self._redact_after = timedelta(days=settings.redact_after_days) or None
+        self._failures: dict[tuple[Partition, type[Busy]], int] = {}
         self.wakeup = Wakeup()
 
     async def delete(self) -> None:
@@ -124,27 +127,33 @@ class RetentionWorker:
     async def _retain(self, partition: Partition, oldest: datetime) -> None:
         """Delete the old notifications of a partition, if possible by dropping it."""
         if partition.end is not None and partition.end <= first_id_at(oldest):
-            count_kept = partial(self._partitions.count_kept, partition)
-            kept, monday = await count_kept(oldest), Week.of(oldest).monday + WEEK
-            if not kept or (kept <= MOST_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
+            try:
                 await self._drop(partition, oldest)
-            # Deleting rows costs as much as writing them, so wait if a drop is possible within a week.
-            elif kept <= MOST_KEPT or await count_kept(monday) > MOST_KEPT:
-                await self._remove_rows(partition, oldest)
+            except Busy as error:
+                key = partition, type(error)
+                self._failures[key] = failures = self._failures.get(key, 0) + 1
+                report = log.info if failures < DROP_TRIES else log.warning
+                report("partition_in_use", partition=partition.suffix, error=str(error), failures=failures)
+                # A backup or an index build ends, but requests may interrupt every try.
+                if failures >= DROP_TRIES and isinstance(error, partitions.Interrupted):
+                    await self._remove_rows(partition, oldest)
+                else:
+                    self.wakeup.wake_in(TRY_AGAIN_SECONDS * 2 ** min(failures - 1, 6))
         elif partition.first is None:
             # A week is only dropped once all of it is old, but the default partition is not a week.
             await self._remove_rows(partition, oldest)
 
     async def _drop(self, partition: Partition, oldest: datetime) -> None:
-        try:
+        count_kept = partial(self._partitions.count_kept, partition)
+        kept, monday = await count_kept(oldest), Week.of(oldest).monday + WEEK
+        if not kept or (kept <= MOST_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
             count = await self._partitions.drop(partition, unchanged_since=oldest)
-        except Busy as error:
-            log.info("partition_in_use", partition=partition.suffix, error=str(error))
-            self.wakeup.wake_in(TRY_AGAIN_SECONDS)
-        else:
             DROPPED.inc()
             REMOVED.labels("notifications").inc(count)
             log.info("partition_dropped", partition=partition.suffix, notifications=count)
+        # Deleting rows costs as much as writing them, so wait if a drop is possible within a week.
+        elif kept <= MOST_KEPT or await count_kept(monday) > MOST_KEPT:
+            await self._remove_rows(partition, oldest)
 
     async def _remove_rows(self, partition: Partition, oldest: datetime) -> None:
         after: UUID | None = _NIL
