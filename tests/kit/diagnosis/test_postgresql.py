@@ -45,18 +45,17 @@ async def test_missing_index_is_named(primary):
     assert (finding.severity, finding.detail.endswith(": audit_log_by_correlation")) == ("warning", True)
 
 
-async def test_old_transaction_slows_the_broker(postgres_admin_url):
-    """The warning names the transaction while it keeps many deleted messages, and ends with it."""
-    admin_url = await create_database(postgres_admin_url)
+async def test_old_transaction_slows_the_broker(primary):
+    """The warning names a transaction that is old and keeps many deleted messages, and ends with it."""
+    admin_url = await create_database(primary.admin_dsn)
     url = await provision(admin_url, "broker")
     check = look_at_dead_messages(url)
+    commits = "do $$ begin for n in 0..{} loop perform pg_current_xact_id(); commit; end loop; end $$"
     async with connected(url) as broker, connected(admin_url) as backup:
         await ensure_schema(broker)
         async with backup.transaction(isolation="repeatable_read"):
             pid = await backup.fetchval("select pg_backend_pid()")
-            await broker.execute(
-                "do $$ begin for n in 0..1000 loop perform pg_current_xact_id(); commit; end loop; end $$"
-            )
+            await broker.execute(commits.format(1000))
             assert await check.examine() == []
             await broker.execute(
                 """
@@ -66,6 +65,8 @@ async def test_old_transaction_slows_the_broker(postgres_admin_url):
                 """
             )
             await broker.execute("select")
+            assert await check.examine() == []
+            await broker.execute(commits.format(100_000))
             (finding,) = await check.examine()
         assert (finding.severity, f"pid {pid}," in finding.detail) == ("warning", True)
         assert await check.examine() == []

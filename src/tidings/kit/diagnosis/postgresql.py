@@ -126,10 +126,12 @@ from (
     )
 ) as standbys
 """
-# Only privileged roles see when a transaction began, so its age is a number of later transactions.
+# Only privileged roles see when another role's transaction began. Others count the later transactions.
+# Autovacuum has no role.
 _KEEPS_DEAD_MESSAGES = """
 select concat_ws(', ', 'pid ' || pid, 'role ' || usename, nullif(application_name, '')) from pg_stat_activity
 where coalesce(datname = current_database(), true) and greatest(age(backend_xmin), age(backend_xid)) > 1000
-    and pg_stat_get_dead_tuples(to_regclass('broker.message')) > 50000
+    and coalesce(xact_start < now() - '1 min'::interval, greatest(age(backend_xmin), age(backend_xid)) > 1e5)
+    and usesysid is not null and pg_stat_get_dead_tuples(to_regclass('broker.message')) > 50000
 order by greatest(age(backend_xmin), age(backend_xid)) desc limit 1
 """
