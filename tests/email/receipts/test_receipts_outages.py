@@ -24,6 +24,8 @@ from tidings.contracts.codes import Channel, Status
 from tidings.contracts.messages import Receipt, ReceiptKind, ReceiptReport
 from tidings.contracts.queues import RECEIPTS_QUEUES, topology
 from tidings.delivery.ledger import Ledger
+from tidings.delivery.ledger_entries import UnconfirmedSend
+from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook
 from tidings.delivery.receipts.memory import ReceiptMemory
@@ -116,6 +118,20 @@ async def test_receipts_wait_for_user_service(
     assert not settlement.counted
     later = consumer_on(redis, users, ledger, broker)
     assert await later(bounced) == Acknowledge()
+
+
+async def test_accepted_receipts_of_previous_release(
+    *, redis: Redis, users: UsersClient, ledger: Ledger, broker: Broker, reports: Reports, address: str
+) -> None:
+    """A receipt in the field `accepted` proves a send that had no response."""
+    receipt = bounce(address, kind=ReceiptKind.ACCEPTED)
+    await ledger.claim(receipt.notification_id, "email", "relay")
+    await ledger.release(receipt.notification_id, "email", unsure=UnconfirmedSend("relay", 1))
+    body = msgspec.json.encode({"schema": 1, "receipts": [], "accepted": [receipt]})
+    report = Delivery(RECEIPTS_QUEUES[Channel.EMAIL], Message("id", body), attempt=1, redelivered=False)
+    assert await consumer_on(redis, users, ledger, broker)(report) == Acknowledge()
+    assert isinstance((await ledger.history(receipt.notification_id))["email"], ProviderAccepted)
+    assert (await reports.next_of(receipt.notification_id)).status is Status.SENT
 
 
 async def test_malformed_receipts_are_dead_lettered(
