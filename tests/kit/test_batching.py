@@ -127,3 +127,25 @@ async def test_pause_after_a_large_item() -> None:
     later = batcher.add(2)
     await asyncio.wait([later], timeout=0.01)
     assert flush.batches == [[2], [2], [4]]
+
+
+async def test_next_batch_gathers_as_many_items():
+    """After `gather`, the first item that arrives waits for the others, and the last one ends the wait."""
+    batches = []
+
+    async def flush(items):
+        batches.append(items)
+        if len(batches) == 1:
+            await batcher.gather(3, 3600)
+        return items
+
+    batcher = Batcher(flush)
+    batcher.add(0)
+    await eventually(lambda: batches)
+    for item in (1, 2, 3):
+        assert batches == [[0]]
+        last = batcher.add(item)
+        for _ in range(5):
+            await asyncio.sleep(0)
+    await last
+    assert batches == [[0], [1, 2, 3]]

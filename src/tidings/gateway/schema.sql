@@ -1077,6 +1077,30 @@ end
 $$;
 
 
+CREATE FUNCTION receipts_of(owners text[], keys text[]) RETURNS TABLE(owner text, key text, fingerprint bytea,
+        notification_id uuid, accepted_at timestamptz, request_id text, expires_at timestamptz, deduplicated
+        boolean, scheduled boolean, other_recipient boolean, response bytea)
+    LANGUAGE plpgsql STABLE
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+begin
+    return query
+    select k.owner, k.key, k.fingerprint, k.notification_id, k.accepted_at, k.request_id, k.expires_at,
+        k.deduplicated,
+        exists (select from notifications n where n.id = k.notification_id and n.send_at is not null),
+        k.deduplicated and exists (
+            select from dedupe_warnings w where (w.owner, w.key, w.expires_at) = (k.owner, k.key, k.expires_at)
+        ),
+        (select r.response from stored_responses r where (r.owner, r.key, r.expires_at) = (k.owner, k.key, k.expires_at))
+    from unnest(owners, keys) as wanted (owner, key), lateral (
+        select * from idempotency_keys i where (i.owner, i.key) = (wanted.owner, wanted.key) limit 1
+    ) as k;
+end
+$$;
+
+
 CREATE FUNCTION redact_revisions() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'gateway'

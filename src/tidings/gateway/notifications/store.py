@@ -138,8 +138,7 @@ class NotificationStore:
 
     async def _look_up(self, keys: list[tuple[str, str]]) -> Sequence[AcceptReceipt | None]:
         owners, names = [owner for owner, _ in keys], [key for _, key in keys]
-        async with self._database.connection(by_key=True) as connection:
-            rows = await connection.fetch(_READ_KEYS + " where k.expires_at > $3", owners, names, now())
+        rows = await self._database.fetch(f"{_READ_KEYS} where expires_at > $3", owners, names, now())
         found = _by_key(rows)
         return [found.get(key) for key in keys]
 
@@ -350,17 +349,7 @@ on conflict (owner, key) do update
 returning notification_id
 """
 _CLAIM_KEYS = _CLAIM.format(*(f"${number}" for number in range(1, 8)))
-_READ_KEYS = """
-select k.*, exists (
-    select 1 from notifications n where n.id = k.notification_id and n.send_at is not null
-) as scheduled, k.deduplicated and exists (
-    select 1 from dedupe_warnings w where (w.owner, w.key, w.expires_at) = (k.owner, k.key, k.expires_at)
-) as other_recipient, (
-    select response from stored_responses r
-    where (r.owner, r.key, r.expires_at) = (k.owner, k.key, k.expires_at)
-) as response
-from idempotency_keys k join unnest($1::text[], $2::text[]) as wanted (owner, key) using (owner, key)
-"""
+_READ_KEYS = "select * from receipts_of($1, $2)"
 # The first recipients of an event may have been duplicates, so its key may have to name another notification.
 _KEEP_RESPONSES = """
 with kept as (
