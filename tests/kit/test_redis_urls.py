@@ -5,7 +5,7 @@ from redis.exceptions import RedisError
 
 from support.polling import eventually
 from support.ports import free_port
-from support.servers import PATIENCE
+from support.servers import PATIENCE, ValkeyNode
 from support.valkeys import PASSWORD, port_of, running_valkeys
 from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.redis import look_at_redis
@@ -119,3 +119,14 @@ async def test_primary_stays_in_use_without_sentinels():
             await servers.kill(sentinel)
         await redis.connection_pool.disconnect()
         await eventually(redis.ping)
+
+
+async def test_cluster_without_slots():
+    """A cluster that has not been set up yet causes an error that services survive."""
+    node = ValkeyNode(**{"cluster-enabled": "yes", "cluster-port": str(free_port())})
+    try:
+        async with open_redis(node.url.replace("redis:", "redis+cluster:")) as redis:
+            with pytest.raises(RedisError, match="has any slots"):
+                await redis.get("any")
+    finally:
+        node.stop()

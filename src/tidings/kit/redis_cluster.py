@@ -175,6 +175,8 @@ class Cluster(Redis):
         except exceptions.RedisClusterException as error:  # which is not a `RedisError`
             reason = error.__cause__ or error
             raise exceptions.ConnectionError(f"Cannot read the slots of the cluster: {reason}") from error
+        except IndexError as error:  # the library looks for the first primary
+            raise exceptions.ConnectionError("No node of the cluster has any slots. Assign them") from error
         finally:
             self._mapped_at = monotonic()
             await manager.aclose("startup_nodes")
