@@ -50,6 +50,15 @@ async def test_doctor_examines_each_primary(cluster):
     assert problems == [f"redis memory at 127.0.0.1:{port_of(node)}"]
 
 
+async def test_doctor_compares_the_clock_of_each_primary(cluster):
+    """The clock of each primary has a finding, with its address."""
+    ports = [port_of(await cluster.primary_of(key)) for key in ("a", "b", "c")]
+    async with open_redis(cluster.url) as redis:
+        found = await look_at_redis(redis, production=True).examine()
+    clocks = {one.subject for one in found if one.area == "clocks"}
+    assert clocks == {f"redis at 127.0.0.1:{port}" for port in ports}
+
+
 async def test_health_check_writes_to_each_primary(cluster):
     """A cluster is not healthy if any primary rejects writes."""
     async with open_redis(cluster.url) as redis:

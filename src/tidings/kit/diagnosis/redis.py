@@ -35,11 +35,12 @@ def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
                 if "unknown command" in str(error):  # a Sentinel, which was down when the service started
                     await refuse_other_modes(redis, seconds=_SECONDS)
                 found.append(server.error(_unusable(error), REDIS_CALLS.remedy))
-            found.append(await compare_redis_clock(redis))
             nodes = await primaries(redis)
             for node in nodes:
-                info, options = await node.info(), node.connection_pool.connection_kwargs
+                options = node.connection_pool.connection_kwargs
                 at = f" at {options['host']}:{options['port']}" if len(nodes) > 1 else ""
+                found.append(await compare_redis_clock(node, at))
+                info = await node.info()
                 found += _memory(info, at), await _persistence(node, info, at, production=production)
         except SettingsError as error:
             return [server.error(_unusable(error), "Correct TIDINGS_CACHE_URL, and restart all services")]
@@ -57,10 +58,10 @@ def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
     return DiagnosticCheck(server, examine)
 
 
-async def compare_redis_clock(redis: Redis) -> Finding:
+async def compare_redis_clock(redis: Redis, at: str = "") -> Finding:
     asked_at = now()
     seconds, microseconds = await redis.time()
-    return compare_clock("redis", datetime.fromtimestamp(seconds + microseconds / 1e6, UTC), asked_at)
+    return compare_clock(f"redis{at}", datetime.fromtimestamp(seconds + microseconds / 1e6, UTC), asked_at)
 
 
 def _unusable(error: Exception) -> str:
