@@ -1,7 +1,7 @@
 """Claims, cancels and limits while a replica takes over, and while a slot of a cluster moves."""
 
 import asyncio
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, asynccontextmanager
 from uuid import UUID, uuid4
 
 import pytest
@@ -9,11 +9,11 @@ import pytest
 from support.polling import eventually
 from support.valkeys import running_valkeys
 from tidings.contracts.codes import Channel, Verdict
-from tidings.contracts.ledger import LEDGER_TAG, ledger_key
+from tidings.contracts.ledger import LEASES, LEDGER_TAG, ledger_key
 from tidings.contracts.users import FrequencyCap
 from tidings.delivery.frequency import FrequencyCaps
 from tidings.delivery.ledger import Change, Ledger, LedgerUnavailable, WantedClaim, open_ledger, place_of
-from tidings.delivery.ledger_entries import Abandoned, Claim
+from tidings.delivery.ledger_entries import Abandoned, Claim, UnconfirmedSend
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.cache import open_redis
@@ -39,6 +39,26 @@ def created_together(count):
 
 def key_of(redis, notification_id):
     return tagged(redis, ledger_key(notification_id), LEDGER_TAG)
+
+
+async def id_on(servers, redis, node):
+    """An id whose entries are on this node."""
+    while await servers.primary_of(key_of(redis, one := uuid4())) is not node:
+        pass
+    return one
+
+
+async def primaries_of(cluster):
+    return [await cluster.primary_of(key) for key in ("a", "b", "c")]
+
+
+@asynccontextmanager
+async def full(node):
+    await node.config_set("maxmemory", 1)
+    try:
+        yield
+    finally:
+        await node.config_set("maxmemory", 0)
 
 
 async def test_ledger_during_a_failover(servers):
@@ -166,3 +186,46 @@ async def test_list_of_claims_needs_few_scripts(cluster):
             (), [WantedClaim(place_of(one, "email"), "smtp") for one in created_together(90)]
         )
         assert await scripts() - before < 10
+
+
+async def claims_after_doubts(servers, redis, healthy, failing):
+    """Claims of an unconfirmed and an abandoned send on one node, and of a new send on another."""
+    ids = [await id_on(servers, redis, node) for node in (healthy, healthy, failing)]
+    async with open_ledger(redis) as ended:
+        for one in ids[:2]:
+            await ended.claim(one, "email", "ses")
+        await ended.release(ids[0], "email", UnconfirmedSend("ses", 1))
+    return [WantedClaim(place_of(one, "email"), "smtp") for one in ids]
+
+
+async def test_failover_keeps_doubts_on_other_nodes():
+    """A list of claims that is repeated after a failover still names the sends that may have arrived."""
+    async with running_valkeys("cluster") as servers, open_redis(servers.url) as redis:
+        healthy, failing, _ = await primaries_of(servers)
+        wanted = await claims_after_doubts(servers, redis, healthy, failing)
+        async with open_ledger(redis, patience=600) as ledger:
+            replica = await servers.replica_of(failing)
+            await servers.kill(failing)
+            claims = asyncio.create_task(ledger.exchange((), wanted))
+
+            async def is_claimed():
+                entry = await healthy.hget(tagged(redis, wanted[0].place[0], LEDGER_TAG), "email")
+                return entry.startswith(b"sending")
+
+            await eventually(is_claimed)
+            await servers.promote(replica)
+            assert await claims == [UnconfirmedSend("ses", 1), Abandoned("ses"), Claim.GRANTED]
+
+
+async def test_failed_list_keeps_doubts_on_other_nodes(cluster):
+    """If a list of claims is given up, the next worker still learns which sends may have arrived."""
+    healthy, failing, _ = await primaries_of(cluster)
+    async with open_redis(cluster.url) as redis:
+        wanted = await claims_after_doubts(cluster, redis, healthy, failing)
+        async with open_ledger(redis) as ledger:
+            async with full(failing):
+                assert isinstance((await ledger.exchange((), wanted))[-1], LedgerUnavailable)
+            await ledger.renew_lease()
+        async with open_ledger(redis) as ledger:
+            unsure, abandoned, _ = await ledger.exchange((), wanted)
+    assert (unsure, abandoned.provider) == (UnconfirmedSend("ses", 1), "ses")

@@ -186,7 +186,10 @@ class Ledger:
         except BaseException as error:
             # Perhaps only the response was lost. Other workers would wait for these claims.
             for _, claim, doubt in asked:
-                self._end((claim.key, claim.target), doubt)
+                met = response_in(claim.met)
+                if isinstance(met, Abandoned):
+                    met = UnconfirmedSend(met.provider, in_batch=met.in_batch)
+                self._end((claim.key, claim.target), met if isinstance(met, UnconfirmedSend) else doubt)
                 self._is_behind = True
             if not isinstance(error, LedgerUnavailable):
                 raise
@@ -231,6 +234,8 @@ class Ledger:
         return step
 
     def _response(self, claim: Step, answer: bytes, doubt: UnconfirmedSend | None) -> ClaimResponse:
+        if claim.met and answer in {b"", b"kept"}:
+            answer = claim.met
         place, response = (claim.key, claim.target), response_in(answer)
         if response is Claim.GRANTED and doubt and (answer == b"kept" or place in self._own):
             response = doubt

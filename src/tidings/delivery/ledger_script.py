@@ -68,18 +68,20 @@ return answers
 """
 
 
-class Step(msgspec.Struct, frozen=True):
+class Step(msgspec.Struct):
     """A change of one entry: the `target` in the hash `key`.
 
     The `text` of a `claim` is the provider, and that of `record`, `finish` and `write` the new entry.
     `finish` records the end of a claim, whose expiry stays. `forget` deletes a claim of this worker. `write`
     and `forget` do not replace entries that may be newer. `bar` only writes if the hash has no other field.
+    In a cluster, a step may run although its call fails. `met` keeps its answer, which a repeat cannot give.
     """
 
     verb: Literal["claim", "record", "finish", "write", "forget", "bar"]
     key: str
     target: str
     text: str = ""
+    met: bytes = b""
 
 
 class LedgerScript:
@@ -114,8 +116,15 @@ class LedgerScript:
         for step in steps:
             keys.append(step.key)
             own += step.verb, step.target, step.text
-        if type(self._redis) is Cluster:
-            keys = [tagged(self._redis, key, LEDGER_TAG) for key in keys]
-        keys.append(LEASES + self._owner)
         own += "renew", "", ""
-        return await self._script(keys, [self._owner, " ".join(dead)], own)
+        lease, shared = LEASES + self._owner, [self._owner, " ".join(dead)]
+        if type(self._redis) is not Cluster:
+            return await self._script([*keys, lease], shared, own)
+        keys = [*(tagged(self._redis, key, LEDGER_TAG) for key in keys), lease]
+        answers: list[Any] = [None] * len(keys)
+        try:
+            return await self._script(keys, shared, own, answers)
+        finally:
+            for step, answer in zip(steps, answers, strict=False):
+                if answer and answer.startswith((b"unsure ", b"abandoned ")):
+                    step.met = answer

@@ -77,12 +77,18 @@ class Cluster(Redis):
         self._scripts[registered.sha] = script
         return registered
 
-    async def for_each(self, keys: Sequence[str], command: Callable[[list[int]], Sequence[Any]]) -> list[Any]:
+    async def for_each(
+        self,
+        keys: Sequence[str],
+        command: Callable[[list[int]], Sequence[Any]],
+        into: list[Any] | None = None,
+    ) -> list[Any]:
         """The answer for each key, from one command for each slot. `command` gets the positions of its keys.
 
         While a slot is moving, each key gets its own command, because one of the two nodes can then run it.
+        `into` has a place for each key. It gets the answers that arrive, even if another slot fails.
         """
-        answers: list[Any] = [None] * len(keys)
+        answers: list[Any] = into or [None] * len(keys)
 
         async def ask(positions: list[int], *, is_last: bool = False) -> None:
             try:

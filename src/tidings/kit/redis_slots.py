@@ -31,7 +31,11 @@ class ListScript:
         self._script = redis.register_script(text)
 
     async def __call__(
-        self, keys: Sequence[str], shared: Sequence[Any], own: Sequence[Any] = ()
+        self,
+        keys: Sequence[str],
+        shared: Sequence[Any],
+        own: Sequence[Any] = (),
+        into: list[Any] | None = None,
     ) -> list[Any]:
         """Run the script. It gets the `shared` arguments, and then equally many `own` ones for each key."""
         if type(self._redis) is not Cluster:
@@ -46,7 +50,7 @@ class ListScript:
             theirs = (value for one in some for value in own[one * each : (one + 1) * each])
             return "EVALSHA", self._script.sha, len(some), *(keys[one] for one in some), *shared, *theirs
 
-        return await self._redis.for_each(keys, command)
+        return await self._redis.for_each(keys, command, into)
 
 
 async def primaries(redis: Redis) -> list[Redis]:
