@@ -1,7 +1,7 @@
 """Claims, cancels and limits while a replica takes over, and while a slot of a cluster moves."""
 
 import asyncio
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from uuid import UUID, uuid4
 
 import pytest
@@ -9,7 +9,7 @@ import pytest
 from support.polling import eventually
 from support.valkeys import running_valkeys
 from tidings.contracts.codes import Channel, Verdict
-from tidings.contracts.ledger import LEASES, LEDGER_TAG, ledger_key
+from tidings.contracts.ledger import LEASES, LEDGER_TAG, WORKERS_HERE, ledger_key
 from tidings.contracts.users import FrequencyCap
 from tidings.delivery.frequency import FrequencyCaps
 from tidings.delivery.ledger import Change, Ledger, LedgerUnavailable, WantedClaim, open_ledger, place_of
@@ -229,3 +229,71 @@ async def test_failed_list_keeps_doubts_on_other_nodes(cluster):
         async with open_ledger(redis) as ledger:
             unsure, abandoned, _ = await ledger.exchange((), wanted)
     assert (unsure, abandoned.provider) == (UnconfirmedSend("ses", 1), "ses")
+
+
+async def test_no_cancel_while_another_node_fails():
+    """While any primary is full or down, workers may send without claims, so no cancel is confirmed."""
+    async with running_valkeys("cluster") as servers, open_redis(servers.url) as redis, open_ledger(redis):
+        healthy, gateway = await servers.primary_of(WORKERS_HERE), CancelLedger(redis)
+        failing = next(one for one in await primaries_of(servers) if one is not healthy)
+        one = await id_on(servers, redis, healthy)
+        assert await gateway.bar([one]) == {one: True}
+        async with full(failing):
+            assert await gateway.bar([one]) == {}
+        await servers.kill(failing)
+        assert await gateway.bar([one]) == {}
+
+
+async def leased(cluster, redis):
+    """A ledger that only renews its lease when asked, the key of that lease, and a node without it."""
+
+    async def leases():
+        return {key for node in await primaries_of(cluster) for key in await node.keys(f"{LEASES}*")}
+
+    ledger, before = Ledger(redis), await leases()
+    await ledger.renew_lease()
+    (lease,) = await leases() - before
+    used = [await cluster.primary_of(key) for key in (lease.decode(), WORKERS_HERE)]
+    return ledger, lease, next(one for one in await primaries_of(cluster) if one not in used)
+
+
+async def test_full_node_does_not_end_leases(cluster):
+    """A worker renews its lease while another node is full."""
+    async with open_redis(cluster.url) as redis:
+        ledger, lease, other = await leased(cluster, redis)
+        async with full(other):
+            await redis.delete(lease.decode())
+            await ledger.renew_lease()
+            assert await redis.exists(lease.decode())
+
+
+async def test_full_node_ends_the_wait_for_a_failover():
+    """If the replica that takes over is full, a worker uses the other nodes again."""
+    async with running_valkeys("cluster") as servers, open_redis(servers.url) as redis:
+        ledger, _, failing = await leased(servers, redis)
+        lost, replica = await id_on(servers, redis, failing), await servers.replica_of(failing)
+        await servers.kill(failing)
+        with pytest.raises(LedgerUnavailable):
+            await ledger.history(lost)
+        await replica.config_set("maxmemory", 1)
+        await servers.promote(replica)
+
+        async def is_read():
+            await ledger.renew_lease()
+            with suppress(LedgerUnavailable):
+                return await ledger.history(lost) == {}
+            return False
+
+        await eventually(is_read)
+
+
+async def test_no_cancel_after_a_node_lost_its_data(cluster):
+    """If one node is emptied, cancels are undecided until the worker has written its entries again."""
+    async with open_redis(cluster.url) as redis:
+        ledger, _, other = await leased(cluster, redis)
+        sent, gateway = await id_on(cluster, redis, other), CancelLedger(redis)
+        await ledger.record(sent, "email", TAKEN)
+        await other.flushall()
+        assert await gateway.bar([sent]) == {}
+        await ledger.renew_lease()
+        assert await gateway.bar([sent]) == {sent: False}

@@ -22,7 +22,10 @@ LEASES: Final = "delivery-owner:"
 CANCELLED_SECONDS: Final = 30 * 86_400
 """How long a cancel is kept: longer than any message waits in the broker."""
 WORKERS_HERE: Final = "delivery-ledger"
-"""The key that workers which honour cancels keep in their Redis, so that a cancel is decided in no other."""
+"""The key that workers which honour cancels keep in their Redis, so that a cancel is decided in no other.
+
+In a cluster, it lists a further key on each primary, because one node can lose its data alone.
+"""
 LEDGER_TAG: Final = slice(len("delivery:"), len("delivery:01234567-89a"))
 """The part of a key that chooses its slot in a cluster: the time in the id, in steps of 16 ms.
 

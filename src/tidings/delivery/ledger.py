@@ -9,7 +9,7 @@ If the outcome of every send is unknown, the gateway may write `stopped`, which 
 
 Redis may lose its last writes, if it is killed while its disk is slow, or if a replica takes over. So each
 process remembers its own entries. The lease contains the number of calls that the process has made. If that
-number goes back, or a node of a cluster is replaced, the process writes its entries again.
+number goes back, or a node of a cluster is replaced or emptied, the process writes its entries again.
 """
 
 import asyncio
@@ -28,6 +28,7 @@ import msgspec
 import structlog
 from redis.asyncio import Redis
 from redis.exceptions import ConnectionError as RedisConnectionError
+from redis.exceptions import ResponseError
 from redis.exceptions import TimeoutError as RedisTimeoutError
 
 from tidings.contracts.ledger import CANCELLED, LEASES, LEDGER_TAG, REPLACED, WORKERS_HERE, ledger_key
@@ -42,14 +43,14 @@ from tidings.delivery.ledger_entries import (
     send_in,
     text_of,
 )
-from tidings.delivery.ledger_script import LedgerScript, Step
+from tidings.delivery.ledger_script import LEASE_SECONDS, LedgerScript, Step
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.background import background
 from tidings.kit.batching import Batcher
 from tidings.kit.cache import fails_over, own_connection
 from tidings.kit.redis_cluster import Cluster
 from tidings.kit.redis_servers import UNREACHABLE, redis_reason
-from tidings.kit.redis_slots import check_writes, tagged
+from tidings.kit.redis_slots import ListScript, check_writes, tagged
 
 RENEW_SECONDS = 1.5
 LOOK_CLOSELY_SECONDS = 0.1
@@ -73,6 +74,7 @@ It lists them as deferred. Such a worker finds no address for this field, so it 
 """
 _SILENT = (RedisTimeoutError, TimeoutError)
 _AWAY = (RedisConnectionError, OSError)
+_VISIT = f"return {{redis.call('SET', KEYS[1], '1', 'EX', '{LEASE_SECONDS}', 'GET') and 1 or 0}}"
 
 T = TypeVar("T")
 
@@ -234,8 +236,7 @@ class Ledger:
         return step
 
     def _response(self, claim: Step, answer: bytes, doubt: UnconfirmedSend | None) -> ClaimResponse:
-        if claim.met and answer in {b"", b"kept"}:
-            answer = claim.met
+        answer = claim.met if claim.met and answer in {b"", b"kept"} else answer
         place, response = (claim.key, claim.target), response_in(answer)
         if response is Claim.GRANTED and doubt and (answer == b"kept" or place in self._own):
             response = doubt
@@ -359,20 +360,35 @@ class Ledger:
     async def renew_lease(self) -> None:
         """Renew the lease of this process, and write entries again that Redis lacks."""
         with suppress(*UNREACHABLE):
-            if type(self._redis) is Cluster:  # the lease only shows the state of one node
-                await self.ping()
-            await self._steps.submit([])
+            marks = None
+            with suppress(ResponseError):  # a full Redis responds, so nothing waits for it
+                await self._steps.submit([])
+                marks = await self._visit(self._redis) if type(self._redis) is Cluster else []
             self._is_silent, self._away_since = False, None
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
-            if not self._is_behind:
-                await self._redis.set(WORKERS_HERE, b"1")
+            if marks is not None and not self._is_behind:
+                for mark in marks:
+                    await self._redis.set(mark, b"1")
+                await self._redis.set(WORKERS_HERE, " ".join(marks) or b"1")
                 self._present_at = monotonic()
+
+    async def _visit(self, cluster: Cluster) -> list[str]:
+        """Renew a key on each primary, since the lease only shows losses of one. Returns a mark for each."""
+        marks = [f"{WORKERS_HERE}:{tagged(cluster, key)}" for key in await cluster.primaries()]
+        found: list[int | None] = [None] * len(marks)
+        try:
+            await ListScript(cluster, _VISIT)([f"{one}:{self._owner}" for one in marks], (), (), found)
+        finally:
+            self._is_behind = self._is_behind or 0 in found
+        if self._is_behind:
+            await self._steps.submit([])
+        return marks
 
     async def keep_lease(self) -> None:
         """Renew the lease until this is cancelled."""
         while True:
             looks_closely = self._is_behind or monotonic() - self._changed_at < AT_RISK_SECONDS
-            await asyncio.sleep(LOOK_CLOSELY_SECONDS if looks_closely else RENEW_SECONDS)
+            await asyncio.sleep(LOOK_CLOSELY_SECONDS if looks_closely or self._is_silent else RENEW_SECONDS)
             # Each call renews the lease and compares the count, so a busy worker needs few further ones.
             while not self._is_behind and (seconds := self._until_renewal()) > 0:  # noqa: ASYNC110 - no event
                 await asyncio.sleep(seconds)

@@ -190,10 +190,10 @@ class Cluster(Redis):
         self._slots = {slot: (one.host, int(one.port)) for slot, (one, *_) in manager.slots_cache.items()}
         if (primaries := set(self._slots.values())) != self._checks.keys():
             self.new_servers += 1
-            self._checks, names = {}, (f"check:{number}" for number in count())
-            while len(self._checks) < len(primaries):
-                if address := self._slots.get(_slot_of(key := next(names))):
-                    self._checks[address] = key
+        self._checks, names = {}, (f"check:{number}" for number in count())
+        while len(self._checks) < len(primaries):
+            if address := self._slots.get(_slot_of(key := next(names))):
+                self._checks.setdefault(address, key)
         return callers
 
     def _node(self, address: Address) -> tuple[Redis, Batcher[Sequence[Command], Any]]:
@@ -247,9 +247,9 @@ async def _send(node: Redis, batch: list[Sequence[Command]]) -> list[Any]:
 async def _all(calls: Sequence[Awaitable[Any]]) -> list[Any]:
     """The results of all calls. An error is only raised after all have ended, so that none arrives late."""
     results = await asyncio.gather(*calls, return_exceptions=True)
-    for one in results:
-        if isinstance(one, BaseException):
-            raise one
+    if errors := [one for one in results if isinstance(one, BaseException)]:
+        # A node that rejects a command must not hide one that is down.
+        raise min(errors, key=lambda one: isinstance(one, exceptions.ResponseError))
     return results
 
 

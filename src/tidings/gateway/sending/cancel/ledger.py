@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, nullcontext
-from typing import Final
+from typing import Final, cast
 from uuid import UUID
 
 import structlog
@@ -19,8 +19,9 @@ from tidings.contracts.ledger import (
     ledger_key,
 )
 from tidings.kit.cache import open_redis
+from tidings.kit.redis_cluster import Cluster
 from tidings.kit.redis_servers import UNREACHABLE, redis_reason
-from tidings.kit.redis_slots import ListScript, tagged
+from tidings.kit.redis_slots import ListScript, check_writes, tagged
 
 AT_ONCE: Final = 100
 """Number of notifications in one call, so that no call blocks Redis for long."""
@@ -98,6 +99,8 @@ class CancelLedger:
             some, why = ids[start : start + AT_ONCE], "No worker keeps its ledger in this Redis"
             keys = [tagged(redis, ledger_key(one), LEDGER_TAG) for one in some]
             try:
+                if type(redis) is Cluster:  # if any node fails, workers send without claims on all nodes
+                    await check_writes(redis)
                 answers = await decide(redis, keys)
             except UNREACHABLE as error:
                 answers, why = [], redis_reason(error)
@@ -109,7 +112,8 @@ class CancelLedger:
 
 
 async def _bar(redis: Redis, keys: list[str]) -> Sequence[int]:
-    if not await redis.exists(WORKERS_HERE):
+    marks = cast("bytes | None", await redis.get(WORKERS_HERE))
+    if not marks or (type(redis) is Cluster and not all(await redis.mget(marks.decode().split()))):
         return []
     return await ListScript(redis, _BAR)(keys, [CANCELLED, CANCELLED_SECONDS])
 
