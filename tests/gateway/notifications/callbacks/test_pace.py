@@ -12,52 +12,65 @@ from tidings.gateway.notifications.callbacks.pace import FEWEST, Pace
 from tidings.kit.ids import now
 
 MOST = 128
+TIMEOUT = 15
 
 
-def limits(pace: Pace, work_ms: Callable[[], float], *, workers=1000, failing=0.0, events=3000) -> list[int]:
-    """The limit after each response of an endpoint whose workers take requests in order."""
+def responses(
+    pace: Pace, work_ms: Callable[[], float], *, workers=1000, failing=0.0, events=3000
+) -> list[tuple[int, str | None]]:
+    """The limit and the error after each request. Workers take requests in order, also abandoned ones."""
     clock, free_at, open_requests, found = 0.0, [0.0] * workers, [], []
     while len(found) < events or open_requests:
         while len(found) < events and len(open_requests) < pace.limit:
             end = max(clock, free_at[0]) + work_ms()
             heapq.heapreplace(free_at, end)
+            end = min(end, clock + 1000 * TIMEOUT)
             heapq.heappush(open_requests, (end, pace.start(len(open_requests) + 1), clock))
         clock, number, began = heapq.heappop(open_requests)
         error = "It responded with 503" if random.random() < failing else None  # noqa: S311 - not a secret
+        if round(clock - began) >= 1000 * TIMEOUT:
+            error = "It did not respond"
         pace.finish(number, CallbackAttempt(at=now(), milliseconds=round(clock - began), error=error))
-        found.append(pace.limit)
+        found.append((pace.limit, error))
     return found[:events]
+
+
+def limits(pace: Pace, work_ms: Callable[[], float], **endpoint) -> list[int]:
+    """The limit after each response."""
+    return [limit for limit, _ in responses(pace, work_ms, **endpoint)]
 
 
 @pytest.mark.parametrize("milliseconds", [0, 50, 2000])
 @pytest.mark.parametrize("most", [1, 16, MOST])
 def test_endpoint_that_stays_quick_reaches_the_limit(milliseconds, most):
     """The limit rises to the setting within a few hundred events, and never beyond it."""
-    found = limits(Pace(most), lambda: milliseconds, events=500)
+    found = limits(Pace(most, TIMEOUT), lambda: milliseconds, events=500)
     assert found[-1] == max(found) == most
 
 
 def test_varying_response_times_do_not_keep_the_limit_low():
     """An endpoint whose times vary widely, whatever its load, still gets many requests."""
-    assert median(limits(Pace(MOST), lambda: random.lognormvariate(4, 0.5), events=10_000)) > MOST / 2
+    assert (
+        median(limits(Pace(MOST, TIMEOUT), lambda: random.lognormvariate(4, 0.5), events=10_000)) > MOST / 2
+    )
 
 
 @pytest.mark.parametrize("milliseconds", [20, 50, 2000])
 def test_four_workers_are_not_overwhelmed(milliseconds):
     """Four workers stay busy, and only a few requests wait for each of them."""
-    found = limits(Pace(MOST), lambda: milliseconds * random.gauss(1, 0.05), workers=4)
+    found = limits(Pace(MOST, TIMEOUT), lambda: milliseconds * random.gauss(1, 0.05), workers=4)
     assert 4 <= min(found) <= max(found) <= 16
 
 
 def test_slow_first_responses_do_not_raise_the_limit():
     """The first request of each connection or worker may be slow, which is not the endpoint's usual time."""
     times = iter([1000] * 4)
-    assert max(limits(Pace(MOST), lambda: next(times, 50), workers=4)) <= 16
+    assert max(limits(Pace(MOST, TIMEOUT), lambda: next(times, 50), workers=4)) <= 16
 
 
 def test_limit_falls_when_the_endpoint_slows_down():
     """An endpoint that loses most of its workers gets fewer requests, and more again when they are back."""
-    pace = Pace(MOST)
+    pace = Pace(MOST, TIMEOUT)
     assert limits(pace, lambda: 50)[-1] == MOST
     assert limits(pace, lambda: 50, workers=4)[-1] <= 16
     assert limits(pace, lambda: 50)[-1] == MOST
@@ -65,7 +78,7 @@ def test_limit_falls_when_the_endpoint_slows_down():
 
 def test_lasting_slowness_becomes_the_usual_time():
     """An endpoint that is also slow with few requests gets many again."""
-    pace = Pace(MOST)
+    pace = Pace(MOST, TIMEOUT)
     limits(pace, lambda: 50)
     found = limits(pace, lambda: 500)
     assert (min(found), found[-1]) == (FEWEST, MOST)
@@ -73,6 +86,22 @@ def test_lasting_slowness_becomes_the_usual_time():
 
 def test_limit_falls_when_requests_fail():
     """Many failures bring the limit back to its start, but a few rejected events do not."""
-    pace = Pace(MOST)
+    pace = Pace(MOST, TIMEOUT)
     assert median(limits(pace, lambda: 50, failing=0.01)) > MOST / 2
     assert median(limits(pace, lambda: 50, failing=0.5)) == FEWEST
+
+
+@pytest.mark.parametrize(("workers", "seconds"), [(4, 8), (2, 5), (1, 3), (1, 5), (1, 8)])
+def test_slow_small_endpoint_rarely_times_out(workers, seconds):
+    """The limit keeps the wait for a worker within the timeout, also if that needs fewer than four."""
+    found = responses(Pace(MOST, TIMEOUT), lambda: 1000 * seconds, workers=workers, events=500)
+    assert sum(error is not None for _, error in found) < 50
+
+
+@pytest.mark.parametrize("seconds", [5, 8, 12])
+def test_slow_large_endpoint_reaches_the_limit(seconds):
+    """An endpoint that is slow at any load gets many requests, also after a time in which all timed out."""
+    pace = Pace(MOST, TIMEOUT)
+    assert limits(pace, lambda: 1000 * seconds, events=1000)[-1] == MOST
+    assert limits(pace, lambda: 2000 * TIMEOUT, events=1000)[-1] == 1
+    assert limits(pace, lambda: 1000 * seconds, events=1000)[-1] == MOST

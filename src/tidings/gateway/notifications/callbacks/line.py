@@ -40,7 +40,7 @@ class Line:
         self._sender = sender
         self._policy = policy
         self._wake = wake
-        self._pace = Pace(policy.concurrency)
+        self._pace = Pace(policy.concurrency, policy.seconds)
         self._waiting: deque[tuple[DueEvent, float]] = deque()
         self._failures = lease.failures
         self._last_started = self._last_taken = 0

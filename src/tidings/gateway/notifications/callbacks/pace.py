@@ -1,6 +1,6 @@
 """Decides how many requests an endpoint gets at the same time, from its responses."""
 
-from statistics import median_low
+from statistics import fmean, median_low
 from typing import Final
 
 from tidings.contracts.callbacks import CallbackAttempt
@@ -12,20 +12,23 @@ JITTER_MS: Final = 10
 """A delay that says nothing about the endpoint, because a network or a busy gateway can cause it."""
 FAILURE_WEIGHT: Final = 5
 """If a tenth of the requests fail, the limit is halved."""
+CAUTIOUS_SAMPLES: Final = 10
+"""For so many samples after timeouts, a slow endpoint is not tried with more requests."""
 
 
 class Pace:
     """Seeks the `limit` at which responses take twice their usual time, up to `most`.
 
     Requests beyond an endpoint's workers wait there, so its response time grows with their number. The limit
-    therefore settles near twice the number of its workers.
+    therefore settles near twice the number of its workers. It stops rising when responses take half of the
+    timeout, unless they are about as slow with few requests. Only timeouts take it below `FEWEST`.
     """
 
-    def __init__(self, most: int) -> None:
-        self._most = most
+    def __init__(self, most: int, timeout_seconds: float) -> None:
+        self._most, self._timeout_ms = most, 1000 * timeout_seconds
         self.limit = self._fewest = min(FEWEST, most)
         self._usual_ms = 0.0
-        self._started = self._sample_from = self._peak = 0
+        self._started = self._sample_from = self._peak = self._timeouts = self._cautious = 0
         self._sample: list[CallbackAttempt] = []
 
     def start(self, open_requests: int) -> int:
@@ -39,11 +42,18 @@ class Pace:
         if number <= self._sample_from:
             return
         self._sample.append(attempt)
-        if len(self._sample) >= max(self.limit, SMALLEST_SAMPLE):
+        # A timer can fire a little early.
+        self._timeouts += attempt.error is not None and attempt.milliseconds > 0.9 * self._timeout_ms
+        size = max(self.limit, SMALLEST_SAMPLE)
+        # Timeouts end a sample early, because the endpoint would be paused before the sample is full.
+        if (overloaded := self._timeouts >= size / 10) or len(self._sample) >= size:
+            self._cautious = CAUTIOUS_SAMPLES if overloaded else max(self._cautious - 1, 0)
             # A limit that was not used is not proven, so the next one follows from the peak.
-            wanted = round(self._peak * min(max(self._factor(), 0.5), 2))
+            wanted = round(self._peak * min(max(0 if overloaded else self._factor(), 0.5), 2))
+            if overloaded or wanted > 2 * FEWEST:  # The usual time must not include a wait for a worker.
+                self._fewest = min(max(wanted, 1), FEWEST)
             self.limit = min(max(wanted, self._fewest), self._most)
-            self._sample, self._sample_from, self._peak = [], self._started, 0
+            self._sample, self._sample_from, self._peak, self._timeouts = [], self._started, 0, 0
 
     def _factor(self) -> float:
         times = [one.milliseconds for one in self._sample if one.error is None]
@@ -52,5 +62,7 @@ class Pace:
         # Half of the first sample may be slow, because it opens the connections.
         present_ms, failed = median_low(times), 1 - len(times) / len(self._sample)
         self._usual_ms = present_ms if self._peak <= self._fewest else min(self._usual_ms, present_ms)
-        room = (2 * self._usual_ms + JITTER_MS) / max(present_ms, 1)
+        # Only more requests can show whether an endpoint that is always slow has more workers.
+        longest_ms = max(self._timeout_ms / 2, self._usual_ms * (1 if self._cautious else 1.6))
+        room = min((2 * self._usual_ms + JITTER_MS) / max(present_ms, 1), longest_ms / max(fmean(times), 1))
         return min(room, 1 - FAILURE_WEIGHT * failed) if failed else room
