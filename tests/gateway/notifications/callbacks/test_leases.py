@@ -134,6 +134,29 @@ async def test_plans_from_a_small_table_use_the_right_indexes(open_own_gateway: 
         sent = database.forget()
         before = await database.plans(sent, generic=True)
         await own_gateway.admin.execute("analyze callback_deliveries, callback_endpoints")
-        for settle, *reads in (before, await database.plans(sent, generic=True)):
+        for settle, lock, *reads in (before, await database.plans(sent, generic=True)):
             assert "using callback_deliveries_pkey" in settle
+            assert "using callback_endpoints_pkey" in lock
             assert ["using callback_deliveries_due" in plan for plan in reads] == [True, True]
+
+
+async def test_round_does_not_wait_for_a_free_endpoint(
+    open_own_gateway: OpenOwnGateway, hooks: Hooks
+) -> None:
+    """A round locks its own endpoints, and skips a free one that is locked, so two rounds cannot deadlock."""
+    async with open_own_gateway() as own_gateway, own_gateway.caller() as caller:
+        endpoints = [await caller.add(hooks.new(), enabled=False) for _ in range(2)]
+        await caller.sent()
+        for endpoint in endpoints:
+            await caller.wait_for(endpoint, missed=1)
+    lower, higher = sorted(UUID(endpoint["id"]) for endpoint in endpoints)
+    url, policy = own_gateway.settings.database_url, policy_of(own_gateway.settings)
+    async with watching(url) as database, watching(url) as other_database:
+        await database.execute("update callback_endpoints set status = 'active'")
+        await database.execute("update callback_deliveries set status = 'pending', due_at = created_at")
+        one, other = LeaseStore(database, policy), LeaseStore(other_database, policy)
+        async with one.transaction() as first, other.transaction() as second:
+            await one.settle(first, {higher: []})
+            await other.settle(second, {lower: []})
+            assert list(await one.lease(first)) == [higher]
+            assert list(await other.lease(second)) == [lower]

@@ -38,7 +38,7 @@ class CallbackDispatcher:
     async def run_round(self) -> None:
         """Store the outcomes, lease endpoints with due events, read those, and release idle endpoints."""
         lines = self._lines
-        outcomes = {key: line.outcomes.copy() for key, line in lines.items() if line.outcomes}
+        outcomes = {key: line.outcomes.copy() for key, line in lines.items()}
         async with self._store.transaction() as connection:
             await self._store.settle(connection, outcomes)
             leases = await self._store.lease(connection)

@@ -88,7 +88,7 @@ class LeaseStore:
             yield connection
 
     async def lease(self, connection: Connection) -> dict[UUID, Lease]:
-        """Renew this gateway's leases, and take the free endpoints that have due events."""
+        """Renew this gateway's leases, and take free endpoints with due events. Call `settle` first."""
         return {
             row["id"]: Lease(row["id"], row["url"], secrets_of(row), row["failures"], row["is_active"])
             for row in await connection.fetch(_LEASE, self._gateway, now(), LEASE)
@@ -111,7 +111,7 @@ class LeaseStore:
             await connection.execute(_RELEASE, endpoint_ids, self._gateway, failures, until)
 
     async def settle(self, connection: Connection, outcomes: Mapping[UUID, Sequence[AttemptOutcome]]) -> None:
-        """Store the results of attempts, and update their endpoints. Repeating it is harmless."""
+        """Store results, and lock and update the endpoints, also those without any. Repeating is harmless."""
         if not outcomes:
             return
         # Rows are locked in the same order everywhere, so that two transactions cannot deadlock.
@@ -120,9 +120,13 @@ class LeaseStore:
             for some in outcomes.values()
             for one in some
         )
-        fresh = {row[0] for row in await connection.fetch(_SETTLE, *zip(*rows, strict=True), KEPT_ATTEMPTS)}
-        for endpoint_id, some in sorted(outcomes.items()):
-            await self._judge(connection, endpoint_id, [one for one in some if one.delivery_id in fresh])
+        stored = await connection.fetch(_SETTLE, *zip(*rows, strict=True), KEPT_ATTEMPTS) if rows else ()
+        fresh = {row[0] for row in stored}
+        for key, failures in await connection.fetch(_LOCK, list(outcomes)):
+            some = [one for one in outcomes[key] if one.delivery_id in fresh]
+            if failures and any(one.posted.taken for one in some):
+                await connection.execute(_WORKS, key)
+            await self._judge(connection, key, some)
 
     async def take_over(self, order: CallbackOrder) -> None:
         """End the lease that earlier releases take on a single event."""
@@ -133,9 +137,7 @@ class LeaseStore:
     async def _judge(
         self, connection: Connection, endpoint_id: UUID, outcomes: Sequence[AttemptOutcome]
     ) -> None:
-        """Update an endpoint after attempts: it works, fails, is gone, or is suspended."""
-        if any(one.posted.taken for one in outcomes):
-            await connection.execute(_WORKS, endpoint_id)
+        """Update an endpoint after attempts: it fails, is gone, or is suspended."""
         failed = [one.posted for one in outcomes if not one.posted.taken]
         if not failed:
             return
@@ -175,6 +177,8 @@ NEXT_CALLBACK = f"""
 select min(greatest(e.rest_until, e.leased_until, d.due_at))
 from callback_endpoints e cross join lateral {_FIRST_DUE} d where e.status = 'active'
 """
+_LOCK = "select id, failures from callback_endpoints where id = any($1::uuid[]) order by id for update"
+# Waiting for a free endpoint could deadlock, because the round has already locked its own.
 # Earlier releases know no leases, but they leave an endpoint alone until `rest_until`.
 _LEASE = f"""
 update callback_endpoints set leased_by = $1, leased_until = now() + $3, rest_until = now() + $3
@@ -182,7 +186,7 @@ where id = any(array(
     select id from callback_endpoints e
     where leased_by = $1 or status = 'active' and (leased_until > now() or rest_until > $2) is not true
         and {_FIRST_DUE} <= $2
-    order by id for update
+    order by id for update skip locked
 ))
 returning id, url, secret, old_secret, older_secrets, old_secret_until, failures,
     status = 'active' as is_active
@@ -214,7 +218,7 @@ _TAKE_OVER = """
 update callback_deliveries set queued_at = null, due_at = $3
 where id = $1 and status || '' = 'pending' and attempts = $2 - 1
 """
-_WORKS = "update callback_endpoints set failures = 0, failing_since = null where id = $1 and failures > 0"
+_WORKS = "update callback_endpoints set failures = 0, failing_since = null where id = $1"
 _FAILS = """
 update callback_endpoints
 set failures = failures + $2, last_failure = $4,
