@@ -12,6 +12,7 @@ from gateway.conftest import NewBody
 from gateway.growth.plans import watching
 from gateway.keys import add_key
 from gateway.notifications.callbacks.conftest import SCOPES, Caller, Hooks, OpenOwnGateway, OwnGateway
+from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE
 from support.serving import service_process
@@ -20,7 +21,7 @@ from tidings.contracts.messages import CallbackOrder
 from tidings.contracts.queues import CALLBACKS_QUEUE, topology
 from tidings.gateway.app import open_app
 from tidings.gateway.notifications.callbacks.lease_store import AttemptOutcome, LeaseStore
-from tidings.gateway.notifications.callbacks.pace import FEWEST
+from tidings.gateway.notifications.callbacks.pace import FEWEST, SMALLEST_SAMPLE
 from tidings.gateway.notifications.callbacks.rules import policy_of
 from tidings.gateway.notifications.callbacks.sender import Posted
 from tidings.kit.broker import open_broker
@@ -160,3 +161,24 @@ async def test_round_does_not_wait_for_a_free_endpoint(
             await other.settle(second, {lower: []})
             assert list(await one.lease(first)) == [higher]
             assert list(await other.lease(second)) == [lower]
+
+
+async def test_idle_endpoint_keeps_its_limit(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
+    """The next burst starts with the limit that the last one reached."""
+    hook = hooks.new()
+    endpoint = await caller.add(hook)
+
+    async def is_released() -> bool:
+        query = "select leased_by is null from callback_endpoints where id = $1"
+        return await own_gateway.admin.fetchval(query, UUID(endpoint["id"]))
+
+    hook.close()
+    await caller.sent(SMALLEST_SAMPLE)
+    await hook.wait_for(FEWEST)
+    hook.opened.set()
+    await caller.wait_for(endpoint, delivered=SMALLEST_SAMPLE)
+    await eventually(is_released)
+    hook.close()
+    await caller.sent(FEWEST + 1)
+    await hook.wait_for(SMALLEST_SAMPLE + FEWEST + 1)
+    hook.opened.set()

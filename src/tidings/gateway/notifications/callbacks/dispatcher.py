@@ -6,11 +6,13 @@ from typing import Final
 from uuid import UUID
 
 import msgspec
+from cachetools import TTLCache
 
 from tidings.contracts.codes import Reason
 from tidings.contracts.messages import CallbackOrder
 from tidings.gateway.notifications.callbacks.lease_store import LeaseStore
 from tidings.gateway.notifications.callbacks.line import Line
+from tidings.gateway.notifications.callbacks.pace import Pace
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.callbacks.sender import CallbackSender
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Settlement
@@ -21,6 +23,7 @@ GATHER_SECONDS: Final = 0.1
 """The pause after a round with several events, so that the next one has more to do."""
 RENEW_SECONDS: Final = 0.25
 """The longest time between rounds while requests are open. A round also finds events of other gateways."""
+KEEP_PACE_SECONDS: Final = 300
 DATABASE_DOWN_SECONDS: Final = 1.0
 
 
@@ -32,6 +35,7 @@ class CallbackDispatcher:
         self._sender = sender
         self._policy = policy
         self._lines: dict[UUID, Line] = {}
+        self._idle_paces: TTLCache[UUID, Pace] = TTLCache(maxsize=10_000, ttl=KEEP_PACE_SECONDS)
         self._closing = False
         self.wakeup = Wakeup()
 
@@ -46,6 +50,7 @@ class CallbackDispatcher:
             for key, lease in leases.items():
                 if key not in lines:
                     lines[key] = Line(lease, self._sender, self._policy, self.wakeup.wake)
+                    lines[key].pace = self._idle_paces.pop(key, lines[key].pace)
                 if lease.is_active and not self._closing:
                     wanted[key] = lines[key].renew(lease, len(outcomes.get(key, ())))
             for key in lines.keys() - wanted:
@@ -61,7 +66,7 @@ class CallbackDispatcher:
         for key, stored in outcomes.items():
             del lines[key].outcomes[: len(stored)]
         for key in idle:
-            del lines[key]
+            self._idle_paces[key] = lines.pop(key).pace
         for key, line in lines.items():
             line.add(due.get(key, ()))
         if lines or idle:  # Another gateway may have left an event to this one just before the release.

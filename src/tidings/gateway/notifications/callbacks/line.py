@@ -40,7 +40,7 @@ class Line:
         self._sender = sender
         self._policy = policy
         self._wake = wake
-        self._pace = Pace(policy.concurrency, policy.seconds)
+        self.pace = Pace(policy.concurrency, policy.seconds)
         self._waiting: deque[tuple[DueEvent, float]] = deque()
         self._failures = lease.failures
         self._last_started = self._last_taken = 0
@@ -82,7 +82,7 @@ class Line:
 
     def _limit(self) -> int:
         if self._failures < self._policy.breaker_failures:
-            return self._pace.limit
+            return self.pace.limit
         # One event tries an endpoint after its pause. Before it, an open request may still succeed.
         return 0 if self._last_started else 1
 
@@ -92,7 +92,7 @@ class Line:
             self._wake()
         while self._waiting and len(self.posts) < self._limit():
             event, _ = self._waiting.popleft()
-            self._last_started = self._pace.start(len(self.posts) + 1)
+            self._last_started = self.pace.start(len(self.posts) + 1)
             self.posts[event.id] = asyncio.create_task(self._post(event, self._last_started))
 
     async def _post(self, event: DueEvent, number: int) -> None:
@@ -112,6 +112,6 @@ class Line:
         outcome = AttemptOutcome(event.id, event.attempt, posted, next_at, number < self._last_taken)
         self.outcomes.append(outcome)
         self._failures = failures_after(self._failures, [outcome])
-        self._pace.finish(number, posted.attempt)
+        self.pace.finish(number, posted.attempt)
         self._start_posts()
         self._wake()
