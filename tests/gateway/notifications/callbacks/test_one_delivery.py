@@ -1,7 +1,9 @@
 """A single event of an endpoint, and sending it again."""
 
-from uuid import uuid4
+import asyncio
+from uuid import UUID, uuid4
 
+import pytest
 from aiohttp import web
 
 from gateway.notifications.callbacks.conftest import Caller, Hooks, OpenOwnGateway, OwnGateway
@@ -73,6 +75,41 @@ async def test_recover_sends_waiting_events_immediately(
         assert (await caller.ask(endpoint, "recover", since=endpoint["created_at"]))["recovered"] == 1
         await hook.wait_for(2)
     assert len(set(hook.ids)) == 1
+
+
+@pytest.mark.parametrize("earlier_attempts", [1, 3])
+@pytest.mark.parametrize("action", ["recover", "resend"])
+async def test_event_is_sent_again_after_its_running_attempt(
+    own_gateway: OwnGateway, caller: Caller, hooks: Hooks, action: str, earlier_attempts: int
+) -> None:
+    """If the attempt that was running fails, the event stays due, also after its last attempt."""
+    hook = hooks.new()
+    hook.answers = [web.Response(status=503)]
+    hook.close()
+    endpoint = await caller.add(hook, enabled=False)
+    await caller.sent()
+    await caller.wait_for(endpoint, missed=1)
+    delivery_id = await own_gateway.admin.fetchval(
+        "update callback_deliveries set status = 'pending', attempts = $2, due_at = created_at "
+        "where endpoint_id = $1 returning id",
+        UUID(endpoint["id"]),
+        earlier_attempts,
+    )
+    await caller.ask(endpoint, "resume")
+    await own_gateway.app.state.jobs.run("callbacks")
+    await hook.wait_for(1)
+    if action == "recover":
+        assert (await caller.ask(endpoint, "recover", since=endpoint["created_at"]))["recovered"] == 1
+    else:
+        await caller.http.post(f"{PATH}/{endpoint['id']}/deliveries/{delivery_id}/resend")
+    (asked,) = await caller.deliveries(endpoint)
+    running, hook.opened = hook.opened, asyncio.Event()
+    running.set()
+    await hook.wait_for(2)
+    (found,) = await caller.deliveries(endpoint)
+    assert (found["status"], found["next_attempt_at"]) == ("pending", asked["next_attempt_at"])
+    hook.opened.set()
+    await caller.wait_for(endpoint, delivered=1)
 
 
 def counts(**some: int) -> dict[str, int]:

@@ -99,7 +99,8 @@ _BACKLOG = "select " + ", ".join(
         "missed": "status = 'missed' and status in ('failed', 'missed')",
     }.items()
 )
-# A delivery with a running attempt is left to that attempt.
+# Only earlier releases mark a running attempt, with `queued_at`, and the delivery is left to that attempt.
+# If an unmarked attempt fails, `LeaseStore.settle` keeps the delivery due.
 _RESEND = f"""
 update callback_deliveries set status = 'pending',
     attempts = case when status = 'pending' then attempts else 0 end,

@@ -203,11 +203,14 @@ update callback_endpoints
 set leased_by = null, leased_until = null, rest_until = case when failures >= $3 then $4::timestamptz end
 where id = any($1::uuid[]) and leased_by = $2
 """
-# `recover` may have restarted the attempts meanwhile. The `||` keeps PostgreSQL from reading the whole index
-# of pending events, which it does if that was small when it made the plan.
-_SETTLE = """
+# If `resend` or `recover` made the event due during an attempt that failed, the event stays due.
+_AGAIN = "s.status <> 'delivered' and (d.attempts + 1 < s.attempt or d.due_at > (entry->>'at')::timestamptz)"
+# The `||` keeps PostgreSQL from reading the whole index of pending events, which it does if that was small
+# when it made the plan.
+_SETTLE = f"""
 update callback_deliveries d
-set status = s.status, attempts = d.attempts + 1, due_at = s.next_at, queued_at = null,
+set status = case when {_AGAIN} then 'pending' else s.status end, attempts = d.attempts + 1,
+    due_at = case when {_AGAIN} then d.due_at else s.next_at end, queued_at = null,
     log = case when jsonb_array_length(d.log) >= $6 then d.log - 0 else d.log end || s.entry
 from unnest($1::uuid[], $2::smallint[], $3::text[], $4::timestamptz[], $5::jsonb[])
     as s (id, attempt, status, next_at, entry)
