@@ -60,9 +60,9 @@ class Pace:
         if not times:
             return 0
         # Half of the first sample may be slow, because it opens the connections.
-        present_ms, failed = median_low(times), 1 - len(times) / len(self._sample)
+        present_ms, failed = max(median_low(times), 1), 1 - len(times) / len(self._sample)
         self._usual_ms = present_ms if self._peak <= self._fewest else min(self._usual_ms, present_ms)
         # Only more requests can show whether an endpoint that is always slow has more workers.
         longest_ms = max(self._timeout_ms / 2, self._usual_ms * (1 if self._cautious else 1.6))
-        room = min((2 * self._usual_ms + JITTER_MS) / max(present_ms, 1), longest_ms / max(fmean(times), 1))
+        room = min((2 * self._usual_ms + JITTER_MS) / present_ms, longest_ms / max(fmean(times), present_ms))
         return min(room, 1 - FAILURE_WEIGHT * failed) if failed else room
