@@ -141,7 +141,7 @@ async def test_next_batch_gathers_as_many_items():
 
     batcher = Batcher(flush)
     batcher.add(0)
-    await eventually(lambda: batches)
+    await eventually(lambda: bool(batches))
     for item in (1, 2, 3):
         assert batches == [[0]]
         last = batcher.add(item)

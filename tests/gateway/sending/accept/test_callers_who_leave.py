@@ -29,7 +29,9 @@ def finished(route, status):
 def leave(shared_app, admin):
     """Posts a body, disconnects while the request waits for a table, and waits for its end."""
 
-    async def post(path, body, *, table, status, media_type="application/json", route=None, key=None):
+    async def post(
+        path, body, *, table, status, media_type="application/json", route=None, key=None, waits=None
+    ):
         port, count = free_port(), partial(finished, route or path, status)
         forwarded = partial(finished, "/v1/users/{rest}", "4xx")
         before, forwarded_before = count(), forwarded()
@@ -42,7 +44,7 @@ def leave(shared_app, admin):
                 writer.write(
                     f"POST {path} HTTP/1.1\r\n{head}Content-Length: {len(body)}\r\n\r\n{body}".encode()
                 )
-                await eventually(partial(blocked, admin, STATEMENTS.get(table, table)))
+                await eventually(partial(blocked, admin, waits or STATEMENTS.get(table, table)))
                 writer.write_eof()
                 await reader.read()  # ends when the gateway has closed its side too
                 writer.close()
@@ -57,7 +59,8 @@ def leave(shared_app, admin):
 async def test_batch_is_finished(leave, gateway, new_body, count, together):
     """A batch is accepted whole, although its caller has given up."""
     batch = {"notifications": [new_body() for _ in range(count)], "all_or_nothing": together}
-    await leave(f"{PATH}/batch", json.dumps(batch), table="idempotency_keys", status="2xx")
+    waits = "receipts_of" if together else None
+    await leave(f"{PATH}/batch", json.dumps(batch), table="idempotency_keys", status="2xx", waits=waits)
     again = (await gateway.post(f"{PATH}/batch", json=batch)).json()
     assert all(one["replayed"] for one in again["items"])
 
@@ -65,7 +68,13 @@ async def test_batch_is_finished(leave, gateway, new_body, count, together):
 async def test_dry_run_stops(leave, new_body):
     """The dry run of a batch ends early, as an error of its caller."""
     batch = {"notifications": [new_body() for _ in range(50)]}
-    await leave(f"{PATH}/batch/dry-run", json.dumps(batch), table="idempotency_keys", status="4xx")
+    await leave(
+        f"{PATH}/batch/dry-run",
+        json.dumps(batch),
+        table="idempotency_keys",
+        status="4xx",
+        waits="receipts_of",
+    )
 
 
 async def test_import_stops(leave, admin):

@@ -44,7 +44,7 @@ class FilesPassed:
         caller = frame.f_back
         while caller is not None and _file_of(caller) is None:
             caller = caller.f_back
-        if caller is None and "<locals>" in frame.f_code.co_qualname:  # a task that its own file has started
+        if caller is None and file in self.files:  # a task that its own file has started
             return
         came_from = _file_of(caller) if caller is not None else next(reversed(self.files), None)
         if file != came_from:

@@ -15,6 +15,7 @@ import msgspec
 from litestar import Request
 from litestar.types import HTTPScope
 
+from tidings.contracts.codes import Priority
 from tidings.contracts.notifications import Accepted
 from tidings.gateway.access.limits.middleware import headers_of
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
@@ -24,7 +25,6 @@ from tidings.gateway.sending.accept.reading import PlainNotification
 from tidings.kit.auth import Authenticator, Principal
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import ProblemError
-from tidings.kit.fair_queuing import URGENT, Flow
 from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, fall_back, respond_to
@@ -51,7 +51,7 @@ class PlainAccepts:
         self._acceptance = acceptance
         self._limits = limits
         self._line_of = lru_cache(MOST_FLOWS)(
-            lambda flow: Batcher(partial(self._accept, flow), max_size=AT_ONCE)
+            lambda *flow: Batcher(partial(self._accept, *flow), max_size=AT_ONCE)
         )
 
     def accepts(self, scope: HTTPScope) -> bool:
@@ -79,11 +79,13 @@ class PlainAccepts:
             caller = callers[credential]
             if caller and (submission := self._submission(one, caller)):
                 one.scope["path_template"] = PATH
-                self._line_of(submission.flow).add((submission, one))
+                self._line_of(caller.owner, submission.request.priority).add((submission, one))
             else:
                 one.leave_to_application()
 
-    async def _accept(self, flow: Flow, group: list[tuple[Submission, PlainRequest]]) -> Sequence[None]:
+    async def _accept(
+        self, owner: str, priority: Priority, group: list[tuple[Submission, PlainRequest]]
+    ) -> Sequence[None]:
         arrived = dict(group)
 
         async def respond(outcomes: Mapping[Submission, Outcome]) -> None:
@@ -102,8 +104,8 @@ class PlainAccepts:
 
         try:
             waited = await self._acceptance.accept_promptly(list(arrived), respond)
-            if waited >= BUSY_GROUP and flow.rank != URGENT:
-                await self._line_of(flow).gather(len(group), GATHER_SECONDS)
+            if waited >= BUSY_GROUP and priority is not Priority.CRITICAL:
+                await self._line_of(owner, priority).gather(len(group), GATHER_SECONDS)
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(arrived.values(), error)
         return [None] * len(group)
