@@ -8,6 +8,7 @@ from uuid import uuid4
 import msgspec
 import pytest
 from redis.exceptions import RedisError
+from structlog.testing import capture_logs
 
 from support.polling import eventually
 from support.ports import free_port
@@ -122,6 +123,16 @@ async def test_change_counts_while_redis_refuses(system, refusal, change):
     email = fresh_address()
     await change(system, email)
     assert (await system.worker.contact(system.user_id)).email == email
+
+
+async def test_opt_out_while_redis_hangs(system):
+    """A change that bars the contact several times waits for Redis only once, and counts."""
+    path = f"/users/{system.user_id}/preferences"
+    with system.node.hanging(), capture_logs() as lines:
+        answer = await system.writer.patch(path, params={"by": "recipient"}, json={"email": False})
+    assert answer.status_code == 200, answer.text
+    assert [line.get("call") for line in lines].count("forget") == 1
+    assert (await system.worker.contact(system.user_id)).preferences.email is False
 
 
 async def test_recipient_is_cached_for_the_worker(system):

@@ -89,7 +89,7 @@ class ContactCache:
         self._redis = redis
         self._keep, self._bar = ListScript(redis, _KEEP), ListScript(redis, _BAR)
         self._pause = CachePause(database, seconds=CONTACT_SECONDS + BARRED_SECONDS)
-        self._resting_until = 0.0
+        self._resting_until = self._no_bars_until = 0.0
 
     async def read(self, user_ids: Collection[UUID]) -> tuple[dict[UUID, Contact], bytes | None]:
         """The cached contacts, and their generation; neither if the cache cannot be used."""
@@ -117,12 +117,17 @@ class ContactCache:
 
     async def forget(self, connection: Connection, user_ids: Collection[UUID]) -> None:
         """Bar contacts that are about to change from the cache. Call this before `connection` commits."""
-        try:
-            if user_ids:
+        if not user_ids:
+            return
+        # A transaction may call this several times, and has no time to wait for Redis in each.
+        if monotonic() >= self._no_bars_until:
+            try:
                 await self._bar(self._keys(user_ids), [BARRED])
-        except UNREACHABLE as error:
-            self._rest("forget", error)
-            await self._pause.begin(connection)
+                return
+            except UNREACHABLE as error:
+                self._rest("forget", error)
+                self._no_bars_until = self._resting_until
+        await self._pause.begin(connection)
 
     def _keys(self, user_ids: Collection[UUID]) -> list[str]:
         return [tagged(self._redis, contact_key(one), CONTACT_TAG) for one in user_ids]
