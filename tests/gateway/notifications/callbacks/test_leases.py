@@ -20,7 +20,7 @@ from tidings.contracts.callbacks import CallbackAttempt
 from tidings.contracts.messages import CallbackOrder
 from tidings.contracts.queues import CALLBACKS_QUEUE, topology
 from tidings.gateway.app import open_app
-from tidings.gateway.notifications.callbacks.lease_store import AttemptOutcome, LeaseStore
+from tidings.gateway.notifications.callbacks.lease_store import AttemptOutcome, Lease, LeaseStore
 from tidings.gateway.notifications.callbacks.pace import FEWEST, SMALLEST_SAMPLE
 from tidings.gateway.notifications.callbacks.rules import policy_of
 from tidings.gateway.notifications.callbacks.sender import Posted
@@ -131,14 +131,17 @@ async def test_plans_from_a_small_table_use_the_right_indexes(open_own_gateway: 
         async with store.transaction() as connection:
             await store.settle(connection, {new_id(): [outcome]})
             await store.lease(connection)
-            await store.read_due(connection, {new_id(): 1}, [new_id()])
+            paused = Lease(new_id(), "", (), 5, is_active=True)
+            await store.read_due(
+                connection, {paused.endpoint_id: 1}, [new_id()], {paused.endpoint_id: paused}
+            )
         sent = database.forget()
         before = await database.plans(sent, generic=True)
         await own_gateway.admin.execute("analyze callback_deliveries, callback_endpoints")
         for settle, lock, *reads in (before, await database.plans(sent, generic=True)):
             assert "using callback_deliveries_pkey" in settle
             assert "using callback_endpoints_pkey" in lock
-            assert ["using callback_deliveries_due" in plan for plan in reads] == [True, True]
+            assert ["using callback_deliveries_due" in plan for plan in reads] == [True] * 3
 
 
 async def test_round_does_not_wait_for_a_free_endpoint(

@@ -196,6 +196,46 @@ async def test_paused_endpoint_is_tried_with_one_event(
             await own_gateway.admin.execute("update callback_endpoints set rest_until = now()")
 
 
+async def test_retries_of_rejected_events_do_not_pause(open_own_gateway, hooks):
+    """Events that the endpoint always rejects are retried together, and a new event still arrives."""
+    hook = hooks.new()
+    hook.answers = [web.Response(status=status) for status in (500, 200) * 6 + (500,) * 6]
+    settings = {
+        "callback_rest_seconds": 3600,
+        "callback_retry_delays": (3600, 3600),
+        "callback_concurrency": 1,
+    }
+    async with open_own_gateway(**settings) as own_gateway, own_gateway.caller() as caller:
+        endpoint = await caller.add(hook)
+        await caller.sent(12)
+        await caller.wait_for(endpoint, delivered=6, pending=6)
+        await own_gateway.admin.execute(
+            "update callback_deliveries set due_at = now() where status = 'pending'"
+        )
+        await caller.sent()
+        await caller.wait_for(endpoint, delivered=7, pending=6)
+        assert len(hook.got) == 19
+
+
+async def test_paused_endpoint_is_tried_with_a_new_event(open_own_gateway, hooks):
+    """After the pause, the newest event without an attempt goes before the events that have failed."""
+    hook = hooks.new()
+    hook.usually = 500
+    settings = {"callback_rest_seconds": 3600, "callback_retry_delays": (3600,), "callback_concurrency": 1}
+    async with open_own_gateway(**settings) as own_gateway, own_gateway.caller() as caller:
+        endpoint, admin = await caller.add(hook), own_gateway.admin
+        await caller.sent(6)
+        await eventually(
+            lambda: admin.fetchval("select rest_until > now() + '30 min' from callback_endpoints")
+        )
+        await admin.execute(
+            "update callback_deliveries set due_at = now() - interval '1 hour' where attempts = 1"
+        )
+        await admin.execute("update callback_endpoints set rest_until = now()")
+        await eventually(lambda: admin.fetchval("select failures = 6 from callback_endpoints"))
+        assert [len(one["attempts"]) for one in await caller.deliveries(endpoint)] == [1] * 6
+
+
 async def test_endpoint_is_suspended_after_days(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
     """A suspended endpoint gets nothing, its owner is told, and missed events can be recovered."""
     hook, other = hooks.new(), hooks.new()

@@ -56,7 +56,7 @@ class CallbackDispatcher:
             for key in lines.keys() - wanted:
                 lines[key].halt()
             held = [one for line in lines.values() for one in line.held]
-            due = await self._store.read_due(connection, wanted, held)
+            due = await self._store.read_due(connection, wanted, held, leases)
             idle = [
                 key
                 for key, line in lines.items()

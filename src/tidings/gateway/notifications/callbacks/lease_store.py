@@ -65,10 +65,12 @@ class AttemptOutcome(NamedTuple):
 def failures_after(failures: int, outcomes: Iterable[AttemptOutcome]) -> int:
     """An endpoint's failures in a row, after further outcomes in the order of their arrival.
 
-    Timeouts arrive together even if successes lay between their requests, so overtaken ones do not count.
+    Timeouts arrive together even if successes lay between their requests, so overtaken ones do not count. Nor
+    does a retry begin a row: the endpoint has accepted others since, so the event is the cause.
     """
     for one in outcomes:
-        failures = 0 if one.posted.taken else failures + (not one.overtaken)
+        counts = not one.overtaken and (failures > 0 or one.attempt == 1)
+        failures = 0 if one.posted.taken else failures + counts
     return failures
 
 
@@ -95,13 +97,26 @@ class LeaseStore:
         }
 
     async def read_due(
-        self, connection: Connection, wanted: Mapping[UUID, int], held: Sequence[UUID]
+        self,
+        connection: Connection,
+        wanted: Mapping[UUID, int],
+        held: Sequence[UUID],
+        leases: Mapping[UUID, Lease],
     ) -> dict[UUID, list[DueEvent]]:
-        """Up to the `wanted` number of each endpoint's due events, oldest first, except those `held`."""
-        due = defaultdict(list)
-        if any(wanted.values()):
-            for key, *event in await connection.fetch(_DUE, list(wanted), list(wanted.values()), held, now()):
-                due[key].append(DueEvent(*event))
+        """Up to the `wanted` number of each endpoint's due events, oldest first, except those `held`.
+
+        After a pause, it is the newest event without an attempt, because the oldest may be the cause.
+        """
+        due: dict[UUID, list[DueEvent]] = defaultdict(list)
+        paused = {
+            key: 1 for key in wanted if wanted[key] and leases[key].failures >= self._policy.breaker_failures
+        }
+        for statement, counts in ((_NEWEST_UNTRIED, paused), (_OLDEST, wanted)):
+            if left := {key: count for key, count in counts.items() if count and key not in due}:
+                for key, *event in await connection.fetch(
+                    statement, list(left), list(left.values()), held, now()
+                ):
+                    due[key].append(DueEvent(*event))
         return due
 
     async def release(self, connection: Connection, endpoint_ids: Sequence[UUID]) -> None:
@@ -126,7 +141,7 @@ class LeaseStore:
             some = [one for one in outcomes[key] if one.delivery_id in fresh]
             if failures and any(one.posted.taken for one in some):
                 await connection.execute(_WORKS, key)
-            await self._judge(connection, key, some)
+            await self._judge(connection, key, failures_after(failures, some), some)
 
     async def take_over(self, order: CallbackOrder) -> None:
         """End the lease that earlier releases take on a single event."""
@@ -135,14 +150,14 @@ class LeaseStore:
         )
 
     async def _judge(
-        self, connection: Connection, endpoint_id: UUID, outcomes: Sequence[AttemptOutcome]
+        self, connection: Connection, endpoint_id: UUID, failures: int, outcomes: Sequence[AttemptOutcome]
     ) -> None:
-        """Update an endpoint after attempts: it fails, is gone, or is suspended."""
+        """Update an endpoint after attempts: it has `failures` in a row, is gone, or is suspended."""
         failed = [one.posted for one in outcomes if not one.posted.taken]
         if not failed:
             return
         moment, last = now(), failed[-1].attempt
-        since = await connection.fetchval(_FAILS, endpoint_id, failures_after(0, outcomes), moment, last)
+        since = await connection.fetchval(_FAILS, endpoint_id, failures, moment, last)
         if any(one.gone for one in failed):
             await _stop(connection, endpoint_id, EndpointStatus.DISABLED, "It responded with 410 Gone")
         elif since is not None and moment - since >= self._policy.suspend_after:
@@ -195,9 +210,11 @@ _DUE = """
 select e.id, d.* from unnest($1::uuid[], $2::int[]) as e (id, wanted) cross join lateral (
     select id, event_id, attempts + 1, body from callback_deliveries
     where endpoint_id = e.id and status = 'pending' and due_at <= $4 and id not in (select unnest($3::uuid[]))
-    order by due_at limit e.wanted
+    {} limit e.wanted
 ) d
 """
+_OLDEST = _DUE.format("order by due_at")
+_NEWEST_UNTRIED = _DUE.format("and attempts = 0 order by due_at desc")
 _RELEASE = """
 update callback_endpoints
 set leased_by = null, leased_until = null, rest_until = case when failures >= $3 then $4::timestamptz end
@@ -224,7 +241,7 @@ where id = $1 and status || '' = 'pending' and attempts = $2 - 1
 _WORKS = "update callback_endpoints set failures = 0, failing_since = null where id = $1"
 _FAILS = """
 update callback_endpoints
-set failures = failures + $2, last_failure = $4,
+set failures = $2, last_failure = $4,
     failing_since = coalesce(failing_since, case when $2 > 0 then $3::timestamptz end)
 where id = $1 returning failing_since
 """
