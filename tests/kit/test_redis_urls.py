@@ -102,7 +102,7 @@ async def test_wrong_name_or_password_for_sentinel(watched, wrong):
 async def test_cluster_url_of_a_single_server(valkey_url):
     """The error is one that services survive, and says that the server is not a cluster."""
     async with open_redis(valkey_url.replace("redis:", "redis+cluster:")) as redis:
-        with pytest.raises(RedisError, match="Cluster mode is not enabled"):
+        with pytest.raises(RedisError, match="cluster support disabled"):
             await redis.get("any")
 
 

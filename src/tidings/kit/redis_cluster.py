@@ -180,6 +180,10 @@ class Cluster(Redis):
             await manager.initialize()
         except exceptions.RedisClusterException as error:  # which is not a `RedisError`
             reason = error.__cause__ or error
+            if isinstance(
+                reason.__context__, exceptions.ResponseError
+            ):  # the library hides the server's words
+                reason = reason.__context__
             raise exceptions.ConnectionError(f"Cannot read the slots of the cluster: {reason}") from error
         except IndexError as error:  # the library looks for the first primary
             raise exceptions.ConnectionError("No node of the cluster has any slots. Assign them") from error
