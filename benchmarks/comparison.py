@@ -6,7 +6,7 @@ that a good engineer would write, which promises nothing. The two are in `peers`
 warmed up, measured, and stopped before the next. A round takes some two minutes.
 
 Each request names a different stored user by the caller's own id, address and name, as an application does.
-Each system stores new and changed users.
+Each system would store a new or changed user, but the run has none.
 
 Every system has the same 32 connections of the same client, and a PostgreSQL that waits for the disk at each
 commit. How many processes each has is its own affair: as many as make it fastest on two cores.
