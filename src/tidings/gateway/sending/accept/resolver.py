@@ -1,7 +1,4 @@
-"""Resolves a request to notify: checks it, finds its recipients, and builds its notifications.
-
-A stored message gets the same checks before it is sent again.
-"""
+"""Resolves a request to notify: checks it, finds its recipients, and builds its notifications."""
 
 import asyncio
 from collections.abc import Container, Mapping, Sequence
@@ -18,7 +15,7 @@ from tidings.contracts.contents import INLINE_ID, INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import FoundRecipient
-from tidings.contracts.secrets import CONTENT, VARIABLES, deleted_paths, json_path
+from tidings.contracts.secrets import CONTENT, VARIABLES
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim
@@ -26,12 +23,12 @@ from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecip
 from tidings.gateway.sending.accept.email_options import Enclosed, enclosed, only_sender, parts_for
 from tidings.gateway.sending.accept.fan_out import FanOut
 from tidings.gateway.sending.accept.ids import new_ids
-from tidings.gateway.sending.accept.inline_content import UNUSED_VARIABLES, check_content, content_for
+from tidings.gateway.sending.accept.inline_content import check_content, content_for
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
-from tidings.gateway.sending.accept.timing import check_expiry, timing_of
+from tidings.gateway.sending.accept.timing import timing_of
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
     UNKNOWN_ACTOR,
@@ -41,7 +38,7 @@ from tidings.gateway.sending.accept.warnings import (
 from tidings.gateway.sending.digests.holding import DigestHolds, Holding, has_only_sender
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
-from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, invalid_fields
+from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.fair_queuing import FairSemaphore
 from tidings.kit.ids import new_id, now
 from tidings.kit.telemetry import trace_headers
@@ -470,53 +467,3 @@ def _claim(request: NewNotification, origin: _Origin, first: DeliveryMessage) ->
         first.address,
         None if request.is_event else origin.batch_keys,
     )
-
-
-async def resolve_again(
-    resolver: RequestResolver,
-    message: DeliveryMessage,
-    *,
-    version: int | None,
-    key_senders: Sequence[str],
-    fresh: bool = False,
-) -> DeliveryMessage:
-    """A stored message, checked like a new request, with the `version` of its template that is sent.
-
-    Without a `version`, that is the newest. `key_senders` are those of the caller.
-
-    Raises:
-        Forbidden: the caller cannot use the sender.
-        Unprocessable: the message could not be delivered, has expired, or lacks a deleted secret value.
-        Unavailable: `fresh` is set, and the template service is not responding.
-    """
-    _refuse_deleted(message)
-    check_expiry(message.expires_at)
-    await resolver.recipients.check(message.user_id)
-    channels = {message.channel: "$.channel"}
-    if message.content is not None:
-        if message.variables:
-            raise invalid_fields([UNUSED_VARIABLES])
-        message = await resolver.senders.check_again(message, message.content.category, key_senders)
-        return msgspec.structs.replace(message, template_version=INLINE_VERSION)
-    # The worker adds the `actors` of a digest, whose category is that of its events.
-    variables = {"actors": [], **message.variables} if message.is_digest else message.variables
-    goes_singly = message.is_digest and bool(message.of_events)  # if the template lacks its channel
-    template = await resolver.templates.check(
-        message.template_id, variables, channels, version=version, fresh=fresh, may_lack=goes_singly
-    )
-    category = variables.get("category", template.category) if message.is_digest else template.category
-    secrets = message.secrets
-    if template.secrets is not None:
-        secrets = [[VARIABLES, *path] for path in template.secrets]
-    message = await resolver.senders.check_again(message, category, key_senders)
-    return msgspec.structs.replace(message, template_version=template.version, secrets=secrets)
-
-
-def _refuse_deleted(message: DeliveryMessage) -> None:
-    gone = list(dict.fromkeys(map(json_path, deleted_paths(message))))
-    if gone:
-        raise Unprocessable(
-            f"Secret values are deleted after sending. Give them again: {', '.join(gone)}",
-            code="deleted_secret",
-            errors=[FieldFault(field=one, message="This secret value was deleted") for one in gone],
-        )

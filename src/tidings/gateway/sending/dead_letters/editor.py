@@ -20,7 +20,8 @@ from tidings.contracts.secrets import (
 )
 from tidings.gateway.sending.accept.fingerprints import storable
 from tidings.gateway.sending.accept.inline_content import edited_content
-from tidings.gateway.sending.accept.resolver import RequestResolver, resolve_again
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.stored_messages import resolve_again
 from tidings.gateway.sending.broadcasts.corrections.repeating import Edited
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
 from tidings.kit.auth import Principal

@@ -16,7 +16,8 @@ from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.accept.recipients import RecipientFinder
-from tidings.gateway.sending.accept.resolver import RequestResolver, resolve_again
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.stored_messages import resolve_again
 from tidings.gateway.sending.broadcasts.corrections.repeating import (
     BroadcastClaim,
     Edited,

@@ -12,7 +12,8 @@ from tidings.contracts.secrets import HIDDEN, hidden_variables
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRequest
 from tidings.gateway.sending.accept.fingerprints import storable
-from tidings.gateway.sending.accept.resolver import RequestResolver, resolve_again
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.stored_messages import resolve_again
 from tidings.gateway.sending.accept.timing import LONGEST_AHEAD, too_far_ahead
 from tidings.gateway.sending.accept.warnings import in_notification
 from tidings.gateway.sending.schedules.due import first_after

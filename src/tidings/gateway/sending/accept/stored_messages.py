@@ -1,0 +1,63 @@
+"""Checks a stored message before it is sent again."""
+
+from collections.abc import Sequence
+
+import msgspec
+
+from tidings.contracts.contents import INLINE_VERSION
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.secrets import VARIABLES, deleted_paths, json_path
+from tidings.gateway.sending.accept.inline_content import UNUSED_VARIABLES
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.timing import check_expiry
+from tidings.kit.errors import FieldFault, Unprocessable, invalid_fields
+
+
+async def resolve_again(
+    resolver: RequestResolver,
+    message: DeliveryMessage,
+    *,
+    version: int | None,
+    key_senders: Sequence[str],
+    fresh: bool = False,
+) -> DeliveryMessage:
+    """A stored message, checked like a new request, with the `version` of its template that is sent.
+
+    Without a `version`, that is the newest. `key_senders` are those of the caller.
+
+    Raises:
+        Forbidden: the caller cannot use the sender.
+        Unprocessable: the message could not be delivered, has expired, or lacks a deleted secret value.
+        Unavailable: `fresh` is set, and the template service is not responding.
+    """
+    _refuse_deleted(message)
+    check_expiry(message.expires_at)
+    await resolver.recipients.check(message.user_id)
+    channels = {message.channel: "$.channel"}
+    if message.content is not None:
+        if message.variables:
+            raise invalid_fields([UNUSED_VARIABLES])
+        message = await resolver.senders.check_again(message, message.content.category, key_senders)
+        return msgspec.structs.replace(message, template_version=INLINE_VERSION)
+    # The worker adds the `actors` of a digest, whose category is that of its events.
+    variables = {"actors": [], **message.variables} if message.is_digest else message.variables
+    goes_singly = message.is_digest and bool(message.of_events)  # if the template lacks its channel
+    template = await resolver.templates.check(
+        message.template_id, variables, channels, version=version, fresh=fresh, may_lack=goes_singly
+    )
+    category = variables.get("category", template.category) if message.is_digest else template.category
+    secrets = message.secrets
+    if template.secrets is not None:
+        secrets = [[VARIABLES, *path] for path in template.secrets]
+    message = await resolver.senders.check_again(message, category, key_senders)
+    return msgspec.structs.replace(message, template_version=template.version, secrets=secrets)
+
+
+def _refuse_deleted(message: DeliveryMessage) -> None:
+    gone = list(dict.fromkeys(map(json_path, deleted_paths(message))))
+    if gone:
+        raise Unprocessable(
+            f"Secret values are deleted after sending. Give them again: {', '.join(gone)}",
+            code="deleted_secret",
+            errors=[FieldFault(field=one, message="This secret value was deleted") for one in gone],
+        )
