@@ -1,4 +1,4 @@
-"""What a steady stream of requests needs: `.venv/bin/python benchmarks/sizing.py`.
+"""The needs of a steady stream of requests: `.venv/bin/python benchmarks/sizing.py`.
 
 Requests arrive evenly, as an application makes them, at the peaks of 1 and 10 million notifications a day.
 At low rates they share few round trips, so each costs more CPU than in comparison.py. Each rate is measured
