@@ -18,6 +18,7 @@ from tidings.gateway.sending.digests.store import NEXT_DIGEST
 from tidings.gateway.sending.removals.store import NEXT_REMOVAL
 from tidings.gateway.sending.schedules.worker_store import NEXT_SCHEDULE
 from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE
+from tidings.gateway.upkeep.retention.worker import WEEKS_AHEAD
 from tidings.inbox.engagement.store import NEXT_REPORT
 
 SHORTEST_STEP = timedelta(seconds=0.1)
@@ -30,6 +31,12 @@ LONGEST_PAUSE = timedelta(seconds=75)
 """The longest wait for a provider that is down. A wait that is stored after a jump counts from then."""
 LONGEST_SETTLING = timedelta(minutes=30)
 
+_MISSING_PARTITION = f"""
+select now() where to_regclass('notifications_' || to_char(
+    date_trunc('week', now() at time zone 'UTC' - interval '1 hour') + interval '{WEEKS_AHEAD} weeks', 'YYYYMMDD'
+)) is null
+"""
+"""While other jobs use its tables, retention waits for a timer, and so looks idle."""
 _WORK = {
     **{f"dispatch ({priority})": next_dispatch(priority) for priority in Priority},
     "digests": NEXT_DIGEST,
@@ -38,6 +45,7 @@ _WORK = {
     "listing of broadcasts": NEXT_LISTING,
     "retries of broadcasts": NEXT_RETRY,
     "reports of the inbox": NEXT_REPORT,
+    "partitions": _MISSING_PARTITION,
 }
 """The time of each job's next work."""
 _LOOKS = {
