@@ -42,6 +42,8 @@ class Hook:
     got: list[tuple[bytes, dict[str, str]]] = field(default_factory=list)
     answers: list[web.Response] = field(default_factory=list)
     usually: int = 200
+    rejects: dict[str, int] = field(default_factory=dict)
+    """The status for all events of a notification, by its id."""
     opened: asyncio.Event = field(default_factory=asyncio.Event)
 
     @property
@@ -88,10 +90,11 @@ class Hooks:
 
     async def answer(self, request: web.Request) -> web.Response:
         hook = self.by_path[request.path]
-        hook.got.append(
-            (await request.read(), {name.lower(): text for name, text in request.headers.items()})
-        )
+        body = await request.read()
+        hook.got.append((body, {name.lower(): text for name, text in request.headers.items()}))
         await hook.opened.wait()
+        if hook.rejects and (status := hook.rejects.get(msgspec.json.decode(body)["data"]["id"])):
+            return web.Response(status=status)
         return hook.answers.pop(0) if hook.answers else web.Response(status=hook.usually, text="answered")
 
 

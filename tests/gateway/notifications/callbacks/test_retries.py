@@ -104,7 +104,7 @@ async def test_slow_endpoint_delays_no_others(caller: Caller, hooks: Hooks) -> N
 async def test_failing_endpoint_is_paused(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
     """Nothing is sent for a while, waiting events lose no attempt, and the last response is still shown."""
     dead, works = hooks.new(), hooks.new()
-    dead.usually = 500
+    dead.usually = 503
     async with (
         open_own_gateway(callback_rest_seconds=3600, callback_retry_delays=(3600,)) as own_gateway,
         own_gateway.caller() as caller,
@@ -123,7 +123,7 @@ async def test_failing_endpoint_is_paused(open_own_gateway: OpenOwnGateway, hook
         assert [bool(one["attempts"]) for one in await caller.deliveries(endpoint)] == [True] * 5 + [
             False
         ] * 21
-        assert (await caller.read(endpoint))["last_attempt"]["status_code"] == 500
+        assert (await caller.read(endpoint))["last_attempt"]["status_code"] == 503
         await caller.ask(endpoint, "resume")
         await dead.wait_for(26)
 
@@ -138,7 +138,7 @@ async def test_failures_between_successes_do_not_pause(
 ) -> None:
     """An endpoint that fails every third request gets all events without a pause."""
     hook = hooks.new()
-    hook.answers = [web.Response(status=status) for status in (500, 200, 200) * 16]
+    hook.answers = [web.Response(status=status) for status in (503, 200, 200) * 16]
     async with (
         open_own_gateway(callback_rest_seconds=3600, callback_retry_delays=(3600,)) as own_gateway,
         own_gateway.caller() as caller,
@@ -176,7 +176,7 @@ async def test_paused_endpoint_is_tried_with_one_event(
 ) -> None:
     """After the pause, one event is sent. If it fails, the next pause begins."""
     hook = hooks.new()
-    hook.usually = 500
+    hook.usually = 503
     async with (
         open_own_gateway(
             callback_rest_seconds=3600, callback_retry_delays=(3600,), callback_concurrency=1
@@ -199,7 +199,7 @@ async def test_paused_endpoint_is_tried_with_one_event(
 async def test_retries_of_rejected_events_do_not_pause(open_own_gateway, hooks):
     """Events that the endpoint always rejects are retried together, and a new event still arrives."""
     hook = hooks.new()
-    hook.answers = [web.Response(status=status) for status in (500, 200) * 6 + (500,) * 6]
+    hook.answers = [web.Response(status=status) for status in (502, 200) * 6 + (502,) * 6]
     settings = {
         "callback_rest_seconds": 3600,
         "callback_retry_delays": (3600, 3600),
@@ -220,7 +220,7 @@ async def test_retries_of_rejected_events_do_not_pause(open_own_gateway, hooks):
 async def test_paused_endpoint_is_tried_with_a_new_event(open_own_gateway, hooks):
     """After the pause, the newest event without an attempt goes before the events that have failed."""
     hook = hooks.new()
-    hook.usually = 500
+    hook.usually = 503
     settings = {"callback_rest_seconds": 3600, "callback_retry_delays": (3600,), "callback_concurrency": 1}
     async with open_own_gateway(**settings) as own_gateway, own_gateway.caller() as caller:
         endpoint, admin = await caller.add(hook), own_gateway.admin

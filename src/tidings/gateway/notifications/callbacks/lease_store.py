@@ -11,7 +11,7 @@ from tidings.contracts.callbacks import DeliveryStatus, EndpointNews, EndpointSt
 from tidings.contracts.messages import CallbackOrder
 from tidings.gateway.notifications.callbacks.recorder import tell_others
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
-from tidings.gateway.notifications.callbacks.sender import Posted
+from tidings.gateway.notifications.callbacks.sender import REJECTIONS, Posted
 from tidings.gateway.notifications.callbacks.store import secrets_of
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
@@ -66,10 +66,12 @@ def failures_after(failures: int, outcomes: Iterable[AttemptOutcome]) -> int:
     """An endpoint's failures in a row, after further outcomes in the order of their arrival.
 
     Timeouts arrive together even if successes lay between their requests, so overtaken ones do not count. Nor
-    does a retry begin a row: the endpoint has accepted others since, so the event is the cause.
+    does a retry begin a row: the endpoint has accepted others since, so the event is the cause. A rejected
+    retry never counts, or a few events could make the pauses of a healthy endpoint long.
     """
     for one in outcomes:
-        counts = not one.overtaken and (failures > 0 or one.attempt == 1)
+        rejected = one.posted.attempt.status_code in REJECTIONS
+        counts = not one.overtaken and (one.attempt == 1 or (failures > 0 and not rejected))
         failures = 0 if one.posted.taken else failures + counts
     return failures
 
@@ -122,8 +124,10 @@ class LeaseStore:
     async def release(self, connection: Connection, endpoint_ids: Sequence[UUID]) -> None:
         """End the leases of endpoints without open requests, and pause those that keep failing."""
         if endpoint_ids:
-            failures, until = self._policy.breaker_failures, now() + self._policy.rest
-            await connection.execute(_RELEASE, endpoint_ids, self._gateway, failures, until)
+            failures, seconds = self._policy.breaker_failures, self._policy.rest.total_seconds()
+            await connection.execute(
+                _RELEASE, endpoint_ids, self._gateway, failures, now(), seconds, REJECTIONS
+            )
 
     async def settle(self, connection: Connection, outcomes: Mapping[UUID, Sequence[AttemptOutcome]]) -> None:
         """Store results, and lock and update the endpoints, also those without any. Repeating is harmless."""
@@ -215,9 +219,16 @@ select e.id, d.* from unnest($1::uuid[], $2::int[]) as e (id, wanted) cross join
 """
 _OLDEST = _DUE.format("order by due_at")
 _NEWEST_UNTRIED = _DUE.format("and attempts = 0 order by due_at desc")
+# Only further events can tell a run of rejected events from an endpoint that rejects all. So the pause after
+# a rejection grows with the row: 0.01 s after 10 failures, 1 s after 100. `least` ignores a null.
 _RELEASE = """
 update callback_endpoints
-set leased_by = null, leased_until = null, rest_until = case when failures >= $3 then $4::timestamptz end
+set leased_by = null, leased_until = null, rest_until = case when failures >= $3 then
+    $4::timestamptz + interval '1 s' * least(
+        $5::float8,
+        case when (last_failure->>'status_code')::int = any($6::int[]) then (failures / 100.0) ^ 2 end
+    )
+end
 where id = any($1::uuid[]) and leased_by = $2
 """
 # If `resend` or `recover` made the event due during an attempt that failed, the event stays due.

@@ -18,6 +18,8 @@ from tidings.kit.standard_webhooks import signed_headers
 
 ANSWER_BYTES = 64 * 1024
 KEPT_CHARS = 500
+REJECTIONS = frozenset(range(400, 501)) - {HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS}
+"""Statuses that a healthy endpoint may return for certain events. Other failures are signs of an outage."""
 _HEADERS = {"Content-Type": "application/json", "User-Agent": f"Tidings/{tidings.__version__}"}
 
 log = structlog.get_logger(__name__)
