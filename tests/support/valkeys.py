@@ -1,9 +1,10 @@
 """Valkey with Sentinel, and as a cluster. A replica only takes over when a test says so."""
 
 import asyncio
+import signal
 import tempfile
-from collections.abc import AsyncIterator, Callable
-from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -69,6 +70,17 @@ class Valkeys:
         self.processes[node].kill()
         await self.processes[node].wait()
         (self.nodes if node in self.nodes else self.sentinels).remove(node)
+
+    @contextmanager
+    def hanging(self) -> Iterator[None]:
+        """Stop all servers with data for as long as the block runs."""
+        for node in self.nodes:
+            self.processes[node].send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            for node in self.nodes:
+                self.processes[node].send_signal(signal.SIGCONT)
 
     async def promote(self, replica: Redis) -> None:
         """Make a replica the primary, and wait until the others know it."""

@@ -12,7 +12,7 @@ from structlog.testing import capture_logs
 
 from support.polling import eventually
 from support.ports import free_port
-from support.servers import PATIENCE, ValkeyNode, client_of, open_schema
+from support.servers import ASKED_AGAIN, PATIENCE, ValkeyNode, client_of, open_schema
 from support.serving import serving
 from support.valkeys import running_valkeys
 from support.world import fresh_address
@@ -237,3 +237,15 @@ async def test_cache_is_used_again_after_a_pause(system):
     await system.redis.delete(contact_key(system.user_id))  # as after a minute
     await system.database.execute(END_PAUSE)
     await eventually(lambda: reads_from_redis(system))
+
+
+async def test_opt_out_while_a_cluster_hangs(users_settings, service_token, cluster):
+    """A change waits as long as for one call, which fits into its transaction. Asking each node would not."""
+    url = cluster.url.replace(f"socket_timeout={ASKED_AGAIN}", "socket_timeout=1")
+    settings = msgspec.structs.replace(users_settings, database_seconds=len(cluster.nodes))
+    async with processes(settings, service_token, url, url) as system:
+        path = f"/users/{system.user_id}/preferences"
+        with cluster.hanging():
+            answer = await system.writer.patch(path, params={"by": "recipient"}, json={"email": False})
+        assert answer.status_code == 200, answer.text
+        assert (await system.worker.contact(system.user_id)).preferences.email is False

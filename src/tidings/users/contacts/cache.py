@@ -24,6 +24,7 @@ from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.redis_servers import UNREACHABLE
 from tidings.kit.redis_slots import ListScript, tagged
+from tidings.kit.timeouts import steady_timeout
 from tidings.users.contacts.pause import CachePause
 from tidings.users.contacts.store import ContactStore
 
@@ -86,7 +87,7 @@ class ContactCache:
     """
 
     def __init__(self, redis: Redis, database: Database) -> None:
-        self._redis = redis
+        self._redis, self._call_seconds = redis, redis.connection_pool.connection_kwargs["socket_timeout"]
         self._keep, self._bar = ListScript(redis, _KEEP), ListScript(redis, _BAR)
         self._pause = CachePause(database, seconds=CONTACT_SECONDS + BARRED_SECONDS)
         self._resting_until = self._no_bars_until = 0.0
@@ -122,7 +123,9 @@ class ContactCache:
         # A transaction may call this several times, and has no time to wait for Redis in each.
         if monotonic() >= self._no_bars_until:
             try:
-                await self._bar(self._keys(user_ids), [BARRED])
+                # Only one call may time out. Queuing for a node or finding its successor takes too long.
+                async with steady_timeout(1.2 * self._call_seconds):
+                    await self._bar(self._keys(user_ids), [BARRED])
                 return
             except UNREACHABLE as error:
                 self._rest("forget", error)
