@@ -10,12 +10,13 @@ class Trace:
     Decisions contain no addresses and no values. Only the subject can contain personal data, and is redacted.
     """
 
-    __slots__ = ("decisions", "labels", "recipient")
+    __slots__ = ("decisions", "labels", "read_at", "recipient")
 
     def __init__(self) -> None:
         self.decisions: list[Decision] = []
         self.recipient: RecordedRecipient | None = None
         self.labels: ResultLabels | None = None
+        self.read_at = 0.0  # the monotonic time before the recipient was looked up, if it is known
 
     def note(self, step: Step, verdict: Verdict, detail: str | None = None) -> None:
         """Add a decision."""

@@ -1,6 +1,8 @@
 """Claims a send in the delivery ledger before the body is sent, and records the outcome."""
 
+from collections.abc import Awaitable, Callable
 from math import inf
+from time import monotonic
 from typing import Any
 
 import structlog
@@ -35,6 +37,8 @@ from tidings.kit.ids import now
 
 LEDGER_DOWN_SECONDS = 2.0
 BUSY_SECONDS = 2.0
+FRESH_SECONDS = 0.5
+"""How long the checks of a message stay valid. A send that is claimed later is checked again."""
 RECEIPT_SECONDS = 900.0
 """How long a provider's receipt may take to tell the outcome of an email if it is unknown."""
 FAIL_OVER_SECONDS = 5.0
@@ -51,7 +55,7 @@ class SendClaim:
     """The claim of one address or device during one attempt.
 
     `first`: no earlier delivery can have sent the message, so it may be sent without Redis. `before` is an
-    earlier send with an unknown outcome, from the history of the message.
+    earlier send with an unknown outcome, from the history of the message. `check` repeats its checks.
     """
 
     def __init__(
@@ -64,7 +68,10 @@ class SendClaim:
         first: bool,
         before: UnconfirmedSend | None,
         when_ambiguous: WhenAmbiguous,
+        check: Callable[[], Awaitable[Outcome | None]],
+        checked_at: float,
     ) -> None:
+        self._check, self._checked_at, self._is_tried = check, checked_at, False
         self._ledger = ledger
         self._id, self._key, self._outbound = outbound.message.notification_id, key, outbound
         self.place = place_of(self._id, key)
@@ -157,10 +164,21 @@ class SendClaim:
         self._provider, self._claimed = provider.name, True
         return stopped
 
+    def is_outdated(self) -> bool:
+        """Whether the checks of the message are too old, or a claim has waited for Redis since."""
+        return self._checked_at < max(monotonic() - FRESH_SECONDS, self._ledger.waited_at)
+
+    async def recheck(self) -> Outcome | None:
+        """The outcome if the message must not be sent after its wait. The claim then needs a `release`."""
+        if (stopped := await self._check()) and self._is_tried and self._doubt:
+            # This attempt may have arrived, so it counts, and the next one reads the history.
+            return Retry(Reason.OUTCOME_UNKNOWN, NO_ANSWER.format(provider=self._doubt.provider))
+        return stopped
+
     def note(self, refused: Refused) -> None:
         """Take note of a provider's error, after which the message may have arrived."""
         if refused.may_have_arrived or (refused.owner is ErrorOwner.AMBIGUOUS and not refused.of_batch):
-            self._doubt = self._unconfirmed(refused.provider)
+            self._doubt, self._is_tried = self._unconfirmed(refused.provider), True
 
     def record_of(self, answer: ProviderAccepted) -> ProviderAccepted:
         """The record that ends the claim, with additional details for the timeline."""

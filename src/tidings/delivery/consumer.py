@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import chain
+from time import monotonic
 from typing import Any, Final
 
 import structlog
@@ -158,7 +159,7 @@ class DeliveryConsumer:
     ) -> None:
         """Look up the contacts and start the attempts. Each job calls `leave` when it needs no place."""
         for job in jobs:
-            job.leave = leave
+            job.leave, job.trace.read_at = leave, monotonic()
         try:
             contacts = await self.directory.contacts([job.message for job in jobs])
         except Exception as error:  # noqa: BLE001 - see `_after_bug`

@@ -37,7 +37,7 @@ def judged(
     if muted and len(muted) == len(events) and (lists_all or not can_be_replaced):
         trace.note(Step.MUTING, Verdict.STOPPED)
         return Suppressed(Reason.TOPIC_MUTED, "The user has muted the topics of its events")
-    if _has_moved(message, contact):
+    if has_moved(message, contact):
         trace.note(Step.ADDRESS, Verdict.STOPPED, "the user has a new address")
         return replaced("The user has a new address, and only some of its events named the old one")
     if muted and can_be_replaced:
@@ -58,7 +58,7 @@ def shorter(added: Mapping[str, Any]) -> Mapping[str, Any]:
     return {**added, "events": events, "actors": [one for one in added["actors"] if one in named]}
 
 
-def _has_moved(message: DeliveryMessage, contact: Contact) -> bool:
+def has_moved(message: DeliveryMessage, contact: Contact) -> bool:
     """Whether the events that named no address would go to one that the user has given up."""
     kind = CHANNELS[message.channel].single_kind
     if not (kind and message.address and message.of_events and message.of_events.some_name_no_address):

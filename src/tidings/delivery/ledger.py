@@ -133,6 +133,8 @@ class Ledger:
         self._is_behind = False
         self._is_silent = False
         self._away_since: float | None = None
+        self.waited_at = -inf
+        """When a claim last waited for Redis. Checks before that time may have had to do without it."""
 
     async def history(
         self, notification_id: UUID
@@ -257,7 +259,7 @@ class Ledger:
                     log.warning("ledger_unavailable", step=step.verb, notification_id=about, error=str(error))
                 if not claims or not self._may_be_back_soon:
                     raise
-                changes = ()
+                changes, self.waited_at = (), monotonic()
                 await asyncio.sleep(LOOK_SECONDS)
             else:
                 return answers[len(changes) :]

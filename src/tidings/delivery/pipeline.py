@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Generic
 from uuid import UUID
 
@@ -167,12 +168,14 @@ class Pipeline(Generic[Content, Target]):
                 first=first,
                 before=before,
                 when_ambiguous=prepared.when_ambiguous,
+                check=partial(self.preparation.recheck, prepared, outbound.message),
+                checked_at=read_at,
             )
             doubt = before.provider if before and not before.in_batch else None
             sending = self._send(outbound, claim, trace, doubt)
             return self._with_own_wait(sending, waits, key, outbound) if waits else sending
 
-        sent, left = _sent_in(history) if history else {}, prepared.outbound_messages
+        sent, left, read_at = _sent_in(history) if history else {}, prepared.outbound_messages, trace.read_at
         skipped: Mapping[str, Outcome] = sent
         if waits and not first:
             skipped = {**{key: one for key, one in (await waits.load()).items() if key in left}, **sent}

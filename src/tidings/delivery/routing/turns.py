@@ -189,10 +189,18 @@ class Turns:
                 )
         for claim in in_vain:
             await claim.release()
+        if late := [(one, one.claim) for one in own.following if one.claim and one.claim.is_outdated()]:
+            await asyncio.gather(*(_recheck(send, claim) for send, claim in late))
         at = monotonic()
         for send in own.following:
             if not send.result.done():
                 send.is_claimed, send.claimed_at = True, at
+
+
+async def _recheck(send: OpenSend, claim: SendClaim) -> None:
+    """End a send that has waited, if a change or a limit stops it now. A repeated request continues."""
+    if not (send.is_claimed or send.result.done()) and (stopped := await claim.recheck()):
+        send.end(stopped)
 
 
 def _wanted_claims(
