@@ -33,7 +33,8 @@ LONGEST_SETTLING = timedelta(minutes=30)
 
 _MISSING_PARTITION = f"""
 select now() where to_regclass('notifications_' || to_char(
-    date_trunc('week', now() at time zone 'UTC' - interval '1 hour') + interval '{WEEKS_AHEAD} weeks', 'YYYYMMDD'
+    date_trunc('week', now() at time zone 'UTC' - interval '1 hour') + interval '{WEEKS_AHEAD} weeks',
+    'YYYYMMDD'
 )) is null
 """
 """While other jobs use its tables, retention waits for a timer, and so looks idle."""
