@@ -1089,10 +1089,10 @@ begin
     return query
     select k.owner, k.key, k.fingerprint, k.notification_id, k.accepted_at, k.request_id, k.expires_at,
         k.deduplicated,
-        exists (select from notifications n where n.id = k.notification_id and n.send_at is not null),
-        k.deduplicated and exists (
-            select from dedupe_warnings w where (w.owner, w.key, w.expires_at) = (k.owner, k.key, k.expires_at)
-        ),
+        (select n.send_at from notifications n where n.id = k.notification_id limit 1) is not null,
+        k.deduplicated and (
+            select true from dedupe_warnings w where (w.owner, w.key, w.expires_at) = (k.owner, k.key, k.expires_at)
+        ) is not null,
         (select r.response from stored_responses r where (r.owner, r.key, r.expires_at) = (k.owner, k.key, k.expires_at))
     from unnest(owners, keys) as wanted (owner, key), lateral (
         select * from idempotency_keys i where (i.owner, i.key) = (wanted.owner, wanted.key) limit 1
