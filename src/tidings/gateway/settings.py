@@ -211,7 +211,12 @@ class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
     ] = 128
     callback_rest_seconds: Annotated[
         float,
-        about("how long a callback endpoint is paused after five failures in a row", "60", gt=0, le=3600),
+        about(
+            "how long a callback endpoint is paused at most, after five failures in a row",
+            "60",
+            gt=0,
+            le=3600,
+        ),
     ] = 60.0
     callback_suspend_hours: Annotated[
         float,
