@@ -13,11 +13,13 @@ FIRST_SECONDS: Final = 0.1
 LAST_SECONDS: Final = 1.0
 """Look-ups are planned again after they have run for so long. The time doubles from the first to the last."""
 
-_SETTINGS: Final = {
-    **dict.fromkeys(("enable_seqscan", "enable_bitmapscan", "enable_hashjoin", "enable_mergejoin"), "off"),
-    "plan_cache_mode": "force_generic_plan",  # planning costs more than running
-}
-_BY_KEY: Final = "; ".join(f"set {name} = {value}" for name, value in _SETTINGS.items())
+_WHOLE_TABLES: Final = ("enable_seqscan", "enable_bitmapscan", "enable_hashjoin", "enable_mergejoin")
+BY_KEY: Final = "; ".join(f"set local {name} = off" for name in (*_WHOLE_TABLES, "jit"))
+"""Makes PostgreSQL find each row by its key, even if a table seems small. Ends with the transaction."""
+
+# Planning costs more than running.
+_SETTINGS: Final = {**dict.fromkeys(_WHOLE_TABLES, "off"), "plan_cache_mode": "force_generic_plan"}
+_KEYS_ONLY: Final = "; ".join(f"set {name} = {value}" for name, value in _SETTINGS.items())
 _ANY_PLAN: Final = "; ".join(f"reset {name}" for name in _SETTINGS)
 
 
@@ -32,7 +34,7 @@ class SessionPlans:
         """Allow only plans that find rows by their keys, or all plans. Only a change costs a round trip."""
         if by_key is not self._by_key:
             self._by_key = None  # unknown if the statement is interrupted
-            await execute(_BY_KEY if by_key else _ANY_PLAN)
+            await execute(_KEYS_ONLY if by_key else _ANY_PLAN)
             self._by_key = by_key
         if by_key and self._seconds_left < 0:
             self._seconds_left = self._seconds = min(2 * self._seconds, LAST_SECONDS)

@@ -2,16 +2,9 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Final
 
 from tidings.kit.database import Connection, Database
-
-BY_KEY: Final = """
-    select set_config(setting, 'off', true) from unnest(
-        array['enable_seqscan', 'enable_bitmapscan', 'enable_hashjoin', 'enable_mergejoin', 'jit']
-    ) as setting
-"""
-"""PostgreSQL may read whole tables if it does not know yet how large they are. Ends with the transaction."""
+from tidings.kit.session_plans import BY_KEY
 
 
 @asynccontextmanager

@@ -9,11 +9,11 @@ from tidings.contracts.audiences import MAX_RECEIVERS, ReceiverChanges
 from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Database
 from tidings.kit.http.routes import Routes
+from tidings.kit.session_plans import BY_KEY
 from tidings.users.audiences.filters.nodes import conditions_in
 from tidings.users.audiences.members import change_list
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.people.erasures import hold_erasures
-from tidings.users.plans import BY_KEY
 
 TIMEOUT = 10.0
 

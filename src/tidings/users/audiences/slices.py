@@ -29,6 +29,7 @@ from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Database
 from tidings.kit.http.routes import Routes
 from tidings.kit.phone_numbers import country_of
+from tidings.kit.session_plans import BY_KEY
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.audiences.walk import FIRST, Span, steps
@@ -36,7 +37,6 @@ from tidings.users.categories.api import CATEGORY
 from tidings.users.categories.store import CategoryStore
 from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.store import DETAILS, ContactStore, lacks
-from tidings.users.plans import BY_KEY
 from tidings.users.senders.api import SENDER
 from tidings.users.senders.store import SenderStore
 

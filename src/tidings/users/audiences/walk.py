@@ -10,8 +10,8 @@ from typing import Any, Final
 from uuid import UUID
 
 from tidings.kit.database import Database
+from tidings.kit.session_plans import BY_KEY
 from tidings.users.audiences.filters.sql import Parameters, Selection
-from tidings.users.plans import BY_KEY
 
 FIRST: Final = UUID(int=0)
 LAST: Final = UUID(int=2**128 - 1)

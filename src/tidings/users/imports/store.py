@@ -19,6 +19,7 @@ from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, NotFound, Unavailable, invalid_field
 from tidings.kit.ids import new_id
 from tidings.kit.session_limits import lock_wait
+from tidings.kit.session_plans import BY_KEY
 from tidings.users.addresses import (
     FIELD_COLUMNS,
     NAMING_TYPES,
@@ -38,7 +39,6 @@ from tidings.users.people.identities import LOCK, attach_ids, find_ids
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, outgrows_limit
 from tidings.users.people.store import Forget
-from tidings.users.plans import BY_KEY
 from tidings.users.recipients.rules import key_of, updated
 from tidings.users.suppressions.store import SuppressionStore
 

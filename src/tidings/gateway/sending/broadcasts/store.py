@@ -25,15 +25,6 @@ from tidings.gateway.sending.broadcasts.warm_up import with_warm_up
 from tidings.kit.database import Connection
 from tidings.kit.stores import SqlStore
 
-BY_KEY: Final = """
-set local enable_seqscan = off; set local enable_bitmapscan = off;
-set local enable_hashjoin = off; set local enable_mergejoin = off
-"""
-"""Makes PostgreSQL find each row by its key.
-
-Otherwise it would keep its plan for a small table, and later read the whole table for each row.
-"""
-
 
 @dataclass(frozen=True, slots=True)
 class PlannedBroadcast:
