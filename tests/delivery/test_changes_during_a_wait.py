@@ -23,11 +23,11 @@ ONE_A_DAY = preferences(frequency_caps=[{"most": 1, "per": "day"}])
 
 
 @asynccontextmanager
-async def waiting(handler, messages, capped):
-    """Deliver a list without Redis. In the block, its users have been read. `capped` have frequency caps."""
+async def waiting(handler, messages):
+    """Deliver a list without Redis. The block starts after each message's last check, its frequency cap."""
     with capture_logs() as lines:
-        task = asyncio.create_task(handler.deliver_list([delivery_of(one) for one in (*messages, *capped)]))
-        await eventually(lambda: sum(one["event"] == "frequency_unchecked" for one in lines) >= len(capped))
+        task = asyncio.create_task(handler.deliver_list([delivery_of(one) for one in messages]))
+        await eventually(lambda: sum(one["event"] == "frequency_unchecked" for one in lines) >= len(messages))
     try:
         yield task
     finally:
@@ -44,14 +44,15 @@ async def test_changes_during_a_failover(world, settings, simulator, reports, ne
     messages = {kind: new_message(user_id=user) for kind, user in users.items() if kind != "cap"}
     messages["named"] = new_message(user_id=users["named"], address=addresses["named"])
     capped = [new_message(user_id=users["cap"]) for _ in range(2)]
-    await ONE_A_DAY(world, users["cap"])
+    for user in users.values():
+        await ONE_A_DAY(world, user)
     async with (
         running_valkeys("sentinel") as servers,
         open_handler(msgspec.structs.replace(settings, cache_url=servers.url)) as handler,
     ):
         replica = await servers.replica_of(primary := await servers.primary_of("any"))
         await servers.kill(primary)
-        async with waiting(handler, messages.values(), capped) as delivering:
+        async with waiting(handler, [*messages.values(), *capped]) as delivering:
             await OPT_OUT(world, users["out"])
             await suppressed(world, users["barred"])
             await world.users.add("/suppressions", {"email": addresses["named"], "reason": "manual"})

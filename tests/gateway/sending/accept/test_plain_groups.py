@@ -3,6 +3,7 @@
 import asyncio
 import json
 from collections import Counter
+from contextlib import closing
 
 import asyncpg
 import httpx
@@ -11,9 +12,20 @@ from structlog.testing import capture_logs
 
 from gateway.conftest import API_KEY, NewBody, OpenGateway
 from support.polling import eventually
+from support.world import fresh_address
 
 TOGETHER = 12
 STORED = "select request_id, count(*) from notifications where request_id = any($1::text[]) group by 1"
+COMMITS = "select count(distinct xmin::text) from idempotency_keys where request_id = any($1::text[])"
+
+
+def request_with(body: dict[str, object]) -> bytes:
+    content = msgspec.json.encode(body)
+    head = (
+        "POST /v1/notifications HTTP/1.1\r\nHost: gateway\r\nContent-Type: application/json\r\n"
+        f"Authorization: Bearer {API_KEY}\r\nContent-Length: {len(content)}\r\n\r\n"
+    )
+    return head.encode() + content
 
 
 async def send_together(gateway: httpx.AsyncClient, bodies: list[dict[str, object]]) -> list[httpx.Response]:
@@ -49,6 +61,26 @@ async def test_invalid_requests_among_valid_ones(
     assert await stored(admin, valid) == {body["request_id"]: 1 for body in valid}
 
 
+async def test_requests_with_own_ids_share_their_commit(gateway, new_body, admin):
+    """Requests that arrive together share a transaction, although each needs its recipient looked up."""
+    people = [
+        {"external_id": address, "email": address} for address in (fresh_address() for _ in range(TOGETHER))
+    ]
+    bodies = [new_body(user_id=None, to=person) for person in people]
+    await send_together(gateway, [new_body(user_id=None, to=person) for person in people])  # stores the users
+    connections = [
+        await asyncio.open_connection(gateway.base_url.host, gateway.base_url.port) for _ in bodies
+    ]
+    # The gateway runs in this event loop, so it reads no request before the last one is written.
+    for (_, writer), body in zip(connections, bodies, strict=True):
+        writer.write(request_with(body))
+    for reader, writer in connections:
+        with closing(writer):
+            assert b" 202 " in await reader.readline()
+    commits = await admin.fetchval(COMMITS, [body["request_id"] for body in bodies])
+    assert 1 <= commits <= TOGETHER // 2  # a slow look-up may split the group
+
+
 async def test_waiting_requests_hold_up_no_others(open_gateway: OpenGateway, new_body: NewBody) -> None:
     """While requests wait for the template service, those that do not need it are accepted."""
     own_text = {"template_id": None, "variables": None, "content": {"email": {"subject": "Hi", "text": "Hi"}}}
@@ -71,20 +103,24 @@ async def test_waiting_requests_hold_up_no_others(open_gateway: OpenGateway, new
 
 async def test_hanging_look_ups_hold_up_no_others(open_gateway, new_body, admin):
     """While requests with own ids wait for the user service, the gateway goes on with other requests."""
-    hanging = []
+    is_asked, is_over = asyncio.Event(), asyncio.Event()
+
+    async def hang(_, writer):
+        with closing(writer):  # also a connection that is accepted late
+            is_asked.set()
+            await is_over.wait()
+
     async with (
-        await asyncio.start_server(lambda _, writer: hanging.append(writer), "127.0.0.1", 0) as users,
+        await asyncio.start_server(hang, "127.0.0.1", 0) as users,
         open_gateway(users_url=f"http://127.0.0.1:{users.sockets[0].getsockname()[1]}") as gateway,
     ):
         bodies = [new_body(user_id=None, to={"external_id": f"customer-{number}"}) for number in range(3)]
         sending = asyncio.create_task(send_together(gateway, bodies))
-        await eventually(lambda: bool(hanging))
+        await eventually(is_asked.is_set)
         other = await gateway.post("/v1/notifications", json=new_body(template_id="no-such-template"))
         assert other.json()["code"] == "unknown_template"
         assert not sending.done()
-        users.close()
-        for writer in hanging:
-            writer.close()
+        is_over.set()
         assert {answer.json()["code"] for answer in await sending} == {"users_unavailable"}
     assert not await stored(admin, bodies)
 
@@ -113,12 +149,7 @@ async def test_clients_that_disconnect(
     gone, patient = [new_body() for _ in range(3)], [new_body() for _ in range(TOGETHER)]
     for body in gone:
         _, writer = await asyncio.open_connection(gateway.base_url.host, gateway.base_url.port)
-        content = msgspec.json.encode(body)
-        head = (
-            "POST /v1/notifications HTTP/1.1\r\nHost: gateway\r\nContent-Type: application/json\r\n"
-            f"Authorization: Bearer {API_KEY}\r\nContent-Length: {len(content)}\r\n\r\n"
-        )
-        writer.write(head.encode() + content)
+        writer.write(request_with(body))
         writer.close()
     answers = await send_together(gateway, patient) + await send_together(gateway, gone)
     assert {answer.status_code for answer in answers} == {202}
