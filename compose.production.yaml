@@ -210,7 +210,7 @@ services:
     deploy:
       resources: { limits: { cpus: "1", memory: 1G } }
 
-  # Starts only with OUTBOX_REPLICAS=2 in the file .env, and needs its two secrets (docs/reference/operating.md#the-outbox-relay).
+  # Starts only with OUTBOX_REPLICAS=2 in the file .env, and needs its two secrets (docs/reference/optional-services.md#the-outbox-relay).
   outbox:
     <<: *service
     command: [run, outbox]

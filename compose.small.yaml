@@ -42,7 +42,7 @@ services:
       TIDINGS_INBOX_DATABASE_URL_FILE: /run/secrets/inbox_database_url
       TIDINGS_INBOX_URL: http://127.0.0.1:8007
       TIDINGS_INTAKE_URL: http://127.0.0.1:8006
-      # Only with OUTBOX=yes in the file .env, and these two secrets (docs/reference/operating.md#the-outbox-relay)
+      # Only with OUTBOX=yes in the file .env, and these two secrets (docs/reference/optional-services.md#the-outbox-relay)
       TIDINGS_OUTBOX_DATABASE_URL_FILE: ${OUTBOX:+/run/secrets/outbox_database_url}
       TIDINGS_OUTBOX_API_KEY_FILE: ${OUTBOX:+/run/secrets/outbox_api_key}
       TIDINGS_OUTBOX_URL: ${OUTBOX_URLS:-${OUTBOX:+http://127.0.0.1:8009}}

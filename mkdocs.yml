@@ -119,13 +119,13 @@ nav:
   - Reference:
       - HTTP API:
           - Overview: reference/api/README.md
-          - Notifications: reference/api/notifications.md
-          - Users: reference/api/users.md
-          - Templates: reference/api/templates.md
-          - Broadcasts: reference/api/broadcasts.md
-          - Inbox: reference/api/inbox.md
-          - Callbacks: reference/api/callbacks.md
-          - Administration: reference/api/administration.md
+          - Notifications API: reference/api/notifications.md
+          - Users API: reference/api/users.md
+          - Templates API: reference/api/templates.md
+          - Broadcasts API: reference/api/broadcasts.md
+          - Inbox API: reference/api/inbox.md
+          - Callbacks API: reference/api/callbacks.md
+          - Administration API: reference/api/administration.md
           - Types: reference/api/types.md
       - Lists:
           - Commands: reference/commands.md
@@ -134,39 +134,74 @@ nav:
           - errors.md
           - States and reasons: reference/states.md
       - Clients:
-          - Python: reference/python.md
-          - Django: reference/django.md
-          - TypeScript: reference/typescript.md
+          - Python client: reference/python.md
+          - Django backends: reference/django.md
+          - Whole API in Python: reference/python-whole-api.md
+          - TypeScript client: reference/typescript.md
       - Send:
-          - Sending: reference/sending.md
-          - Templates: reference/templates.md
-          - Scheduling: reference/scheduling.md
-          - Topics and digests: reference/topics-and-digests.md
+          - Content and channels: reference/sending.md
+          - Recipients: reference/recipients.md
+          - Idempotency: reference/idempotency.md
+          - Batches: reference/batches.md
+          - Cancelling: reference/cancelling.md
+          - Managing templates: reference/templates.md
+          - Template language: reference/template-language.md
+          - Schedules: reference/scheduling.md
+          - Topics: reference/topics.md
+          - Digests: reference/digests.md
           - Changes while waiting: reference/waiting.md
           - Senders: reference/senders.md
           - Outbox: reference/outbox.md
-          - SMTP: reference/smtp.md
+          - SMTP intake: reference/smtp.md
       - Users:
-          - Users: reference/users.md
+          - Identity and addresses: reference/users.md
+          - Preferences and opt-outs: reference/preferences.md
           - Importing: reference/importing.md
           - Audiences: reference/audiences.md
           - Broadcasts: reference/broadcasts.md
+          - Erasure: reference/erasure.md
       - Channels:
-          - Email: reference/email.md
-          - Inbox: reference/inbox.md
+          - Email providers: reference/email.md
+          - Copies and headers: reference/email-messages.md
+          - Bounces and complaints: reference/bounces.md
+          - Inbox and bell: reference/inbox.md
           - Push: reference/push.md
+          - Web Push: reference/web-push.md
           - SMS: reference/sms.md
           - SMS gateways: reference/sms-gateways.md
           - Chat: reference/chat.md
       - Track:
-          - Tracking: reference/tracking.md
+          - Finding notifications: reference/search.md
+          - Explanations and dry runs: reference/explain.md
+          - Sending again: reference/send-again.md
           - Callbacks: reference/callbacks.md
+          - Event streams: reference/event-streams.md
           - Results: reference/results.md
+          - Statistics: reference/statistics.md
           - Console: reference/console.md
+      - Install:
+          - Containers: reference/containers.md
+          - systemd: reference/systemd.md
+          - Kubernetes: reference/kubernetes.md
+          - By hand: reference/by-hand.md
+          - tidings up: reference/tidings-up.md
+          - Optional services: reference/optional-services.md
+          - PostgreSQL: reference/postgresql.md
+          - Redis and Valkey: reference/redis.md
+          - RabbitMQ: reference/rabbitmq.md
+          - TLS and proxies: reference/tls.md
+      - Access:
+          - API keys and roles: reference/api-keys.md
+          - OpenID sign-in: reference/openid.md
+          - Rate limits: reference/rate-limits.md
+          - Audit log: reference/audit-log.md
+          - Secrets: reference/secrets.md
       - Operate:
-          - Operating: reference/operating.md
-          - Administration: reference/administration.md
+          - Checks at the start: reference/start-checks.md
           - Doctor: reference/doctor.md
+          - Metrics: reference/metrics.md
+          - Retention: reference/retention.md
+          - Restoring: reference/restore.md
           - Proof: reference/proof.md
           - Benchmarks: reference/benchmarks.md
   - Project:

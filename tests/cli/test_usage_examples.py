@@ -122,9 +122,9 @@ def test_python_guide(started: Stack) -> None:
 
 
 def test_python_reference(started: Stack) -> None:
-    """The programs of docs/reference/python.md print the output that the page shows."""
+    """The programs of docs/reference/python-whole-api.md print the output that the page shows."""
     # The first block is a program, and the others belong inside its `async with`.
-    page = blocks(DOCS / "reference" / "python.md")
+    page = blocks(DOCS / "reference" / "python-whole-api.md")
     first, *others = (block.text for block in page if block.info == "python")
     shown = [block.text for block in page if block.info == "text"]
     assert shows(shown[0], _python(first, started.home.parent))

@@ -43,7 +43,7 @@ async def test_audit_log_shows_who_changed_a_person(page, stack, check):
 
 def test_every_audit_action_has_a_sentence():
     """Every entry can be shown as a sentence."""
-    documented = table_rows(ROOT / "docs" / "reference/administration.md")
+    documented = table_rows(ROOT / "docs" / "reference/audit-log.md")
     assert {name for names in documented for name in names if "." in name} == ACTIONS.keys()
 
 

@@ -16,7 +16,7 @@ from support.polling import eventually
 from support.ports import free_port
 from support.programs import require_program
 
-MANUAL = Path(__file__).parents[2] / "docs" / "reference" / "operating.md"
+MANUAL = Path(__file__).parents[2] / "docs" / "reference" / "tls.md"
 PATHS = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
 CALLERS = 8
 

@@ -1,11 +1,11 @@
-"""docs/reference/administration.md lists every action in the audit log."""
+"""docs/reference/audit-log.md lists every action in the audit log."""
 
 import re
 
 import tidings
 from docs.markdown import ROOT, table_rows
 
-PAGE = ROOT / "docs" / "reference/administration.md"
+PAGE = ROOT / "docs" / "reference/audit-log.md"
 RECORDING = ("gateway", "users", "templates", "inbox", "kit/audit")
 ACTION = re.compile(r'"([a-z_]+\.(?:[a-z]+_)?[a-z]+(?:ed|wn))"')
 """Actions are named `<noun>.<past participle>`. No other strings in these services have this form."""

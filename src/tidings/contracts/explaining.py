@@ -16,7 +16,7 @@ from tidings.contracts.warnings import RequestWarning
 
 StepName = Annotated[
     str,
-    Meta(description="The decision. docs/reference/tracking.md lists all steps", examples=["quiet_hours"]),
+    Meta(description="The decision. docs/reference/explain.md lists all steps", examples=["quiet_hours"]),
 ]
 
 

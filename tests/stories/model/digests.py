@@ -1,4 +1,4 @@
-"""When events are held, and which digests they become (docs/reference/topics-and-digests.md)."""
+"""When events are held, and which digests they become (docs/reference/digests.md)."""
 
 from collections import defaultdict
 

@@ -141,7 +141,7 @@ def verdict(message: Message, consent: Consent, now: float) -> State:
 
 
 def copy_is_sent(message: Message, consent: Consent, now: float) -> bool:
-    """Whether the copy of an email that is sent arrives too (docs/reference/email.md, "Copies")."""
+    """Whether the copy of an email that is sent arrives too (docs/reference/email-messages.md, "Copies")."""
     if message.copy is None or consent.is_suppressed(message.copy, now, required=message.required):
         return False
     return message.required or not consent.has_refused({message.copy}, "email", message.category)

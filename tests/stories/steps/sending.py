@@ -100,7 +100,7 @@ class Send(Step):
         self.accept(world, self.addresses(world))
 
     def accept(self, world: World, addresses: dict[str, set[Place]]) -> None:
-        """Create the messages (docs/reference/sending.md, "Several users" and "Business keys")."""
+        """Create the messages (recipients.md and idempotency.md in docs/reference)."""
         followers = [user for user in world.users if self.topic in user.follows and not user.erased]
         users = [world.user(person) for person in self.to] if self.to else followers
         had_key = [

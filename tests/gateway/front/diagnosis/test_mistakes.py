@@ -116,9 +116,9 @@ async def dns():
 
 
 def manual(command):
-    """The shell blocks in docs/reference/operating.md that contain this command."""
-    page = ROOT / "docs/reference/operating.md"
-    return [block.text for block in blocks(page) if command in block.text]
+    """The shell blocks about RabbitMQ and Redis that contain this command."""
+    pages = (ROOT / "docs/reference" / name for name in ("rabbitmq.md", "redis.md"))
+    return [block.text for page in pages for block in blocks(page) if command in block.text]
 
 
 @pytest.fixture(scope="module")
