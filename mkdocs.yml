@@ -68,6 +68,7 @@ nav:
       - tutorial.md
       - first-email.md
       - non-goals.md
+      - stability.md
       - Recipes:
           - recipes/password-reset.md
           - recipes/comments.md

@@ -27,7 +27,7 @@ for package in typescript inbox; do
     if [ -f package-lock.json ]; then
       "$npm" ci --include dev --ignore-scripts --prefer-offline --no-audit --no-fund --loglevel error >&2
     fi
-    # Semantic versions write 0.1.1.dev5 as 0.1.1-dev.5, and order it in the same way.
+    # Semantic versions write 1.0.1.dev5 as 1.0.1-dev.5, and order it in the same way.
     "$npm" pkg set version="${BUILD_VERSION/.dev/-dev.}"
     "$npm" pack --loglevel error --pack-destination "$out" >/dev/null
   )

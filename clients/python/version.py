@@ -1,7 +1,7 @@
 """The version of all packages. It is in this folder, so that a copy of the Python client can be built alone.
 
-`0.1.1.dev20270131090000` is a build after release 0.1.0, from the commit of that time (UTC). It needs neither
-tags nor history. The environment can set BUILD_VERSION instead, as a release does.
+The commit with the tag `v1.0.0` is release 1.0.0. `1.0.1.dev20270131090000` is a build after it, from the
+commit of that time (UTC), which needs neither tags nor history. BUILD_VERSION replaces both.
 """
 
 import os
@@ -10,9 +10,9 @@ import sys
 import time
 from pathlib import Path
 
-RELEASE = "0.1.0"
-_ARCHIVED = "$Format:%ct$"
-"""`git archive` writes the time of its commit here (.gitattributes)."""
+RELEASE = "1.0.0"
+_ARCHIVED = "$Format:%ct,%D$"
+"""`git archive` writes the time and the tags of its commit here (.gitattributes)."""
 
 _HERE = Path(__file__).resolve().parent
 _ROOT = _HERE.parents[1] if _HERE.parts[-2:] == ("clients", "python") else _HERE
@@ -23,24 +23,27 @@ def version() -> str:
     """The version of the sources. Later ones have a newer one, so that `pip install` replaces a build."""
     if given := os.environ.get("BUILD_VERSION"):
         return given
-    changed = int(_ARCHIVED) if _ARCHIVED.isdigit() else _time_in_git() or _time_of_files()
+    changed, *names = (_ARCHIVED if _ARCHIVED[0].isdigit() else _in_git() or str(_time_of_files())).split(",")
+    if f"tag: v{RELEASE}" in map(str.strip, names):
+        return RELEASE
     minor, _, patch = RELEASE.rpartition(".")
-    return f"{minor}.{int(patch) + 1}.dev{time.strftime('%Y%m%d%H%M%S', time.gmtime(changed))}"
+    return f"{minor}.{int(patch) + 1}.dev{time.strftime('%Y%m%d%H%M%S', time.gmtime(float(changed)))}"
 
 
-def _time_in_git() -> float | None:
-    """The time of the commit, or of the last change to the sources that is not committed."""
+def _in_git() -> str | None:
+    """The time and the tags of the commit, or the time of the last change that is not committed."""
     if not (_ROOT / ".git").exists():
         return None
     try:
-        committed = int(_git("log", "-1", "--no-show-signature", "--format=%ct"))
+        commit = _git("log", "-1", "--no-show-signature", "--decorate=short", "--format=%ct,%D")
         status = _git("status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--", *_SOURCES)
     except (OSError, subprocess.CalledProcessError):
         return None
     edited = [_ROOT / line[3:] for line in status.split("\0") if line]
     # A deleted file has left its time on its folder.
     left = [next(one for one in (path, *path.parents) if one.exists()) for path in edited]
-    return max(committed + 1, *(path.stat().st_mtime for path in left)) if left else committed
+    committed = int(commit.partition(",")[0])
+    return str(max(committed + 1, *(path.stat().st_mtime for path in left))) if left else commit
 
 
 def _time_of_files() -> float:

@@ -2,7 +2,6 @@
 
 import re
 from pathlib import Path
-from runpy import run_path
 
 import jsonschema
 import kubernetes_validate
@@ -216,10 +215,3 @@ def test_alerts_and_dashboard_are_unchanged(rendered):
     assert rules["spec"] == yaml.safe_load((CHART / "files/alerts.yaml").read_text())
     dashboard = of_kind(resources, "ConfigMap")["tidings-dashboard"]["data"]["tidings.json"]
     assert dashboard == (CHART / "files/dashboard.json").read_text()
-
-
-def test_the_chart_runs_its_own_release():
-    """Chart and package have one version. Builds between two releases have an addition to it."""
-    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
-    release = run_path(str(Path(__file__).parents[2] / "scripts/version.py"))["RELEASE"]
-    assert chart["version"] == chart["appVersion"] == release

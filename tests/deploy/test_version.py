@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from packaging.version import Version
 
+from docs.release import RELEASE, versioned_files
 from support.programs import require_program
 
 ROOT = Path(__file__).parents[2]
@@ -92,22 +93,42 @@ def repository(tmp_path):
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, folder / name)
     # These tests may run in an archive themselves.
-    script = re.sub(r'_ARCHIVED = "\d+"', '_ARCHIVED = "$Format:%ct$"', (folder / SCRIPT).read_text())
+    script = re.sub(r'_ARCHIVED = "\d.*"', '_ARCHIVED = "$Format:%ct,%D$"', (folder / SCRIPT).read_text())
     (folder / SCRIPT).write_text(script)
     for arguments in (["init"], ["add", "."], ["commit", "-m", "First"]):
         git(folder, *arguments)
     return folder
 
 
-def test_version_is_that_of_the_commit(repository, tmp_path):
-    """A shallow clone and an archive have it too. It is newer than all `.post` builds of the release."""
+def version_of_all_copies(repository, tmp_path):
+    """The version that the repository, a shallow clone and an archive all have."""
     git(tmp_path, "clone", "--depth", "1", repository.as_uri(), "clone")
     git(repository, "archive", "--output", tmp_path / "archive.zip", "HEAD")
     shutil.unpack_archive(tmp_path / "archive.zip", tmp_path / "archive")
     (repository / "notes.txt").touch()
     (version,) = {version_in(tmp_path / name) for name in ("repository", "clone", "archive")}
+    return version
+
+
+def test_version_is_that_of_the_commit(repository, tmp_path):
+    """A commit without the tag of the release is newer than the release."""
+    git(repository, "tag", f"v{RELEASE}1")
+    version = version_of_all_copies(repository, tmp_path)
     assert str(version).endswith(COMMITTED)
-    assert version > Version("0.1.0.post99991231235959")
+    assert version > Version(RELEASE)
+
+
+def test_tagged_commit_is_the_release(repository, tmp_path):
+    """A build of the tag has the plain version, until its sources change."""
+    git(repository, "tag", "--annotate", "--message", "Release", f"v{RELEASE}")
+    assert version_of_all_copies(repository, tmp_path) == Version(RELEASE)
+    (repository / "src/tidings/__init__.py").write_text("")
+    assert version_in(repository) > Version(RELEASE)
+
+
+def test_release_stands_in_every_file():
+    """The chart and the npm packages name the release. `make reference` writes it there."""
+    assert [file for file, text in versioned_files().items() if file.read_text("utf-8") != text] == []
 
 
 @pytest.mark.parametrize("change", ["edit", "add", "delete"])

@@ -4,13 +4,13 @@ import inspect
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from runpy import run_path
 from typing import Any
 from uuid import UUID
 
 import msgspec
 import yaml
 
+from docs.release import RELEASE
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import (
     CallbackOrder,
@@ -163,7 +163,7 @@ def asyncapi_page() -> str:
         "asyncapi": "3.0.0",
         "info": {
             "title": "Tidings: queue messages",
-            "version": run_path(str(PAGE.parents[1] / "scripts/version.py"))["RELEASE"],
+            "version": RELEASE,
             "description": _DESCRIPTION,
             "license": {"name": "Apache-2.0", "url": "https://www.apache.org/licenses/LICENSE-2.0"},
         },

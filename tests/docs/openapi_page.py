@@ -5,6 +5,7 @@ from copy import deepcopy
 from importlib import import_module
 from pathlib import Path
 
+from docs.release import RELEASE
 from tidings.gateway.front.schema.documents import SERVICES, forwarded_part, whole_api
 from tidings.gateway.routes import API
 from tidings.gateway.sending.schedules.examples import SCHEDULE
@@ -14,9 +15,9 @@ LEVELS = 5
 
 
 def as_copy(document):
-    """A description as the text of the copy, which depends neither on the release nor on today's date."""
+    """A description as the text of the copy, which depends neither on the build nor on today's date."""
     copy = deepcopy(document)
-    copy["info"]["version"] = "1"
+    copy["info"]["version"] = RELEASE
     bodies = copy["paths"]["/v1/schedules"]["post"]["requestBody"]["content"]["application/json"]
     bodies["examples"]["example"]["value"]["start_at_local"] = SCHEDULE.start_at_local.isoformat()
     return _text(copy) + "\n"
