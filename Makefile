@@ -95,6 +95,7 @@ check: $(READY_TO_TEST) $(TYPESCRIPT_BUILT) $(MERMAID)
 	$(FORMAT_TYPESCRIPT) --check
 	$(NPM) run --silent check
 	$(BUILD_SITE)
+	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno run --no-config --allow-read=site scripts/site/questions.js
 
 format: $(READY_TO_TEST)
 	$(BIN)/ruff format

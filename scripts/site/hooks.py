@@ -1,9 +1,13 @@
 """Hooks of MkDocs that turn the Markdown of the repository into the website."""
 
+import json
 import posixpath
 import re
 import textwrap
+import tomllib
 from collections.abc import Iterable, Iterator
+from html import escape, unescape
+from itertools import cycle
 from pathlib import Path
 
 from mkdocs.config.defaults import MkDocsConfig
@@ -36,6 +40,7 @@ BOOSTS = {
     "CHANGELOG.md": 0.15,
 }
 """The weight of a page or folder in the search, if it is not 1."""
+PHONE_CHARACTERS = 44
 
 _BLOCK = r"^```[^\n]*\n(?:(?!```)[^\n]*\n)*```\n"
 _TITLE = re.compile(r' title="([^"]+)"')
@@ -75,8 +80,8 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
 
 
 def on_page_content(html: str, page: Page, **_: object) -> str:
-    """Mark diagrams and tables of fields for site.css, and load Mermaid on the pages with diagrams."""
-    html = html.replace("<th>Type</th>\n<th>Meaning</th>", '<th>Type</th>\n<th class="meaning">Meaning</th>')
+    """Mark diagrams and wide tables for site.css, and load Mermaid on the pages with diagrams."""
+    html = re.sub(r"(?s)<table>.*?</table>", lambda table: _stackable(table[0]), html)
     html = re.sub(r'(?s)<pre class="mermaid">.*?</pre>', r'<div class="diagram">\g<0></div>', html)
     # Otherwise the theme would get Mermaid from another host.
     script = f'<script src="{get_relative_url(MERMAID, page.url)}"></script>'
@@ -89,7 +94,11 @@ def on_nav(nav: Navigation, config: MkDocsConfig, **_: object) -> None:
 
 def on_post_build(config: MkDocsConfig) -> None:
     [worker] = Path(config.site_dir).glob("assets/javascripts/workers/search.*.min.js")
-    worker.write_bytes(worker.read_bytes() + b"\n" + Path(__file__).with_name("search.js").read_bytes())
+    synonyms, search = (
+        Path(__file__).with_name(one).read_text("utf-8") for one in ("synonyms.toml", "search.js")
+    )
+    added = f"\nconst SYNONYMS = {json.dumps(tomllib.loads(synonyms))};\n{search}"
+    worker.write_bytes(worker.read_bytes() + added.encode())
     _write_llms_txt(config)
 
 
@@ -110,6 +119,23 @@ def _pages(items: Iterable[StructureItem]) -> Iterator[Page]:
             yield from _pages(item.children)
         elif isinstance(item, Page):
             yield item
+
+
+def _stackable(table: str) -> str:
+    """A table whose cells name their columns, if it is too wide for a phone."""
+    heads = [_text(head) for head in re.findall(r"(?s)<th\b[^>]*>(.*?)</th>", table)]
+    cells = heads + [_text(cell) for cell in re.findall(r"(?s)<td\b[^>]*>(.*?)</td>", table)]
+    # Text wraps, but only between words, and should keep a few of them in a line.
+    widths = [max(min(len(cell), 18), *map(len, cell.split() or [""])) for cell in cells]
+    if sum(max(widths[column :: len(heads)]) + 3 for column in range(len(heads))) <= PHONE_CHARACTERS:
+        return table
+    labels = cycle(heads)
+    labelled = re.sub(r"<td\b", lambda _: f'<td data-label="{escape(next(labels))}"', table)
+    return labelled.replace("<table>", "<table data-stacked>")
+
+
+def _text(html: str) -> str:
+    return unescape(re.sub(r"<[^>]*>", "", html))
 
 
 def _picture(picture: re.Match[str]) -> str:

@@ -1,0 +1,41 @@
+// Asks the search of the built site what readers ask, and fails if the first result is on another page.
+const QUESTIONS = {
+  "why was my email not delivered": "not-delivered/",
+  "resend a notification": "tracking/#send",
+  "retry": "sending/#",
+  "install cli": "operating/#install",
+  "memory requirements": "operating/#",
+  "react email": "templates/#",
+  "unsubscribe link": "users/",
+  "gdpr delete user": "users/",
+  "translate templates": "templates/#",
+  "webhook when delivered": "callbacks/",
+  "duplicate emails": "sending/",
+  "otp by sms": "sms/",
+  "cron notification": "scheduling/#recurring",
+  "downgrade": "upgrading/#go-back",
+  "sso login": "reference/openid/",
+  "attach a pdf": "sending/#",
+};
+
+const site = new URL("../../site/", import.meta.url);
+const workers = new URL("assets/javascripts/workers/", site);
+const { name } = [...Deno.readDirSync(workers)].find((file) => file.name.endsWith(".min.js"));
+const worker = new Worker(new URL(name, workers), { type: "module" });
+
+function ask(type, data) {
+  worker.postMessage({ type, data });
+  return new Promise((resolve) => worker.onmessage = (response) => resolve(response.data.data));
+}
+
+const [SET_UP, SEARCH] = [0, 2];
+await ask(SET_UP, { ...JSON.parse(Deno.readTextFileSync(new URL("search/search_index.json", site))), options: {} });
+// With questions as arguments, this prints their results.
+for (const question of Deno.args.length ? Deno.args : Object.keys(QUESTIONS)) {
+  const found = (await ask(SEARCH, question)).items.slice(0, 3).map(([section]) => section.location);
+  if (Deno.args.length || !found[0]?.startsWith(QUESTIONS[question])) {
+    console.log(`The search for "${question}" finds ${found.join(", ")}`);
+    Deno.exitCode = Deno.args.length ? 0 : 1;
+  }
+}
+worker.terminate();
