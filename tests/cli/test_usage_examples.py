@@ -123,17 +123,13 @@ def test_python_guide(started: Stack) -> None:
 
 def test_python_reference(started: Stack) -> None:
     """The programs of docs/reference/python-whole-api.md print the output that the page shows."""
-    # The first block is a program, and the others belong inside its `async with`.
+    # The first block is a program, and the others belong at the end of its `async with`.
     page = blocks(DOCS / "reference" / "python-whole-api.md")
     first, *others = (block.text for block in page if block.info == "python")
-    shown = [block.text for block in page if block.info == "text"]
-    assert shows(shown[0], _python(first, started.home.parent))
-
-    opening, _, rest = first.partition(" as tidings:\n")
+    opening, _, closing = first.rpartition("\n\n\n")
     inside = textwrap.indent("\n".join(others), " " * 8)
-    closing = rest[rest.index("\n\n\n") :]
-    printed = _python(f"{opening} as tidings:\n{inside}{closing}", started.home.parent)
-    assert [text for text in shown[1:] if not shows(text, printed)] == [], printed
+    printed = _python(f"{opening}\n{inside}\n{closing}", started.home.parent)
+    assert [one.text for one in page if one.info == "text" and not shows(one.text, printed)] == [], printed
 
 
 async def waiting_work(stack: Stack) -> str:

@@ -1,12 +1,13 @@
 """The pages of the channels describe the providers file: no field is missing, and none is made up."""
 
 import re
+import tomllib
 from pathlib import Path
 
 import msgspec
 import pytest
 
-from docs.markdown import ROOT, blocks
+from docs.markdown import ROOT, blocks, table_rows
 from tidings.contracts.codes import Channel, Priority
 from tidings.delivery.providers_file import ProviderConfig, read_providers
 from tidings.email.providers.registry import EMAIL_KINDS
@@ -24,7 +25,6 @@ CONFIGS = {
 }
 COMMON = {"email": ProviderConfig, "push": ProviderConfig, "sms": SmsProviderFields}
 """The class with the fields that all kinds of a channel have."""
-_ROW = re.compile(r"^\| `(?P<name>\w+)` \| (?P<default>[^|]+) \|", re.MULTILINE)
 
 
 def page_of(channel: str) -> Path:
@@ -47,8 +47,15 @@ def kind_of(config: type[ProviderConfig]) -> str:
 
 def documented_fields(channel: str, heading: str) -> dict[str, str]:
     """The fields and defaults in the table below a heading."""
-    section = page_of(channel).read_text("utf-8").split(f"## {heading}\n", 1)[1].split("\n#", 1)[0]
-    return {row["name"]: row["default"].strip("` ") for row in _ROW.finditer(section)}
+    rows = table_rows(page_of(channel), under=heading)
+    return {name: default.strip("` ") for names, (default, *_) in rows.items() for name in names}
+
+
+def example_fields(channel: str, kind: str) -> set[str]:
+    """The fields in the example of a kind."""
+    examples = (tomllib.loads(block.text) for block in blocks(page_of(channel)) if block.info == "toml")
+    providers = (one for example in examples for one in example.get("providers", {}).values())
+    return {name for one in providers if one["kind"] == kind for name in one} - {"kind"}
 
 
 def fields_of(config: type[ProviderConfig], without: tuple[str, ...] = ()) -> dict[str, str]:
@@ -74,20 +81,26 @@ def _written(default: object) -> str:
     ],
 )
 def test_fields_of_each_kind_are_documented(channel: str, config: type[ProviderConfig]) -> None:
-    """The table of a kind lists each of its fields with its default."""
-    documented = documented_fields(channel, f"`{kind_of(config)}`")
-    assert documented == fields_of(config, COMMON[channel].__struct_fields__)
+    """A kind's example has its required fields, and its table has all others with their defaults."""
+    kind = kind_of(config)
+    fields = fields_of(config, COMMON[channel].__struct_fields__)
+    shown = example_fields(channel, kind)
+    # One sentence describes `url` and the kind `console` for all channels.
+    others = {name: default for name, default in fields.items() if name not in {*shown, "url"}}
+    assert ({} if kind == "console" else documented_fields(channel, f"### `{kind}`")) == others
+    assert "required" not in others.values()
 
 
-@pytest.mark.parametrize("channel", CONFIGS)
-def test_fields_of_every_provider_are_documented(channel: str) -> None:
-    """The fields that all kinds share have a table of their own."""
-    assert documented_fields(channel, "Fields of every provider") == fields_of(COMMON[channel])
+def test_fields_of_every_provider_are_documented() -> None:
+    """The fields that all kinds share have a table, and so have those that SMS adds."""
+    shared = ProviderConfig.__struct_fields__
+    assert documented_fields(Channel.EMAIL, "### Fields of every provider") == fields_of(ProviderConfig)
+    assert documented_fields(Channel.SMS, "### Senders") == fields_of(SmsProviderFields, shared)
 
 
 def test_fields_of_domains_are_documented() -> None:
     """The table of domains lists each field."""
-    documented = documented_fields(Channel.EMAIL, "Domains")
+    documented = documented_fields(Channel.EMAIL, "## Domains")
     assert set(documented) == set(EmailDomainConfig.__struct_fields__)
 
 

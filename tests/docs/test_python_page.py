@@ -3,7 +3,7 @@
 from docs.markdown import ROOT
 from tidings.client.sdk import Tidings
 
-PAGE = ROOT / "docs" / "reference" / "python.md"
+PAGE = ROOT / "docs" / "reference" / "python-whole-api.md"
 
 
 def test_client_methods_are_documented() -> None:
