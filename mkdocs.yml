@@ -135,6 +135,7 @@ nav:
           - errors.md
           - States and reasons: reference/states.md
       - Clients:
+          - Both clients: reference/clients.md
           - Python client: reference/python.md
           - Django backends: reference/django.md
           - Whole API in Python: reference/python-whole-api.md
@@ -171,6 +172,7 @@ nav:
           - SMS: reference/sms.md
           - SMS gateways: reference/sms-gateways.md
           - Chat: reference/chat.md
+          - Simulator: reference/simulator.md
       - Track:
           - Finding notifications: reference/search.md
           - Explanations and dry runs: reference/explain.md
