@@ -39,7 +39,7 @@ def test_all_used_scopes_exist() -> None:
 def test_the_documents_list_scopes_and_roles() -> None:
     """docs/reference/api-keys.md lists every scope, with its roles."""
     documented = {
-        name: set(re.findall(r"`(\w+)`", cells[-1]))
+        name: set(Role) if cells[-1].strip() == "all" else set(re.findall(r"`(\w+)`", cells[-1]))
         for (name, *_), cells in table_rows(KEYS).items()
         if ":" in name or name == Scope.EVERYTHING
     }
