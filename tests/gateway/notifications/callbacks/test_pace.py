@@ -62,6 +62,30 @@ def test_four_workers_are_not_overwhelmed(milliseconds):
     assert 4 <= min(found) <= max(found) <= 16
 
 
+def share_turned_away(pace, workers, status, events=2000):
+    """The share of the requests that find all workers busy, and get `status` immediately."""
+    turned_away, running = 0, []
+    for _ in range(events):
+        while len(running) >= pace.limit:
+            pace.finish(running.pop(0), CallbackAttempt(at=now(), milliseconds=100, status_code=204))
+        number = pace.start(len(running) + 1)
+        if len(running) < workers:
+            running.append(number)
+        else:
+            turned_away += 1
+            pace.finish(number, CallbackAttempt(at=now(), milliseconds=1, status_code=status, error="Busy"))
+    return turned_away / events
+
+
+@pytest.mark.parametrize("status", [429, 503])
+@pytest.mark.parametrize("workers", [4, 6, 20])
+def test_endpoint_without_a_queue_turns_few_requests_away(workers, status):
+    """More requests are tried only now and then, and the limit rises again when there are more workers."""
+    pace = Pace(MOST, TIMEOUT)
+    assert share_turned_away(pace, workers, status) < 0.06
+    assert limits(pace, lambda: 100)[-1] == MOST
+
+
 def test_slow_first_responses_do_not_raise_the_limit():
     """The first request of each connection or worker may be slow, which is not the endpoint's usual time."""
     times = iter([1000] * 4)

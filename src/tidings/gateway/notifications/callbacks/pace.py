@@ -14,6 +14,9 @@ FAILURE_WEIGHT: Final = 5
 """If a tenth of the requests fail, the limit is halved."""
 CAUTIOUS_SAMPLES: Final = 10
 """For so many samples after timeouts, a slow endpoint is not tried with more requests."""
+BUSY: Final = frozenset({429, 503})
+HELD_SAMPLES: Final = 30
+"""For so many samples, the limit does not rise after the endpoint was too busy for a quarter of one."""
 
 
 class Pace:
@@ -28,7 +31,7 @@ class Pace:
         self._most, self._timeout_ms = most, 1000 * timeout_seconds
         self.limit = self._fewest = min(FEWEST, most)
         self._usual_ms = 0.0
-        self._started = self._sample_from = self._peak = self._timeouts = self._cautious = 0
+        self._started = self._sample_from = self._peak = self._timeouts = self._cautious = self._held = 0
         self._sample: list[CallbackAttempt] = []
 
     def start(self, open_requests: int) -> int:
@@ -48,8 +51,11 @@ class Pace:
         # Timeouts end a sample early, because the endpoint would be paused before the sample is full.
         if (overloaded := self._timeouts >= size / 10) or len(self._sample) >= size:
             self._cautious = CAUTIOUS_SAMPLES if overloaded else max(self._cautious - 1, 0)
+            is_full = sum(one.status_code in BUSY for one in self._sample) >= size / 4
+            self._held = HELD_SAMPLES if is_full and self._peak > FEWEST else max(self._held - 1, 0)
             # A limit that was not used is not proven, so the next one follows from the peak.
-            wanted = round(self._peak * min(max(0 if overloaded else self._factor(), 0.5), 2))
+            factor = max(0 if overloaded else self._factor(), 0.5)
+            wanted = round(self._peak * min(factor, 1 if self._held else 2))
             if overloaded or wanted > 2 * FEWEST:  # The usual time must not include a wait for a worker.
                 self._fewest = min(max(wanted, 1), FEWEST)
             self.limit = min(max(wanted, self._fewest), self._most)
