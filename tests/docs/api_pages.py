@@ -200,19 +200,12 @@ class _Writer:
         for name, schema, is_required in fields:
             written = self._type(schema)
             facts = [written, "required"] if is_required else [written.replace(" or null", "")]
-            if schema.get("default") not in (None, [], {}, ""):
-                facts.append(f"default {_values([schema['default']])}")
-            rows.append((name, "; ".join(facts), _text(self._meaning(schema))))
+            meaning, _, noted = schema.get("description", "").partition("; default ")
+            default = json.loads(noted) if noted else schema.get("default")
+            if default not in (None, [], {}, ""):
+                facts.append(f"default {_values([default])}")
+            rows.append((name, "; ".join(facts), _text(meaning)))
         return table((kind, "Type", "Meaning"), rows)
-
-    def _meaning(self, schema: Node) -> str:
-        """A field's description, or else the first sentence about its type."""
-        if "description" in schema:
-            return str(schema["description"])
-        if name := _name(schema):
-            return re.split(r"\.(?:\s|$)", self._schemas[name].get("description", ""))[0]
-        options = schema.get("oneOf") or schema.get("anyOf") or schema.get("allOf") or ()
-        return next(filter(None, map(self._meaning, options)), "")
 
     def _type(self, schema: Node) -> str:
         limits = [wording.format(schema[name]) for name, wording in _LIMITS.items() if name in schema]

@@ -17,6 +17,7 @@ from litestar.serialization import encode_json
 
 from tidings.kit.auth import BEARER, SERVICE, SESSION, ScopeGuard, from_this_machine, only_services
 from tidings.kit.http.api_page.page import CONTENT_SECURITY_POLICY, page_of
+from tidings.kit.http.meanings import add_meanings
 from tidings.kit.http.problems import refusals, with_refusals
 from tidings.kit.http.query_parameters import has_known_parameters
 from tidings.kit.http.schemas import client_name, corrected
@@ -96,8 +97,9 @@ def document_of(app: Litestar, webhooks: Mapping[str, DescribedWebhook]) -> dict
         client_name(name): {**schema, "title": client_name(name)}
         for name, schema in sorted({**types_of(webhooks), **components["schemas"]}.items())
     }
-    whole = corrected({**document, "components": {**components, "schemas": schemas}})
-    return msgspec.json.decode(encode_json(whole), type=dict[str, Any])
+    whole = msgspec.json.decode(encode_json({**document, "components": {**components, "schemas": schemas}}))
+    add_meanings(whole)
+    return dict(corrected(whole))
 
 
 def operation_id_of(handler: HTTPRouteHandler, _method: object, _path: object) -> str:

@@ -135,7 +135,7 @@ def _schema(node: dict[str, Any]) -> dict[str, Any]:
             node = {**only, **{name: value for name, value in node.items() if name != "oneOf"}}
         # Generators skip an operation with a flag that can only be true, or compare the flag with a text.
         case {"enum": [True, None], **rest}:
-            node = {**rest, "description": "Only `true` is allowed"}
+            node = _with_note(rest, "only `true` is allowed")
         # This format replaces that of the types.
         case {"oneOf": [{"format": _, **kind}, *others], "format": _}:
             node = {**node, "oneOf": [kind, *others]}
@@ -160,7 +160,9 @@ def _optional(member: Any) -> Any:  # noqa: ANN401 - any JSON
     """Describe the default in words: openapi-typescript treats a field with the keyword as required."""
     match member:
         case {"default": default, **rest}:
-            note = f"default {json.dumps(default)}"
-            description = f"{rest['description']}; {note}" if "description" in rest else note
-            return {**rest, "description": description}
+            return _with_note(rest, f"default {json.dumps(default)}")
     return member
+
+
+def _with_note(schema: Mapping[Any, Any], note: str) -> dict[str, Any]:
+    return {**schema, "description": f"{schema['description']}; {note}" if "description" in schema else note}
