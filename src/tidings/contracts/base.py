@@ -29,9 +29,7 @@ Locale = Annotated[
         extra={"spelling": "language tag", "longest": LONGEST_TAG},
     ),
 ]
-Slug = Annotated[
-    str, Meta(pattern=r"^[a-z0-9][a-z0-9_.-]{0,99}(?!\n)$", description="Permanent id", examples=["welcome"])
-]
+Slug = Annotated[str, Meta(pattern=r"^[a-z0-9][a-z0-9_.-]{0,99}(?!\n)$", examples=["welcome"])]
 DOTS = "••••••"
 """The text that replaces a secret value."""
 LONGEST_HTML = 500_000

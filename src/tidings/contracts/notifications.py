@@ -114,7 +114,7 @@ RequestId = Annotated[
         max_length=255,
         description="Idempotency key, such as the number of an order. Required unless you send an"
         " `Idempotency-Key` header. If you send the same request again, nothing is sent twice. The key is"
-        " kept for 24 hours unless the installation sets another time",
+        " kept for 24 hours unless the installation sets another time, or as long as its broadcast is stored",
         examples=["order-17"],
     ),
 ]

@@ -27,4 +27,4 @@ PhoneNumber = Annotated[
         examples=["+447900900123"],
     ),
 ]
-TimeZone = Annotated[str, Meta(max_length=64, description="IANA", examples=["Europe/Lisbon"])]
+TimeZone = Annotated[str, Meta(max_length=64, examples=["Europe/Lisbon"])]
