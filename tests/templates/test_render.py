@@ -94,6 +94,15 @@ async def test_missing_variables(templates: httpx.AsyncClient, path: str) -> Non
     )
 
 
+@pytest.mark.parametrize(("given", "advised"), [({}, True), ({"user": {}}, False)])
+async def test_missing_user_names_person(
+    templates: httpx.AsyncClient, path: str, given: dict[str, Any], advised: bool
+) -> None:
+    """The error names the variable `person`, unless the request has a `user` of its own."""
+    problem = (await templates.post(path, json={"variables": given})).json()
+    assert ("`person.name`" in problem["detail"]) == advised
+
+
 async def test_missing_part_of_a_variable(templates: httpx.AsyncClient, path: str) -> None:
     """If the template uses a missing part of a variable, this counts as a missing variable."""
     errors = await errors_of(templates, path, variables={**VARIABLES, "user": {}})

@@ -32,6 +32,12 @@ class UnfitResult(RenderError):
     """A template was rendered, but its channel cannot send the result, for example because it is too long."""
 
 
+def advice_for_missing(variables: Sequence[str]) -> str:
+    """A sentence to add to the error if a template expects the recipient in `user`."""
+    advice = ". For the recipient, write `person` in the template, as in `person.name`"
+    return advice if "user" in variables else ""
+
+
 def without_place(message: str) -> tuple[int | None, str]:
     """Split an error message into its line number and its text, to show them beside the field.
 

@@ -92,6 +92,15 @@ async def test_impossible_requests(
     assert_problem(answer, 422, code, *fields)
 
 
+async def test_missing_user_names_person(gateway: httpx.AsyncClient, world: World, new_body: NewBody) -> None:
+    """If a template expects the recipient in `user`, the error names the variable `person`."""
+    email = {"subject": "Hi {{ user.name }}", "text": "Hi"}
+    template_id = await world.add_template("greets-user", {"email": email})
+    answer = await gateway.post("/v1/notifications", json=new_body(template_id=template_id))
+    assert_problem(answer, 422, "missing_variable", "$.variables.user")
+    assert "`person.name`" in answer.json()["detail"]
+
+
 async def test_template_without_the_channel(
     gateway: httpx.AsyncClient, world: World, new_body: NewBody
 ) -> None:

@@ -18,6 +18,7 @@ from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.templates import MUTE_URL, CompiledTemplate
 from tidings.kit.errors import Unprocessable
 from tidings.rendering import Fault, Renderer, RenderError, TemplateReader, check_variables, pick_locale
+from tidings.rendering.faults import advice_for_missing
 from tidings.templates.compiling.rules import field_faults
 from tidings.templates.previews.advice import render_warnings
 
@@ -151,8 +152,9 @@ def _name(template: CompiledTemplate) -> str:
 
 def _refusal(template: CompiledTemplate, faults: Sequence[Fault]) -> Unprocessable:
     message = "; ".join(fault.message for fault in faults)
+    missing = [fault.variable for fault in faults if fault.variable]
     return Unprocessable(
-        f"{_name(template)} cannot be rendered: {message}",
-        code="missing_variable" if all(fault.variable for fault in faults) else "render_failed",
+        f"{_name(template)} cannot be rendered: {message}{advice_for_missing(missing)}",
+        code="missing_variable" if len(missing) == len(faults) else "render_failed",
         errors=field_faults(faults),
     )

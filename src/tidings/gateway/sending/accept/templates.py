@@ -14,6 +14,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.secrets import HIDDEN, json_path, value_at
 from tidings.contracts.templates import CompiledTemplate
 from tidings.kit.errors import FieldFault, Unavailable, Unprocessable, invalid_field, invalid_fields
+from tidings.rendering.faults import advice_for_missing
 from tidings.rendering.secrets import all_paths, secret_paths
 from tidings.rendering.source import TemplateReader
 from tidings.rendering.variables import check_variables
@@ -172,7 +173,8 @@ def _check_variables(
     missing = [name for name in needed if name not in variables and name not in template.provided] + nulls
     if missing:
         raise Unprocessable(
-            f"Version {template.version} of {template.id} needs values for: {', '.join(missing)}",
+            f"Version {template.version} of {template.id} needs values for: {', '.join(missing)}"
+            + advice_for_missing(missing),
             code="missing_variable",
             errors=[
                 FieldFault(field=f"$.variables.{name}", message="This value is missing") for name in missing
