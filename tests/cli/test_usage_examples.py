@@ -30,6 +30,7 @@ TOURS = [ROOT / "README.md", DOCS / "tutorial.md"]
 GUIDES = [page for page in sorted(DOCS.rglob("*.md")) if page not in TOURS]
 SECONDS = 60
 EXPORT = "export TIDINGS_URL="
+HEADERS = "AUTH="
 
 READER = "01990c3e-2b1f-7c41-9a55-6f0d3c8e7b21"
 """The user in the examples of the guides."""
@@ -70,7 +71,7 @@ async def started(stack: Stack) -> Stack:
     """The Tidings that the reader of a page has started: nothing waits, and the simulator is empty."""
     require_program("curl")
     await stack.clear()
-    await eventually(lambda: EXPORT in stack.output)  # it is printed just after everything is ready
+    await eventually(lambda: HEADERS in stack.output)  # it is printed just after everything is ready
     return stack
 
 
@@ -95,7 +96,7 @@ def test_tours(started: Stack, page: Path, language: str) -> None:
 
 @in_each_language(GUIDES)
 async def test_guides(started: Stack, page: Path, language: str) -> None:
-    """Every example of a page succeeds after the `export` line of `make up`."""
+    """Every example of a page succeeds after the two lines of `make up`."""
     user_id = started.ready["user_id"]
     before = BEFORE.format(printed=printed_by(started), user_id=user_id)
     if any(re.search(r"\$(SCHEDULE_)?ID\b", block.text) for block in blocks(page)):
@@ -153,8 +154,9 @@ def folder_for(language: str, stack: Stack) -> Path:
 
 
 def printed_by(stack: Stack) -> str:
-    """The `export` line that `make up` prints, which readers paste."""
-    return next(line for line in stack.output.splitlines() if line.startswith(EXPORT))
+    """The two lines that `make up` prints, which readers paste."""
+    printed = [line for line in stack.output.splitlines() if line.startswith((EXPORT, HEADERS))]
+    return "\n".join(printed[:2])
 
 
 def _python(program: str, folder: Path) -> str:

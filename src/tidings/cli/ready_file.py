@@ -132,7 +132,7 @@ def first_request(ready: Ready) -> str:
     """Shell commands that send the template by email.
 
     The first one sets the address and the API key, which programs, other commands and the examples of
-    `/schema` also need.
+    `/schema` also need. The second one sets the headers for the manual's examples.
     """
     body = msgspec.json.encode(
         {
@@ -146,7 +146,7 @@ def first_request(ready: Ready) -> str:
     ).decode()
     return (
         f"export TIDINGS_URL={ready.services['gateway'].url} TIDINGS_API_KEY={ready.api_key}\n"
-        'curl -i "$TIDINGS_URL/v1/notifications" \\\n'
-        "  -H \"Authorization: Bearer $TIDINGS_API_KEY\" -H 'Content-Type: application/json' \\\n"
+        "AUTH=\"Authorization: Bearer $TIDINGS_API_KEY\" JSON='Content-Type: application/json'\n"
+        'curl -i "$TIDINGS_URL/v1/notifications" -H "$AUTH" -H "$JSON" \\\n'
         f"  -d '{body}'"
     )
