@@ -3,6 +3,7 @@
 #   http://127.0.0.1:8005  the console     http://127.0.0.1:8000         the API
 #   http://127.0.0.1:8025  the simulator   http://127.0.0.1:3000         the dashboard (Grafana)
 #   127.0.0.1:2587         SMTP            http://127.0.0.1:9090         metrics and alerts (Prometheus)
+# A first email: docker compose run --rm cli send --to ada@example.com --subject Hello --text "It works." --wait
 # The first API key: docker compose exec gateway cat /run/secrets/gateway_bootstrap_api_key
 # compose.small.yaml is the simplest way to production.
 
@@ -250,6 +251,16 @@ services:
       gateway: { condition: service_healthy }
       users: { condition: service_healthy }
       templates: { condition: service_healthy }
+
+  # The command `tidings`, with the first API key. Its profile keeps `docker compose up` from starting it.
+  cli:
+    <<: *container
+    profiles: [cli]
+    environment:
+      TIDINGS_URL: http://gateway:8000
+      TIDINGS_API_KEY_FILE: /run/secrets/gateway_bootstrap_api_key
+    depends_on:
+      ready-made-templates: { condition: service_completed_successfully }
 
   postgres:
     image: docker.io/library/postgres:17

@@ -112,8 +112,8 @@ class Composed:
 
 
 def _is_off(service: Mapping[str, Any]) -> bool:
-    """Whether the service has no replica unless a variable is set."""
-    return _without_variables(service.get("deploy", {}).get("replicas")) == "0"
+    """Whether the service only starts with a profile, or has no replica unless a variable is set."""
+    return "profiles" in service or _without_variables(service.get("deploy", {}).get("replicas")) == "0"
 
 
 def _without_variables(value: object) -> str:
