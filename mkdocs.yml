@@ -66,7 +66,9 @@ nav:
       - Quick start: quick-start.md
       - concepts.md
       - tutorial.md
+      - install.md
       - first-email.md
+      - existing-application.md
       - non-goals.md
       - stability.md
       - Recipes:
@@ -78,6 +80,7 @@ nav:
       - Your application:
           - python.md
           - typescript.md
+          - other-languages.md
           - testing.md
   - Guides:
       - Send:
@@ -103,6 +106,7 @@ nav:
           - chat.md
       - Track:
           - tracking.md
+          - not-delivered.md
           - callbacks.md
           - dead-letters.md
           - results.md
