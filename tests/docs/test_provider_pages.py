@@ -89,6 +89,9 @@ def test_fields_of_each_kind_are_documented(channel: str, config: type[ProviderC
     others = {name: default for name, default in fields.items() if name not in {*shown, "url"}}
     assert ({} if kind == "console" else documented_fields(channel, f"### `{kind}`")) == others
     assert "required" not in others.values()
+    assert ("url" in fields) == (kind not in {"smtp", "webpush", "console"})
+    # An example cannot show a default.
+    assert {fields[name] for name in shown & fields.keys() - {"url"}} <= {"required", "none"}
 
 
 def test_fields_of_every_provider_are_documented() -> None:
