@@ -2,7 +2,7 @@
 // word as a prefix, which skips stop words and stemming: the "do" of a question would find Docker, and "tracked" would
 // not find "tracking".
 lunr.Index.prototype.search = function (query) {
-  const PREFIX_WEIGHT = 0.3;
+  const [PREFIX_WEIGHT, TITLE_WEIGHT] = [0.3, 3];
   const stem = (word) => this.pipeline.runString(word)[0];
   const hitsOf = (word, options) => this.query((q) => q.term(word, options));
   const words = new Set(query.toLowerCase().split(" ").map((word) => word.replace(/^\+|\*$/g, "")));
@@ -19,7 +19,9 @@ lunr.Index.prototype.search = function (query) {
     for (const [hits, weight] of weighted) {
       for (const { ref, score, matchData } of hits) {
         const section = sections.get(ref) ?? { ref, scores: new Map(), matchData: new lunr.MatchData() };
-        section.scores.set(word, Math.max(score * weight, section.scores.get(word) ?? 0));
+        const inTitle = Object.values(matchData.metadata).some((fields) => fields.title);
+        const weighed = score * weight * (inTitle ? TITLE_WEIGHT : 1);
+        section.scores.set(word, Math.max(weighed, section.scores.get(word) ?? 0));
         Object.assign(section.matchData.metadata, matchData.metadata);
         section.matchData.metadata[word] ??= {}; // or the theme would call the word missing
         sections.set(ref, section);
