@@ -33,7 +33,8 @@ def scopes_asked_for() -> set[str]:
 
 def test_all_used_scopes_exist() -> None:
     """Every scope that a route needs is in `Scope`. Otherwise no key could have it."""
-    assert scopes_asked_for() == ({*Scope} - {Scope.EVERYTHING}) | SERVICE_SCOPES
+    widening = {Scope.EVERYTHING, Scope.BROADCASTS_READ}  # no route needs them
+    assert scopes_asked_for() == ({*Scope} - widening) | SERVICE_SCOPES
 
 
 def test_the_documents_list_scopes_and_roles() -> None:

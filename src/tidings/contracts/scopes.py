@@ -11,6 +11,7 @@ class Scope(StrEnum):
     API_KEYS_READ = "api-keys:read"
     API_KEYS_WRITE = "api-keys:write"
     AUDIT_LOG_READ = "audit-log:read"
+    BROADCASTS_READ = "broadcasts:read"
     CALLBACKS_READ = "callbacks:read"
     CALLBACKS_WRITE = "callbacks:write"
     DEAD_LETTERS_READ = "dead-letters:read"
@@ -29,7 +30,7 @@ RECIPIENT_SCOPE = "recipient:own"
 
 
 class Role(StrEnum):
-    """A named set of scopes. If a later release adds scopes to a role, keys with that role get them too."""
+    """A named set of scopes. Keys with a role also get its later scopes, except `ONLY_FOR_NEW_KEYS`."""
 
     ADMIN = "admin"
     OPERATOR = "operator"
@@ -39,6 +40,7 @@ class Role(StrEnum):
 
 _VIEWER = frozenset(
     {
+        Scope.BROADCASTS_READ,
         Scope.CALLBACKS_READ,
         Scope.DEAD_LETTERS_READ,
         Scope.METRICS_READ,
@@ -63,3 +65,5 @@ ROLE_SCOPES: Mapping[Role, frozenset[Scope]] = {
     | {Scope.CALLBACKS_WRITE, Scope.NOTIFICATIONS_WRITE, Scope.TEMPLATES_WRITE, Scope.USERS_WRITE},
     Role.VIEWER: _VIEWER,
 }
+ONLY_FOR_NEW_KEYS = frozenset({Scope.BROADCASTS_READ})
+"""Scopes that open the data of other keys. A key with a role only has them if it was created with them."""

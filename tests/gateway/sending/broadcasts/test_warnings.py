@@ -50,6 +50,8 @@ async def warnings(caster: Caster, audience: Audience, notification: dict[str, A
             [("broken_unsubscribe_link", "content.email.html")],
         ),
         (email(text=f"{{% if vip %}}Hello{{% endif %}} {LINK}"), [("unfilled_tag", "content.email.text")]),
+        (email(text=f"Hello *|FNAME|* {LINK}"), [("unfilled_tag", "content.email.text")]),
+        (email(html=f'<style>a{{color:red}}</style><a href="{LINK}">50% or 20%</a>'), []),
         (email("security", text="Change your password"), []),
         (email(None, text=LINK), [("default_category", "category")]),
         (

@@ -7,7 +7,7 @@ from uuid import UUID
 
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.keys import ApiKey, IssuedApiKey, KeyRotation, NewApiKey
-from tidings.contracts.scopes import ROLE_SCOPES
+from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.gateway.access.credentials.secrets import PREFIX_CHARS, new_key, secret_of
 from tidings.gateway.access.credentials.store import API_KEY, KeyStore
@@ -37,7 +37,7 @@ class KeyManagement:
                 use the sender of its category.
             Unavailable: the user service, which knows senders and categories, is not responding.
         """
-        scopes = _wanted_scopes(wanted)
+        scopes = _wanted_scopes(wanted, caller)
         if wanted.expires_at is not None and wanted.expires_at <= now():
             raise invalid_field("$.expires_at", "This time has passed")
         ends_at = wanted.expires_at or caller.ends_at
@@ -187,9 +187,10 @@ def _refuse_more(
         raise Forbidden("A test key can only create and rotate test keys", code="cannot_grant")
 
 
-def _wanted_scopes(wanted: NewApiKey) -> list[str]:
+def _wanted_scopes(wanted: NewApiKey, caller: Principal) -> list[str]:
     if wanted.role is not None and wanted.scopes is None:
-        return sorted(ROLE_SCOPES[wanted.role])
+        # A caller who lacks one of these scopes can still grant the role, without that scope.
+        return sorted(ROLE_SCOPES[wanted.role] - {one for one in ONLY_FOR_NEW_KEYS if not caller.may(one)})
     if wanted.scopes is not None and wanted.role is None:
         return sorted(set(wanted.scopes))
     raise invalid_field("$.scopes" if wanted.role else "$", "Give either `scopes` or a `role`")

@@ -4,12 +4,12 @@ from tidings.contracts.notifications import Notification
 from tidings.kit.auth import EVERYTHING, Principal
 
 
-def owner_for(caller: Principal) -> str | None:
+def owner_for(caller: Principal, scope: str = EVERYTHING) -> str | None:
     """The owner whose data the caller may see; None for the data of all owners.
 
-    Seeing everything takes a live key with the scope `*`.
+    Seeing everything takes a live key with this `scope`.
     """
-    return None if caller.may(EVERYTHING) and not caller.sandbox else caller.owner
+    return None if caller.may(scope) and not caller.sandbox else caller.owner
 
 
 def reached(caller: Principal, found: Notification | None) -> Notification | None:

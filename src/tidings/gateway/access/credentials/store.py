@@ -9,7 +9,7 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.keys import ApiKey
-from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
+from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
 from tidings.gateway.access.credentials.secrets import Secret
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection
@@ -59,10 +59,11 @@ class KeyStore(SqlStore):
 
     async def add(self, key: ApiKey, secret: Secret, *, actor: str) -> None:
         """Store a new key."""
+        scopes = sorted(ONLY_FOR_NEW_KEYS.intersection(key.scopes)) if key.role else key.scopes
         async with self._database.transaction() as connection:
             await connection.execute(
                 _INSERT,
-                *(key.id, key.name, secret.prefix, secret.digest, [] if key.role else key.scopes, key.role),
+                *(key.id, key.name, secret.prefix, secret.digest, scopes, key.role),
                 *(secret.sandbox, key.created_at, key.expires_at, key.created_by, actor, key.senders or []),
                 *(key.smtp_category, key.smtp_priority, key.smtp_confidential),
             )
@@ -141,18 +142,20 @@ async def _is_last(connection: Connection, key: ApiKey) -> bool:
 
 
 def _holder(row: asyncpg.Record) -> Holder:
-    scopes, senders = frozenset(_scopes(row)), tuple(row["senders"])
+    scopes, senders = frozenset(scopes_of(row)), tuple(row["senders"])
     return Holder(row["id"], scopes, row["sandbox"], row["ends_at"], senders)
 
 
 def _key(row: asyncpg.Record) -> ApiKey:
     mode = "test" if row["sandbox"] else "live"
-    fields = {**row, "scopes": _scopes(row), "mode": mode, "senders": row["senders"] or None}
+    fields = {**row, "scopes": scopes_of(row), "mode": mode, "senders": row["senders"] or None}
     return msgspec.convert(fields, ApiKey)
 
 
-def _scopes(row: asyncpg.Record) -> list[str]:
-    return sorted(ROLE_SCOPES[Role(row["role"])]) if row["role"] else sorted(row["scopes"])
+def scopes_of(row: asyncpg.Record) -> list[str]:
+    """The scopes of a key: those that are stored with it, and those that come with its role."""
+    of_role = ROLE_SCOPES[Role(row["role"])] - ONLY_FOR_NEW_KEYS if row["role"] else ()
+    return sorted({*row["scopes"], *of_role})
 
 
 _MANAGING = frozenset({Scope.EVERYTHING, Scope.API_KEYS_WRITE})

@@ -100,11 +100,11 @@ class BroadcastStore(SqlStore):
             found = await read_broadcasts(connection, _PAGE, owner, status, before, limit, user_id)
         return [one.broadcast for one in found]
 
-    async def find(self, broadcast_id: UUID, owner: str | None) -> Broadcast | None:
+    async def find(self, broadcast_id: UUID, owner: str | None) -> StoredBroadcast | None:
         """A broadcast with its revisions, if it exists."""
         async with self._database.connection() as connection:
             found = await read_broadcasts(connection, BY_ID, broadcast_id, owner)
-            return await _with_revisions(connection, found[0].broadcast) if found else None
+            return await _with_revisions(connection, found[0]) if found else None
 
     async def message(self, broadcast_id: UUID) -> DeliveryMessage | None:
         """The common parts of the notifications of a broadcast; None if it was stopped or redacted."""
@@ -132,8 +132,9 @@ async def read_broadcasts(connection: Connection, statement: str, *values: objec
     return [StoredBroadcast(_broadcast(row, counts[row.id]), row.owner, row.fingerprint) for row in rows]
 
 
-async def _with_revisions(connection: Connection, broadcast: Broadcast) -> Broadcast:
+async def _with_revisions(connection: Connection, stored: StoredBroadcast) -> StoredBroadcast:
     """The broadcast with its earlier revisions and its current one."""
+    broadcast = stored.broadcast
     rows = await connection.fetch(_EARLIER, broadcast.id, broadcast.revision)
     contents = [
         *((msgspec.convert(row["notification"], BroadcastNotification), row["version"]) for row in rows),
@@ -144,7 +145,7 @@ async def _with_revisions(connection: Connection, broadcast: Broadcast) -> Broad
         BroadcastRevision(revision=number, notification=notification, template_version=version, created_at=at)
         for number, ((notification, version), at) in enumerate(zip(contents, times, strict=True), 1)
     ]
-    return msgspec.structs.replace(broadcast, revisions=revisions)
+    return StoredBroadcast(replace(broadcast, revisions=revisions), stored.owner, stored.fingerprint)
 
 
 def _broadcast(row: _Row, counts: Counts) -> Broadcast:

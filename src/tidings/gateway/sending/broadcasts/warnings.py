@@ -19,9 +19,13 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.accept.warnings import in_notification
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
 from tidings.rendering.expressions import ITEM, VALUE
+from tidings.rendering.merge_tags import merge_tags
 from tidings.rendering.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
 from tidings.rendering.usage import uses_in
 
+READ_ONLY: Final = RequestWarning(
+    code="read_only", field="$", message="Only its creator and admins can change this broadcast"
+)
 MOST_QUOTED: Final = 5
 _ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
 _LINK: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
@@ -69,7 +73,7 @@ def warm_up_warnings(warm_up: WarmUp | None, recipients: int) -> Iterator[Reques
 
 
 def _other_tags(content: InlineContent, channel: Channel, warned: set[str]) -> Iterator[RequestWarning]:
-    """A warning for each field with tags that only a template fills in.
+    """A warning for each field with tags that only a template fills in, or another service.
 
     The fields in `warned` already have a warning about the tag to unsubscribe.
     """
@@ -77,9 +81,8 @@ def _other_tags(content: InlineContent, channel: Channel, warned: set[str]) -> I
         field = f"$.content.{channel}.{name}"
         text = (value if isinstance(value, str) else msgspec.json.encode(value).decode()).replace(TAG, "")
         is_warned = any(one.startswith(field) for one in warned)
-        tags = dict.fromkeys(
-            one for one in _ANY_TAG.findall(text) if not (is_warned and "unsub" in one.lower())
-        )
+        found = (*_ANY_TAG.findall(text), *(tag for tag, _, _ in merge_tags(text)))
+        tags = dict.fromkeys(one for one in found if not (is_warned and "unsub" in one.lower()))
         if tags:
             message = (
                 f"Recipients see {', '.join(f'`{one}`' for one in list(tags)[:MOST_QUOTED])} unchanged, "

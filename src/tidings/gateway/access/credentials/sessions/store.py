@@ -9,6 +9,7 @@ import msgspec
 
 from tidings.contracts.scopes import ROLE_SCOPES, Role
 from tidings.contracts.sessions import Session
+from tidings.gateway.access.credentials.store import scopes_of
 from tidings.kit.audit.store import record
 from tidings.kit.ids import now
 from tidings.kit.stores import SqlStore
@@ -65,7 +66,7 @@ class SessionStore(SqlStore):
 
 
 def _session(row: asyncpg.Record) -> Session:
-    scopes = ROLE_SCOPES[Role(row["role"])] if row["role"] else row["scopes"]
+    scopes = scopes_of(row) if row["api_key_id"] else ROLE_SCOPES[Role(row["role"])]
     return msgspec.convert({**row, "scopes": sorted(scopes), "sandbox": bool(row["sandbox"])}, Session)
 
 

@@ -39,6 +39,7 @@ from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, fingerp
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore
 from tidings.gateway.sending.broadcasts.states import ONGOING, PAUSE, RESUME, STOP, BroadcastStates, has_ended
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
+from tidings.gateway.sending.broadcasts.warnings import READ_ONLY
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
@@ -214,14 +215,13 @@ async def list_broadcasts(
     cursor: Cursor = None,
     limit: PageSize = 50,
 ) -> Broadcasts:
-    """Lists the broadcasts of your API key with their progress. The scope `*` lists all broadcasts."""
+    """Lists the broadcasts of your API key with their progress. `broadcasts:read` lists those of all keys."""
     before = position_of(cursor)
     user = uuid_of(await user_ids.find_for_filter(user_id) or user_id) if user_id else None
     if user_id and user is None:
         return Broadcasts(broadcasts=[], next_cursor=None)
-    found = await broadcasts.page(
-        owner_for(request.user), status=status, user_id=user, before=before, limit=limit + 1
-    )
+    owner = owner_for(request.user, Scope.BROADCASTS_READ)
+    found = await broadcasts.page(owner, status=status, user_id=user, before=before, limit=limit + 1)
     page, next_cursor = page_of(found, limit)
     if user:
         page = [await broadcast_recipients.with_user(one, user) for one in page]
@@ -238,8 +238,8 @@ async def read_broadcast(
     broadcast_planner: NamedDependency[BroadcastPlanner],
     outage_finder: Outages,
 ) -> Broadcast:
-    """Returns a broadcast with its progress: the number of recipients by outcome."""
-    found = await find_broadcast(broadcasts, broadcast_id, request.user)
+    """Returns a broadcast with its progress. If you cannot change it, it has the warning `read_only`."""
+    found = await find_broadcast(broadcasts, broadcast_id, request.user, to_read=True)
     (found,) = await with_outages([found], outage_finder)
     return await with_newer_template(found, broadcast_planner.templates)
 
@@ -264,7 +264,7 @@ async def list_broadcast_recipients(
     limit: PageSize = 50,
 ) -> BroadcastRecipients:
     """Lists everyone in the audience with the outcome, including users who were skipped."""
-    broadcast = await find_broadcast(broadcasts, broadcast_id, request.user)
+    broadcast = await find_broadcast(broadcasts, broadcast_id, request.user, to_read=True)
     after = position_of(cursor)
     found = await broadcast_recipients.page(
         broadcast.id, broadcast.status, outcome=outcome, reason=reason, after=after, limit=limit + 1
@@ -367,11 +367,16 @@ def shown_to(broadcast: Broadcast, caller: Principal) -> Broadcast:
     return msgspec.structs.replace(broadcast, notification=notification, revisions=[])
 
 
-async def find_broadcast(broadcasts: BroadcastStore, broadcast_id: str, caller: Principal) -> Broadcast:
-    """The broadcast with the id in a path, if the caller may see it.
+async def find_broadcast(
+    broadcasts: BroadcastStore, broadcast_id: str, caller: Principal, *, to_read: bool = False
+) -> Broadcast:
+    """The broadcast with the id in a path, if the caller may change it, or with `to_read`, read it.
 
     Raises:
         NotFound: `unknown_broadcast`.
     """
-    found = await broadcasts.find(BROADCAST.id_of(broadcast_id), owner_for(caller))
-    return BROADCAST.found(found, broadcast_id)
+    owner = owner_for(caller, Scope.BROADCASTS_READ if to_read else Scope.EVERYTHING)
+    found = BROADCAST.found(await broadcasts.find(BROADCAST.id_of(broadcast_id), owner), broadcast_id)
+    if owner_for(caller) in {None, found.owner}:
+        return found.broadcast
+    return msgspec.structs.replace(found.broadcast, warnings=[*found.broadcast.warnings, READ_ONLY])

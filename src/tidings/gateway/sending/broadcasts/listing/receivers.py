@@ -73,8 +73,9 @@ class ReceiverCopier:
         if len(broadcast_ids) > MOST_NAMED:
             raise invalid_field("$.filter", f"A filter can name up to {MOST_NAMED} broadcasts")
         rows = await self._database.fetch(_OWNERS, broadcast_ids)
+        owner = owner_for(caller, Scope.BROADCASTS_READ)
         for row in rows:
-            if not caller.may(Scope.NOTIFICATIONS_READ) or owner_for(caller) not in {None, row["owner"]}:
+            if not caller.may(Scope.NOTIFICATIONS_READ) or owner not in {None, row["owner"]}:
                 message = f"You cannot read the broadcast {row['id']}, so your filter cannot name it"
                 raise invalid_field("$.filter", message)
             if row["sandbox"]:
