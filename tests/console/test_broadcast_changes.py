@@ -13,8 +13,8 @@ from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import NewAudience
 from tidings.contracts.broadcasts import BroadcastNotification, NewBroadcast
 from tidings.contracts.codes import Channel
-from tidings.contracts.contents import LocalContent
-from tidings.contracts.email import EmailContent, EmailOptions
+from tidings.contracts.contents import InlineContent, LocalContent
+from tidings.contracts.email import EmailContent, EmailOptions, InlineEmail
 from tidings.contracts.templates import NewTemplate, TemplateContent
 from tidings.contracts.users import NewUser
 from tidings.contracts.warm_up import WarmUp
@@ -83,17 +83,17 @@ async def test_from_a_spreadsheet_to_the_results(stack, page, check, faults):
     await page.get_by_role("button", name="Save changes").click()
     await page.get_by_role("button", name="Resume").click()
     await page.get_by_text("Finished").wait_for()
-    await expect(figure(page, "Failed")).to_have_text("17% 1 user")
+    await expect(figure(page, "Failed")).to_have_text("16.7% 1 user")
 
     await faults()
     await correct_before_the_retry(page)
     await expect(page.get_by_role("row", name="bounced permanently")).to_contain_text("1")
     await page.get_by_role("button", name="Send again to 1 user").click()
-    await expect(figure(page, "Sent")).to_have_text("83% 5 users")
+    await expect(figure(page, "Sent")).to_have_text("83.3% 5 users")
     await page.get_by_text("Finished").wait_for()
-    await expect(figure(page, "Bounced")).to_have_text("17% 1 user")
-    await expect(figure(page, "Failed")).to_have_text("0%")
-    await expect(figure(page, "Unsubscribed")).to_have_text("0%")
+    await expect(figure(page, "Bounced")).to_have_text("16.7% 1 user")
+    await expect(figure(page, "Failed")).to_have_text("0.0%")
+    await expect(figure(page, "Unsubscribed")).to_have_text("0.0%")
     await check()
     late = {one: ["Spring sale"] for one in (rejected, *others)}
     assert await subjects() == {**{one: ["Sprnig sale"] for one in early}, **late, unknown: []}
@@ -110,6 +110,51 @@ async def test_from_a_spreadsheet_to_the_results(stack, page, check, faults):
     )
     await page.get_by_role("link", name="Revision 1").first.click()
     await page.get_by_text("Sprnig sale").wait_for()
+
+
+async def scheduled(tidings, **notification):
+    """A broadcast to everyone that starts tomorrow. The caller stops it."""
+    news, later = BroadcastNotification(channel=Channel.EMAIL, **notification), now() + timedelta(days=1)
+    new = NewBroadcast(request_id=uuid4().hex, audience="everyone", notification=news, send_at=later)
+    return await tidings.broadcasts.send(new)
+
+
+async def test_correcting_only_the_text(stack, page, check):
+    """The form warns that the HTML is unchanged, sends a test, and saves only after a confirmation."""
+    email, me = InlineEmail(subject="Sale", text="Monday", html="<p>Monday</p>"), f"{uuid4().hex}@example.com"
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        sent = await scheduled(tidings, content=InlineContent(email=email))
+        await page.goto(f"/broadcasts/{sent.id}/edit")
+        await page.get_by_label("Subject").fill("Spring sale")
+        await page.get_by_label("Text", exact=True).fill("Friday")
+        await page.get_by_text("You have changed the text, but not the formatted version").wait_for()
+        await page.get_by_label("Your address, phone number or ID").fill(me)
+        await page.get_by_role("button", name="Send test").click()
+        await eventually(lambda: stack.inbox(me))
+        assert [mail["subject"] for mail in await stack.inbox(me)] == ["Spring sale"]
+        await page.get_by_role("button", name="Save changes").click()
+        await page.get_by_text("You have changed only one part").wait_for()
+        await check()
+        await page.get_by_label("Change only this part").check()
+        await page.get_by_role("button", name="Save changes").click()
+        await page.get_by_role("link", name="Summary").wait_for()
+        saved = (await tidings.broadcasts.stop(sent.id)).notification.content.email
+    assert (saved.text, saved.html) == ("Friday", "<p>Monday</p>")
+
+
+async def test_empty_variable_stays_in_a_correction(stack, plain_page):
+    """A variable that the API accepted as an empty text needs no value, and does not get the sample's."""
+    name = f"note-{uuid4().hex[:8]}"
+    content = {"en": LocalContent(email=EmailContent(subject="Sale", text="Hello {{ note }}"))}
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.authoring.create(NewTemplate(id=name, content=content, sample={"note": "Sample"}))
+        sent = await scheduled(tidings, template_id=name, variables={"note": ""})
+        await plain_page.goto(f"/broadcasts/{sent.id}/edit")
+        await plain_page.get_by_label("Maximum speed").fill("5")
+        await plain_page.get_by_role("button", name="Save changes").click()
+        await plain_page.get_by_text("At most 5 a second").wait_for()
+        saved = await tidings.broadcasts.stop(sent.id)
+    assert (saved.revision, saved.notification.variables) == (1, {"note": ""})
 
 
 @pytest.mark.long
@@ -222,5 +267,5 @@ async def test_list_shows_the_results_of_a_small_broadcast(stack, plain_page):
         await connection.close()
     row = plain_page.get_by_role("row").filter(has_text=name)
     await expect(row.locator("[data-label='Spam reports'], [data-label=Unsubscribed]")).to_have_text(
-        ["0%"] * 2
+        ["0.00%", "0.0%"]
     )

@@ -75,6 +75,34 @@ async def test_sending_a_broadcast(stack, page, check, audience):
     await expect(page.locator("tbody tr")).to_have_count(2)
 
 
+async def test_unsent_broadcast_is_offered_again(page, audience):
+    """The text survives another page and a reload, until the broadcast is sent or discarded."""
+    restore = page.get_by_role("button", name="Restore")
+    await page.goto(f"/broadcasts/new?audience={audience}&source=own")
+    await page.get_by_role("button", name="Continue").click()
+    await page.get_by_label("Subject").fill("Spring sale")
+    await page.get_by_label("Text", exact=True).fill("It starts on Monday.")
+    await page.get_by_role("link", name="Audiences", exact=True).click()
+    await page.get_by_role("heading", name="Audiences").wait_for()
+    await page.goto("/broadcasts/new")
+    await restore.click()
+    await expect(page.get_by_label("Text", exact=True)).to_have_value("It starts on Monday.")
+    await page.get_by_role("button", name="Continue").click()
+    await page.get_by_role("button", name="Check before sending").click()
+    await page.get_by_role("heading", name="Check and send").wait_for()
+    await page.reload()
+    await restore.click()
+    await page.get_by_role("button", name="Send to at most 2 users").click()
+    await page.get_by_role("heading", name="Spring sale", level=1).wait_for()
+    await page.goto("/broadcasts/new")
+    await expect(restore).to_have_count(0)
+    await page.get_by_label("Name", exact=True).fill("Autumn sale")
+    await page.reload()
+    await page.get_by_role("button", name="Discard").click()
+    await page.reload()
+    await expect(restore).to_have_count(0)
+
+
 async def test_writing_a_broadcast_without_scripts(stack, plain_page, audience):
     """Each step is a page, which keeps what was typed in the others and names what is missing."""
     page = plain_page

@@ -2,7 +2,10 @@
 
 import re
 from datetime import UTC, datetime, timedelta
+from uuid import uuid4
+from zoneinfo import ZoneInfo
 
+import asyncpg
 import httpx
 import pytest
 from msgspec.structs import replace
@@ -21,15 +24,19 @@ from tidings.console.overview.attention import (
 from tidings.console.overview.chart import LEAST_FAILED, draw, scale
 from tidings.console.overview.findings import AttentionList
 from tidings.console.overview.outcomes import compared, is_alarming
-from tidings.console.overview.spans import CHOICES, span_of
+from tidings.console.overview.spans import CHOICES, day_name, span_of
+from tidings.console.results.view import PERIODS
 from tidings.contracts.callbacks import CallbackEndpoint, EndpointStatus
 from tidings.contracts.codes import Channel
 from tidings.contracts.dead_letters import DeadLetterGroup, DeadLetterGroups
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.notifications import NewNotification
+from tidings.contracts.results import Reaction
 from tidings.contracts.statistics import Period
+from tidings.gateway.history.results.reactions import BITS
+from tidings.gateway.history.statistics.periods import periods_in
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity, Subject
-from tidings.kit.ids import new_id
+from tidings.kit.ids import new_id, now
 from tidings.kit.wall_clock import zone_named
 
 BERLIN = zone_named("Europe/Berlin")
@@ -92,13 +99,17 @@ async def test_overview_of_a_new_installation(stack, browser):
 
 
 async def test_overview_without_all_permissions(stack):
-    """A key that can only read notifications sees the chart, and nothing about the installation."""
+    """A key that can only read notifications sees the chart, and that the installation is not checked."""
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         key = await tidings.api_keys.create(NewApiKey(name="bars", scopes=["notifications:read"]))
     async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=SECONDS) as client:
         await client.post("/sign-in", data={"key": key.key})
         page = await client.get("/")
-    assert (page.status_code, "Needs attention" in page.text) == (200, False)
+    assert (page.status_code, "Nothing needs attention" in page.text, "/providers" in page.text) == (
+        200,
+        False,
+        False,
+    )
 
 
 def test_overview_is_refreshed_while_checks_run():
@@ -143,6 +154,44 @@ def test_chart_days_are_in_the_readers_time_zone():
     assert span.until.isoformat() == "2026-03-31T00:00:00+02:00"
     assert span.since.isoformat() == "2026-03-01T00:00:00+01:00"
     assert (span.since - span.earlier).days == 28
+
+
+@pytest.mark.parametrize("name", ["Asia/Kolkata", "Australia/Adelaide", "America/St_Johns", "Europe/Berlin"])
+def test_a_week_has_seven_named_days(name):
+    """At any hour, and also in time zones with half an hour, the last of seven days includes the present."""
+    zone, week = ZoneInfo(name), PERIODS["week"]
+    for at in (NOON + hours * HOUR + timedelta(minutes=10) for hours in range(24)):
+        span = span_of(week, zone, at)
+        days = periods_in((span.since.astimezone(UTC), span.until.astimezone(UTC)), week.interval, zone)
+        assert (len(days), days[-1][0] <= at < days[-1][1]) == (7, True)
+        middles = [(since + 12 * HOUR).astimezone(zone) for since, _ in days]
+        assert [day_name(since, zone) for since, _ in days] == [f"{one:%a %-d %b}" for one in middles]
+
+
+async def test_spam_reports_need_attention(stack, browser):
+    """Spam reports above the limit are urgent, and lead to their results."""
+    count = """
+    insert into gateway.result_changes (hour, sandbox, channel, template_id, status, reactions, change)
+    values (date_trunc('hour', $1::timestamptz, 'UTC'), false, 'email', $2, 'sent', $3, $4)
+    """
+    await stack.wait_settled(await stack.accept())
+    spam = (now() - timedelta(days=2), uuid4().hex, BITS[Reaction.COMPLAINED])
+    connection = await asyncpg.connect(stack.ready["database"])
+    await connection.execute(count, *spam, 5_000)
+    try:
+        async with await open_context(stack, browser) as context:
+            await start_session(context, stack.ready["api_key"])
+            page = await context.new_page()
+            await page.goto("/")
+            await (
+                page.locator(".needs .bad")
+                .get_by_role("link", name="spam reports in the last 7 days")
+                .click()
+            )
+            await expect(page.locator(".figures .bad", has_text="Spam reports")).to_be_visible()
+    finally:
+        await connection.execute(count, *spam, -5_000)
+        await connection.close()
 
 
 def test_single_failure_is_visible_in_the_chart():

@@ -98,8 +98,8 @@ def test_overview_says_what_a_provider_does():
 
 
 def test_rounded_shares():
-    """One of a thousand is not 0%, and all but one are not 100%."""
-    shares = {0: "0%", 0.0001: "0.1%", 0.026: "2.6%", 0.5: "50%", 0.9999: "99.9%", 1: "100%"}
+    """All shares have one decimal. One of very many is not 0.0%, and all but one are not 100.0%."""
+    shares = {0: "0.0%", 0.0001: "<0.1%", 0.001: "0.1%", 0.85: "85.0%", 0.9999: ">99.9%", 1: "100.0%"}
     assert {share: percent(share) for share in shares} == shares
 
 

@@ -44,18 +44,29 @@ async def test_pages_with_forms_say_at_once_who_can_use_them(viewer):
     assert {"/send", "/broadcasts/new", "/new-template", "/access/new", "/audit-log"} <= refused
 
 
-async def test_broadcasts_of_colleagues(stack, viewer):
-    """The list says that it leaves out the broadcasts of others, and so does the page of one."""
-    values = {"name": "all", "link": "https://example.com/start"}
+async def test_broadcasts_of_colleagues(stack, browser):
+    """An operator reads a colleague's broadcast, finds its name in Results, and is offered no changes."""
+    name, values = f"News {uuid4().hex}", {"name": "all", "link": "https://example.com/start"}
     news = BroadcastNotification(channel=Channel.EMAIL, template_id="welcome", variables=values)
     later = now() + timedelta(days=1)
-    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        new = NewBroadcast(request_id=uuid4().hex, audience="everyone", notification=news, send_at=later)
-        sent = await tidings.broadcasts.send(new)
-        await viewer.goto("/broadcasts")
-        await viewer.get_by_text("You only see broadcasts that you have created").wait_for()
-        await viewer.goto(f"/broadcasts/{sent.id}")
-        await viewer.get_by_text("only they and colleagues with the role admin can see it").wait_for()
+    async with (
+        Tidings(stack.gateway, stack.ready["api_key"]) as tidings,
+        await open_context(stack, browser) as context,
+    ):
+        key = await tidings.api_keys.create(NewApiKey(name=f"Olga {uuid4().hex}", role=Role.OPERATOR))
+        sent = await tidings.broadcasts.send(
+            NewBroadcast(
+                request_id=uuid4().hex, name=name, audience="everyone", notification=news, send_at=later
+            )
+        )
+        await start_session(context, key.key)
+        page = await context.new_page()
+        await page.goto("/results")
+        await expect(page.get_by_role("option", name=name)).to_have_count(1)
+        await page.goto("/broadcasts")
+        await page.get_by_role("link", name=name).click()
+        await expect(page.locator("#doing")).to_contain_text("Only its creator and admins can change")
+        await expect(page.locator("#doing").locator("button, .button")).to_have_count(0)
         await tidings.broadcasts.stop(sent.id)
 
 

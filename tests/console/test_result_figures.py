@@ -26,11 +26,11 @@ def day_with(count, share):
 @pytest.mark.parametrize(
     ("count", "share", "value", "tone"),
     [
-        (0, 0.0, "0%", ""),
+        (0, 0.0, "0.00%", ""),
         (9, 0.0002, "0.02%", ""),
-        (9, 0.001, "0.1%", "late"),
-        (9, 0.003, "0.3%", "bad"),
-        (1, 0.5, "50%", "late"),
+        (9, 0.001, "0.10%", "late"),
+        (9, 0.003, "0.30%", "bad"),
+        (1, 0.5, "50.00%", "late"),
     ],
 )
 def test_spam_reports_stand_out_from_their_limits(count, share, value, tone):

@@ -2,12 +2,33 @@
 
 from uuid import uuid4
 
+from playwright.async_api import expect
+
 from tidings.client.sdk import Tidings
 from tidings.console.layout.navigation import NAVIGATION
 from tidings.contracts.users import NewUser
 
 PHONE = {"width": 390, "height": 844}
 WORD = "Donaudampfschifffahrtsgesellschaftskapitän"
+
+
+async def test_navigation_is_a_menu(plain_page):
+    """On a phone, a button opens the links to all pages, even without scripts."""
+    page = plain_page
+    links, menu = (
+        page.get_by_role("navigation", name="Console pages").get_by_role("link"),
+        page.get_by_role("button", name="Menu"),
+    )
+    await page.goto("/results")
+    await expect(menu).to_be_hidden()
+    await page.set_viewport_size(PHONE)
+    await expect(links).to_have_count(0)
+    await menu.click()
+    await expect(links).to_have_count(len(NAVIGATION))
+    await expect(links.last).to_be_in_viewport()
+    await links.filter(has_text="Templates").click()
+    await page.get_by_role("heading", name="Templates").wait_for()
+    await expect(links).to_have_count(0)
 
 
 async def test_no_page_scrolls_sideways(stack, page):

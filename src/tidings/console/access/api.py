@@ -19,7 +19,7 @@ from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.layout.words import ROLES, SCOPES
 from tidings.contracts.codes import Priority
 from tidings.contracts.keys import KeyRotation, NewApiKey
-from tidings.contracts.scopes import ROLE_SCOPES, Scope
+from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Scope
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
@@ -131,7 +131,7 @@ def _new_key(form: Form, context: RequestContext) -> NewApiKey:
 
 async def _form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
     # Only offer scopes that the person has, because others cannot be granted.
-    roles = {role: text for role, text in ROLES.items() if all(map(context.may, ROLE_SCOPES[role]))}
+    roles = {one: ROLES[one] for one in ROLES if all(map(context.may, ROLE_SCOPES[one] - ONLY_FOR_NEW_KEYS))}
     scopes = {scope: text for scope, text in SCOPES.items() if context.may(scope)}
     return context.render_form(
         "access/new.html",

@@ -61,13 +61,11 @@ async def broadcasts(
     wanted = BroadcastStatus(status) if status in STATES else None
     page = await context.tidings.broadcasts.find(status=wanted).page(cursor=cursor or None, limit=BROADCASTS)
     results = await _results_of(context, page.broadcasts)
+    figures = {one.id: listed_figures(one.progress, results.get(str(one.id))) for one in page.broadcasts}
     return context.render(
         "broadcasts/list.html",
-        found=[
-            {**shown(one), "figures": listed_figures(one.progress, results.get(str(one.id)))}
-            for one in page.broadcasts
-        ],
-        columns=LISTED,
+        found=[{**shown(one), "figures": figures[one.id]} for one in page.broadcasts],
+        columns=[one for one in LISTED if any(one.name in row for row in figures.values())],
         states=[(state, label.word) for state, label in STATES.items()],
         wanted=wanted,
         fresh=not cursor,
@@ -203,10 +201,10 @@ def _outcome(name: str) -> BroadcastOutcome | None:
     return BroadcastOutcome(name) if name in OUTCOMES else None
 
 
-def listed_figures(progress: BroadcastProgress, results: Counted | None) -> list[Reading | None]:
-    """The figure for each column of the list; None if it does not apply."""
+def listed_figures(progress: BroadcastProgress, results: Counted | None) -> dict[str, Reading]:
+    """The figures in the list that apply to a broadcast, by name."""
     counted = _by_person(progress, results)
-    return [one.read(counted, COMPLAINT_LIMITS) if one.applies(counted) else None for one in LISTED]
+    return {one.name: one.read(counted, COMPLAINT_LIMITS) for one in LISTED if one.applies(counted)}
 
 
 def all_figures(progress: BroadcastProgress, results: Counted | None) -> list[Reading]:

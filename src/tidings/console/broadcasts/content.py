@@ -11,6 +11,7 @@ from tidings.console.layout.forms import Form
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.sending.draft import NotificationDraft, draft_of
 from tidings.console.variables.fields import is_below
+from tidings.console.variables.reading import values_of
 from tidings.console.variables.shapes import shape_of
 from tidings.console.variables.typed import JSON, ROOT, typed_of
 from tidings.contracts.broadcasts import PERSON, Broadcast, BroadcastNotification
@@ -64,6 +65,16 @@ class BroadcastContent:
             return {"template": "Choose a template"}
         return {**self.draft.faults, **self.missing}
 
+    @property
+    def forgotten(self) -> str:
+        """The part of an email, `text` or `html`, that is unchanged although the other one was corrected."""
+        old, new = self.saved.content and self.saved.content.email, self.own and self.own.email
+        if not old or not new:
+            return ""
+        parts = {"text": (old.text or "", new.text or ""), "html": (old.html or "", new.html or "")}
+        same = [name for name, (before, after) in parts.items() if before.split() == after.split()]
+        return same[0] if len(same) == 1 and parts[same[0]][0] else ""
+
     def notification(self) -> BroadcastNotification:
         """The notification that everyone gets."""
         draft, options = self.draft, self.saved.email
@@ -88,6 +99,12 @@ async def content_of(
         return await _own(context, form, saved)
     version = form.number("version") if form.text("made_for") == form.text("template").strip() else None
     draft = await draft_of(context, form, version=version or None)
+    if saved and saved.template_id == draft.template_id:
+        # The API accepts empty texts, so a correction can leave them empty.
+        empty = {name for name, text in typed_of(draft.shape, saved.variables) if not text.strip()}
+        missing = {name: sample for name, sample in draft.missing.items() if name not in empty}
+        variables, _ = values_of(draft.shape, {**draft.typed, **missing})
+        draft = replace(draft, missing=missing, variables=variables)
     members = {name: one for name, one in draft.shape.members.items() if name != PERSON}
     draft = replace(draft, shape=replace(draft.shape, members=members))
     category = draft.template.category if draft.template else ""

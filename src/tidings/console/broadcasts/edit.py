@@ -1,6 +1,5 @@
 """The form that corrects a scheduled or paused broadcast, or a finished one before a retry."""
 
-from collections.abc import Mapping
 from typing import Any, Final
 from uuid import UUID
 
@@ -9,7 +8,7 @@ from litestar.params import FromPath
 from msgspec import UNSET
 
 from tidings.console.broadcasts.content import BroadcastContent, content_field, content_fields, content_of
-from tidings.console.broadcasts.new import NO_ACCESS, REQUIRED
+from tidings.console.broadcasts.new import NO_ACCESS, REQUIRED, Shown, send_test
 from tidings.console.broadcasts.pace import PACE_FIELDS, pace_fields, pace_of
 from tidings.console.broadcasts.preview import writing_values
 from tidings.console.broadcasts.words import shown
@@ -45,18 +44,21 @@ async def ask_for_correction(broadcast_id: FromPath[UUID], context: SignedIn) ->
         return redirect(f"/broadcasts/{broadcast_id}")
     fields = {"name": broadcast.name or "", "revision": str(broadcast.revision)}
     form = Form.of(fields | pace_fields(broadcast) | await content_fields(context, broadcast))
-    return await _page(context, broadcast, form, await content_of(context, form, broadcast.notification), {})
+    content = await content_of(context, form, broadcast.notification)
+    return await _page(context, broadcast, form, content, Shown("what"))
 
 
 @routes.post()
 async def correct_broadcast(broadcast_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
-    """Save the form, or only update its fields and the preview."""
+    """Save the form, send a test, or only update its fields and the preview."""
     form, faults = context.form, dict[str, str]()
     broadcast = await context.tidings.broadcasts.read(broadcast_id)
     content = await content_of(context, form, broadcast.notification)
+    if form.text("do") == "test":
+        return await _page(context, broadcast, form, content, await send_test(context, content))
     if form.text("do") == "save" and not (faults := await _save(context, broadcast, content)):
         return redirect(f"/broadcasts/{broadcast_id}" + ("/retry" if shown(broadcast)["over"] else ""))
-    return await _page(context, broadcast, form, content, faults)
+    return await _page(context, broadcast, form, content, Shown("what", faults))
 
 
 async def _save(context: RequestContext, broadcast: Broadcast, content: BroadcastContent) -> dict[str, str]:
@@ -65,6 +67,8 @@ async def _save(context: RequestContext, broadcast: Broadcast, content: Broadcas
     pace = pace_of(form)
     if faults := {**content.faults, **pace.faults}:
         return faults
+    if content.forgotten and not form.text("one_part"):
+        return {"": "You have changed only one part of the email. Correct the other, or confirm this below."}
     notification = content.notification()
     patch = BroadcastPatch(
         name=form.text("name").strip() or None,
@@ -88,9 +92,9 @@ async def _page(
     broadcast: Broadcast,
     form: Form,
     content: BroadcastContent,
-    faults: Mapping[str, str],
+    result: Shown,
 ) -> Response[str]:
-    template = content.draft.template
+    template, faults = content.draft.template, result.faults
     newest = await context.tidings.authoring.template(template.id) if template else None
     last = newest.value.version if newest else 0
     versions = {*range(max(last - VERSIONS, 0) + 1, last + 1), *([template.version] if template else [])}
@@ -101,5 +105,6 @@ async def _page(
         **await writing_values(context, content, broadcast.audience, faults),
         content=content,
         typed=form.typed(),
+        tested=result.tested,
         versions=sorted(versions, reverse=True),
     )

@@ -9,6 +9,7 @@ from uuid import UUID
 from litestar import Response
 from litestar.params import FromPath
 
+from tidings.console.broadcasts.content import BroadcastContent
 from tidings.console.broadcasts.draft import STEPS, BroadcastDraft, belongs_to, draft_of, place_of
 from tidings.console.broadcasts.preview import writing_values
 from tidings.console.broadcasts.words import LATE, skipped_in, wall_clock
@@ -66,7 +67,7 @@ async def write_broadcast(context: SignedIn) -> Response[Any]:
         case "to" if wanted in STEPS:
             shown = await _with_count(context, draft, await _go(context, draft, wanted))
         case "test":
-            shown = await _test(context, draft)
+            shown = await send_test(context, draft.content)
         case "send":
             return await _send(context, draft)
         case _:
@@ -130,17 +131,17 @@ async def _send(context: RequestContext, draft: BroadcastDraft) -> Response[Any]
     return await _page(context, draft, shown)
 
 
-async def _test(context: RequestContext, draft: BroadcastDraft) -> Shown:
+async def send_test(context: RequestContext, content: BroadcastContent) -> Shown:
     """Send a test to the typed address or person."""
-    if faults := draft.faults_at("what"):
+    if faults := content.faults:
         return Shown("what", {**faults, "user": "Complete the notification first"})
-    person, address = draft.content.draft.person, draft.content.draft.new_address
+    person, address = content.draft.person, content.draft.new_address
     if person is None and address is None:
         several = "Several users match. Enter the ID of one user"
-        fault = several if draft.content.draft.people else "No user has this address or ID"
+        fault = several if content.draft.people else "No user has this address or ID"
         return Shown("what", {"user": fault})
     test = NewBroadcastTest(
-        notification=draft.content.notification(), to=address, user_id=str(person.id) if person else None
+        notification=content.notification(), to=address, user_id=str(person.id) if person else None
     )
     accepted = await submit(context.tidings.broadcasts.test(test), unless=NO_ACCESS)
     if isinstance(accepted, Rejection):

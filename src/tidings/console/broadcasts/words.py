@@ -91,14 +91,16 @@ def shown(broadcast: Broadcast) -> dict[str, Any]:
     progress = broadcast.progress
     failures = (one for one in progress.reasons if one.outcome is BroadcastOutcome.FAILED)
     final = sum(one.count for one in failures if one.reason in FINAL_REASONS)
+    read_only = any(one.code == "read_only" for one in broadcast.warnings)
+    is_correctable = broadcast.status is BroadcastStatus.FINISHED and progress.failed > 0
     return {
         "broadcast": broadcast,
+        "read_only": read_only,
         "path_of": f"/broadcasts/{broadcast.id}",
         "title": title_of(broadcast),
         "state": STATES[broadcast.status],
         "over": broadcast.status in _OVER,
-        "editable": broadcast.status in _EDITABLE
-        or (broadcast.status is BroadcastStatus.FINISHED and progress.failed > 0),
+        "editable": not read_only and (broadcast.status in _EDITABLE or is_correctable),
         "retryable": broadcast.status is not BroadcastStatus.STOPPED and progress.failed > final,
         "local": wall_clock(broadcast.send_at_local),
         "done": progress.people - progress.waiting - progress.on_hold,

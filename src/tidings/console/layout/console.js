@@ -124,7 +124,7 @@ async function send(form, button) {
       if (changed) form.dataset.changed = "";
       return showRejection(page, answer.status, form);
     }
-    if (answer.redirected) { location.href = answer.url; return; }
+    if (answer.redirected) { forgetTyped(form); location.href = answer.url; return; }
     document.title = page.title;
     swap("content", page);
     scrollTo({ top: 0 });
@@ -202,6 +202,49 @@ document.addEventListener("input", ({ target }) => {
 addEventListener("beforeunload", (event) => {
   if (document.querySelector("form[data-kept][data-changed]")) event.preventDefault();
 });
+
+/** Keep the values of a `data-resumes` form as long as the browser tab, until the form is sent or discarded. */
+const resumable = () => document.querySelector("form[data-resumes]");
+const keyOf = (form) => `typed ${form.getAttribute("action")}`;
+let hasTyped = false;
+
+function forgetTyped(form) {
+  if (!("resumes" in form.dataset)) return;
+  hasTyped = false;
+  sessionStorage.removeItem(keyOf(form));
+}
+
+function keepTyped() {
+  const form = resumable();
+  if (!form || !hasTyped) return;
+  try {
+    sessionStorage.setItem(keyOf(form), JSON.stringify([...new FormData(form)]));
+  } catch { sessionStorage.removeItem(keyOf(form)); }  // there is too much of it
+}
+
+/** Offer to restore the kept values. The server builds the page, because they may belong to another step. */
+function offerTyped(form) {
+  const kept = form && sessionStorage.getItem(keyOf(form));
+  if (!kept) return;
+  const create = (tag, values) => Object.assign(document.createElement(tag), values);
+  const offer = create("div", { className: "note row", role: "alert" }), body = new URLSearchParams(JSON.parse(kept));
+  body.set("do", `to ${body.get("step") ?? ""}`);
+  const restore = async () => { if (await load("content", addressOf(form), { method: "POST", form, body })) { hasTyped = true; keepTyped(); } };
+  offer.append(
+    create("span", { textContent: form.dataset.resumes }),
+    create("button", { type: "button", textContent: "Restore", onclick: restore }),
+    create("button", { type: "button", textContent: "Discard", onclick: () => { offer.remove(); forgetTyped(form); } }),
+  );
+  form.prepend(offer);
+}
+
+document.addEventListener("input", ({ target }) => {
+  if (!target.form?.matches("[data-resumes]")) return;
+  hasTyped = true;
+  keepTyped();
+});
+document.addEventListener("fresh", keepTyped);
+document.addEventListener("click", ({ target }) => target.closest?.("[data-discards]") && forgetTyped(resumable()));
 
 /** Enter in a field with a button of its own presses that button, not the first one of the form. */
 document.addEventListener("keydown", (event) => {
@@ -286,6 +329,5 @@ function follow() {
   }
 }
 document.addEventListener("visibilitychange", follow);
-// On a phone, the navigation is a row that can be wider than the screen.
-document.querySelector(".parts [aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
 begin(document);
+offerTyped(resumable());

@@ -61,6 +61,7 @@ class Pages:
                 "listed": words.listed,
                 "formatted": _in_zone(datetimes.formatted),
                 "percent": words.percent,
+                "template": words.template_words,
                 "number": lambda value: f"{value:,}",
                 "plural": words.plural,
                 "mark": words.label_of,

@@ -9,7 +9,7 @@ import msgspec
 from tidings.contracts.broadcasts import Broadcast
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
-from tidings.contracts.contents import SHORT
+from tidings.contracts.contents import INLINE_ID, SHORT
 from tidings.contracts.notifications import Notification
 from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
 from tidings.contracts.users import SuppressionReason, User
@@ -26,6 +26,7 @@ ROLES: Final[Mapping[Role, str]] = {
 SCOPES: Final[Mapping[Scope, str]] = {
     Scope.NOTIFICATIONS_WRITE: "send notifications and test emails, and cancel notifications",
     Scope.NOTIFICATIONS_READ: "read notifications, their timelines and in-app inboxes",
+    Scope.BROADCASTS_READ: "read the broadcasts of colleagues too, with notifications:read",
     Scope.USERS_WRITE: "change users, their devices, preferences, categories and suppressions",
     Scope.USERS_READ: "read users, their devices, preferences, categories and suppressions",
     Scope.TEMPLATES_WRITE: "write and publish templates",
@@ -127,7 +128,6 @@ WITH_DESTINATIONS: Final = frozenset(
 )
 DESTINATION_PROVIDERS: Final = {name: name.capitalize() for name in get_args(DestinationProvider)}
 
-_TENTH: Final = 0.1
 _REASONS: Final[Mapping[str, str]] = {
     Reason.ADDRESS_SUPPRESSED: "on the suppression list",
     Reason.ATTACHMENT_REFUSED: "attachment could not be fetched",
@@ -180,11 +180,16 @@ def indented(value: object) -> str:
     return msgspec.json.format(msgspec.json.encode(value)).decode()
 
 
-def percent(share: float) -> str:
-    """A share in percent. It is 0% only if it is zero, and 100% only if it is complete."""
-    if 0 < share < _TENTH or 1 - _TENTH < share < 1:
-        return f"{min(max(100 * share, 0.1), 99.9):.1f}".removesuffix(".0") + "%"
-    return f"{round(100 * share)}%"
+def percent(share: float, decimals: int = 1) -> str:
+    """A share in percent. It is only 0.0% if it is zero, and only 100.0% if it is complete."""
+    least = 0.01 / 10**decimals
+    shown = min(max(share, least), 1 - least) if 0 < share < 1 else share
+    return f"{'<' if share < shown else '>' if share > shown else ''}{shown:.{decimals}%}"
+
+
+def template_words(template_id: str | None) -> str:
+    """The template of notifications, also of those that came with their own content."""
+    return "Without a template" if template_id == INLINE_ID else template_id or ""
 
 
 def roles_with(scope: Scope) -> str:

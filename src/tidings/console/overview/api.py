@@ -15,7 +15,7 @@ from tidings.console.layout.words import indented
 from tidings.console.overview.chart import Bar, draw, failed_share
 from tidings.console.overview.findings import Findings
 from tidings.console.overview.outcomes import OUTCOMES, compared, is_alarming
-from tidings.console.overview.spans import CHOICES, ChartSpan, span_of
+from tidings.console.overview.spans import CHOICES, ChartSpan, day_name, span_of
 from tidings.console.settings import ConsoleSettings
 from tidings.contracts.codes import Channel
 from tidings.contracts.results import ResultSplit
@@ -65,6 +65,7 @@ async def overview(
         asked=any(sums[place] for place, one in enumerate(OUTCOMES) if one.tone in {"good", "bad"}),
         waiting=waiting_in(backlog) if backlog else None,
         chart=chart,
+        days=[day_name(bar.since, context.zone) for bar in chart.bars],
         links=[_listed(context, bar) for bar in chart.bars],
         outcomes=[
             {

@@ -1,6 +1,6 @@
 """The list of problems that need attention, each with a link to the right page."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
@@ -9,12 +9,15 @@ from tidings.console.dead_letters.causes import DeadLetterCause, causes_of
 from tidings.console.dead_letters.words import cause_of
 from tidings.console.layout.words import in_words, listed, plural
 from tidings.console.providers.rules import standing_of
+from tidings.console.results.measures import COMPLAINED
+from tidings.console.results.view import PERIODS
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.callbacks import CallbackEndpoint, EndpointStatus
 from tidings.contracts.channels import MISSING_ADDRESS
 from tidings.contracts.codes import Reason
 from tidings.contracts.dead_letters import DeadLetterGroups
 from tidings.contracts.providers import BreakerState, ProviderStates
+from tidings.contracts.results import Results
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity
 
 _PAGES: Final = {Area.DNS: "/domains"}
@@ -126,6 +129,22 @@ def _explained(cause: DeadLetterCause) -> str:
     if cause.reason in _OF_TEMPLATES:
         return ": ".join(filter(None, (cause_of(cause.reason).happened, cause.words)))
     return cause.words or in_words(cause.reason)
+
+
+def of_complaints(by_period: Mapping[str, Results]) -> Iterable[AttentionItem]:
+    """Spam reports that stand out in Results. If they do in several periods, the first urgent one counts."""
+    found = [
+        AttentionItem(
+            f"{plural(one.counts.complained, 'spam report')} in the last {PERIODS[period].words}",
+            link=f"/results?period={period}&measure={COMPLAINED.name}",
+            detail=f"That is {reading.value} of the sent emails. Gmail and Yahoo filter or reject emails "
+            f"from {one.complaint_limits.critical:.1%}",
+            bad=reading.tone == "bad",
+        )
+        for period, one in by_period.items()
+        if (reading := COMPLAINED.read(one, one.complaint_limits)).tone
+    ]
+    return in_order(found)[:1]
 
 
 def of_endpoints(endpoints: Iterable[CallbackEndpoint]) -> Iterable[AttentionItem]:

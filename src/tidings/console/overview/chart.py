@@ -7,7 +7,7 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from tidings.console.overview.outcomes import OUTCOMES
-from tidings.console.overview.spans import DAY, TimeChoice
+from tidings.console.overview.spans import DAY, TimeChoice, day_of
 from tidings.contracts.statistics import Interval, Period
 
 LINES: Final = 4
@@ -165,8 +165,8 @@ def _times(bars: Sequence[Bar], choice: TimeChoice, zone: ZoneInfo) -> Iterable[
         if bar.slot > 100 - ROOM_FOR_LABEL:
             return
         if choice.interval is Interval.DAY:
-            if local.weekday() == 0:
-                yield Label(bar.slot, f"{local.day} {local:%b}")
+            if (day := day_of(bar.since, zone)).weekday() == 0:
+                yield Label(bar.slot, f"{day.day} {day:%b}")
         elif whole > DAY:
             if local.hour == 0:
                 yield Label(bar.slot, f"{local:%a} {local.day}")

@@ -12,10 +12,11 @@ import structlog
 from cachetools import TTLCache
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.client.sdk import Tidings
 from tidings.console.layout.navigation import NavigationAlert
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.overview import attention
+from tidings.console.overview.spans import span_of
+from tidings.console.results.view import PERIODS
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.statistics import Backlog
 from tidings.kit.ids import now
@@ -35,34 +36,42 @@ PATIENCE: Final = 0.04
 log = structlog.get_logger(__name__)
 
 
-async def _installation(tidings: Tidings) -> Iterable[attention.AttentionItem]:
-    return attention.of_diagnosis(await tidings.diagnosis.read())
+async def _installation(context: RequestContext) -> Iterable[attention.AttentionItem]:
+    return attention.of_diagnosis(await context.tidings.diagnosis.read())
 
 
-async def _providers(tidings: Tidings) -> Iterable[attention.AttentionItem]:
-    return attention.of_providers(await tidings.providers.read())
+async def _providers(context: RequestContext) -> Iterable[attention.AttentionItem]:
+    return attention.of_providers(await context.tidings.providers.read())
 
 
-async def _dead_letters(tidings: Tidings) -> Iterable[attention.AttentionItem]:
+async def _dead_letters(context: RequestContext) -> Iterable[attention.AttentionItem]:
     recent = DeadLetterFilter(since=now() - LETTERS_OF, replayed=False)
     return attention.of_dead_letters(
-        await tidings.dead_letters.groups(recent, limit=GROUPS), most=MOST_CAUSES
+        await context.tidings.dead_letters.groups(recent, limit=GROUPS), most=MOST_CAUSES
     )
 
 
-async def _endpoints(tidings: Tidings) -> Iterable[attention.AttentionItem]:
-    return attention.of_endpoints((await tidings.callbacks.find().page(limit=200)).endpoints)
+async def _endpoints(context: RequestContext) -> Iterable[attention.AttentionItem]:
+    return attention.of_endpoints((await context.tidings.callbacks.find().page(limit=200)).endpoints)
 
 
-async def _backlog(tidings: Tidings) -> Iterable[Backlog]:
-    return [await tidings.statistics.backlog()]
+async def _complaints(context: RequestContext) -> Iterable[attention.AttentionItem]:
+    # A week would hide a bad day, and a day would hide a newsletter of the day before.
+    starts = {name: span_of(PERIODS[name], context.zone, now()).since for name in ("week", "day")}
+    read = context.tidings.statistics.results
+    return attention.of_complaints({name: await read(since=since) for name, since in starts.items()})
 
 
-DiagnosticCheck = Callable[[Tidings], Awaitable[Iterable[attention.AttentionItem]]]
-Look = Callable[[Tidings], Awaitable[Iterable[Any]]]
+async def _backlog(context: RequestContext) -> Iterable[Backlog]:
+    return [await context.tidings.statistics.backlog()]
+
+
+DiagnosticCheck = Callable[[RequestContext], Awaitable[Iterable[attention.AttentionItem]]]
+Look = Callable[[RequestContext], Awaitable[Iterable[Any]]]
 _LOOKS: Final[dict[DiagnosticCheck, str]] = {
     _installation: "metrics:read",
     _providers: "metrics:read",
+    _complaints: "notifications:read",
     _dead_letters: "dead-letters:read",
     _endpoints: "callbacks:read",
 }
@@ -102,11 +111,9 @@ class Findings:
     def __init__(self) -> None:
         self._answers: TTLCache[object, _Answer] = TTLCache(10_000, KEPT_SECONDS)
 
-    async def newest(self, context: RequestContext) -> AttentionList | None:
-        """The results so far, after a short wait. None if the person has permission for none of them."""
+    async def newest(self, context: RequestContext) -> AttentionList:
+        """The results so far, after a short wait."""
         looks = [look for look, scope in _LOOKS.items() if context.may(scope)]
-        if not looks:
-            return None
         found = await asyncio.gather(*(self._answer(context, look) for look in looks))
         return AttentionList(
             each=attention.in_order(need for answer in found for need in answer.found or ()),
@@ -140,7 +147,7 @@ class Findings:
         key = context.session.id, look
         answer = self._answers[key] = self._answers.get(key) or _Answer()
         if answer.asking is None and answer.is_older_than(seconds):
-            answer.asking = asyncio.create_task(_ask(answer, look, context.tidings))
+            answer.asking = asyncio.create_task(_ask(answer, look, context))
         return answer
 
     async def _answer(self, context: RequestContext, look: Look) -> _Answer:
@@ -157,9 +164,9 @@ class Findings:
         await asyncio.gather(*asking, return_exceptions=True)
 
 
-async def _ask(answer: _Answer, look: Look, tidings: Tidings) -> None:
+async def _ask(answer: _Answer, look: Look, context: RequestContext) -> None:
     try:
-        answer.found, answer.lacking = list(await look(tidings)), False
+        answer.found, answer.lacking = list(await look(context)), False
     except (RemoteProblem, RemoteUnavailable) as error:
         # The rest of the page is still useful.
         log.warning("overview_lacks", error=str(error))

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Final
 from zoneinfo import ZoneInfo
 
@@ -50,6 +50,18 @@ def span_of(choice: TimeChoice, zone: ZoneInfo, at: datetime) -> ChartSpan:
     if choice.interval is Interval.HOUR:
         length, until = HOUR, at.replace(minute=0, second=0, microsecond=0) + HOUR
     else:
-        length, until = DAY, at.astimezone(zone).replace(hour=0, minute=0, second=0, microsecond=0) + DAY
+        length, until = DAY, day_of(at, zone).replace(hour=0, minute=0, second=0, microsecond=0) + DAY
     since = until - choice.bars * length
-    return ChartSpan(since - choice.shift * length, since, until)
+    # Counts are stored by UTC hours. An end within an hour would add a bar for the rest of that hour.
+    edges = (since - choice.shift * length, since, until)
+    return ChartSpan(*(one - timedelta(minutes=one.astimezone(UTC).minute) for one in edges))
+
+
+def day_of(moment: datetime, zone: ZoneInfo) -> datetime:
+    """A time in the day to which this hour belongs. In some time zones, it begins before midnight."""
+    return moment.astimezone(UTC).replace(minute=59).astimezone(zone)
+
+
+def day_name(since: datetime, zone: ZoneInfo) -> str:
+    """The day that begins with this hour: "Tue 31 Mar"."""
+    return f"{day_of(since, zone):%a %-d %b}"

@@ -2,23 +2,15 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 from litestar import Response
 
 from tidings.console.layout.pages import UTC, address_of
 from tidings.console.layout.request_context import RequestContext, SignedIn
-from tidings.console.overview.spans import span_of
-from tidings.console.results.measures import (
-    COMPLAINED,
-    FURTHER,
-    LOST,
-    MAIN,
-    MEASURES,
-    TOTAL,
-    Measure,
-    readings_of,
-)
+from tidings.console.overview.spans import day_name, span_of
+from tidings.console.results.measures import COMPLAINED, LOST, MEASURES, TOTAL, Counted, Measure, readings_of
 from tidings.console.results.trends import highest, sparkline, trend_of
 from tidings.console.results.view import DIMENSIONS, PERIODS, ResultView, names_for, view_in
 from tidings.contracts.results import Results, ResultSplit
@@ -41,20 +33,16 @@ async def results(context: SignedIn) -> Response[str]:
     # Results are also stored by UTC days, so a month of these is much quicker to read than its hours.
     zone = UTC if view.period == "month" else context.zone
     span, by = (span_of(choice, zone, now()), choice.interval) if choice else (None, Interval.DAY)
-    found, names = await asyncio.gather(
-        context.tidings.statistics.results(
-            since=span.since if span else None,
-            until=span.until if span else None,
-            by=by,
-            time_zone=zone.key,
-            split=view.split,
-            **view.filters,
-        ),
+    since, until = (span.since, span.until) if span else (None, None)
+    read = partial(context.tidings.statistics.results, since=since, until=until, **view.filters)
+    found, by_channel, names = await asyncio.gather(
+        read(by=by, time_zone=zone.key, split=view.split),
+        read(split=ResultSplit.CHANNEL),
         names_for(context),
     )
     chosen = (view.measure,) if view.measure and view.measure not in {TOTAL, COMPLAINED} else LOST
     charted = [one for one in ((TOTAL,), chosen, (COMPLAINED,)) if one[0].applies(found) and found.periods]
-    applying = [one for one in MEASURES.values() if one.applies(found)]
+    applying = _columns([found], view)
     return context.render(
         "results/results.html",
         given=view.given,
@@ -64,8 +52,10 @@ async def results(context: SignedIn) -> Response[str]:
         periods=[(name, one.words) for name, one in PERIODS.items()],
         split=view.split.value,
         dimensions=[_chip(field, names[field], view.given.get(field)) for field in DIMENSIONS],
+        used=[one.name for one in by_channel.groups],
+        days=[day_name(one.since, zone) for one in found.periods if one.counts.total and by is Interval.DAY],
         total=found.counts.total,
-        figures=[readings_of(found, MAIN), readings_of(found, FURTHER)],
+        figures=readings_of(found),
         trends=[trend_of(found, one, by, zone) for one in charted],
         columns=applying,
         times=[
@@ -83,11 +73,16 @@ def _chip(field: ResultSplit, names: Mapping[str, str], chosen: str | None) -> d
     return {"name": field.value, "word": DIMENSIONS[field].word, "options": list(options.items())}
 
 
+def _columns(rows: Sequence[Counted], view: ResultView) -> list[Measure]:
+    """The chosen figure, and all others that are not zero in every row."""
+    return [one for one in MEASURES.values() if one is view.measure or any(map(one.count, rows))]
+
+
 def _table(found: Results, view: ResultView, names: Mapping[str, str]) -> dict[str, Any]:
     """The groups, sorted by the chosen figure. Their small charts have the same scale."""
     without, order = DIMENSIONS[view.split].without, view.measure or TOTAL
     groups = sorted((one for one in found.groups if one.name or without), key=order.rank, reverse=True)
-    columns = [one for one in MEASURES.values() if any(map(one.applies, groups))]
+    columns = _columns(groups, view)
     drawn: Sequence[Measure] = (view.measure,) if view.measure else LOST
     top = highest((period for group in groups for period in group.periods), drawn)
     return {

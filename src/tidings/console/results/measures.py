@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Final
 
-from tidings.console.layout.words import MARKS, percent
+from tidings.console.layout.words import DIGESTED, MARKS, percent
 from tidings.console.overview.outcomes import SEVERAL, is_alarming
 from tidings.contracts.codes import Status
 from tidings.contracts.results import ComplaintLimits, ResultGroup, ResultPeriod, Results
@@ -11,7 +11,6 @@ from tidings.contracts.results import ComplaintLimits, ResultGroup, ResultPeriod
 Counted = Results | ResultGroup | ResultPeriod
 
 NOTABLE_SHARE: Final = 0.02
-_SMALL_SHARE: Final = 0.01
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,10 +46,8 @@ class Measure:
         return self.value(counted) is not None and (not self.rare or self.count(counted) > 0)
 
     def written(self, value: float) -> str:
-        """A value as text. Small shares have two decimals, because the limit for complaints is 0.1%."""
-        if not self.is_share:
-            return f"{round(value):,}"
-        return f"{max(round(100 * value, 2), 0.01):g}%" if 0 < value < _SMALL_SHARE else percent(value)
+        """A value as text. Spam reports have two decimals, because their goal is 0.1%."""
+        return percent(value, 2 if self is COMPLAINED else 1) if self.is_share else f"{round(value):,}"
 
     def rank(self, counted: Counted) -> tuple[bool, float]:
         """A key for sorting. One bounce of one email ranks below many bounces with a smaller share."""
@@ -81,25 +78,23 @@ DELIVERED: Final = Measure("delivered", "With receipt", "good", rare=True)
 """Many providers send no receipts, so a small share does not mean that the others were lost."""
 SKIPPED: Final = Measure("skipped", "Skipped", is_share=False, rare=True)
 COMPLAINED: Final = Measure("complained", "Spam reports")
-MAIN: Final = (
+_IN_ORDER: Final = (
     TOTAL,
     _of_state(Status.SENT),
     DELIVERED,
     *LOST,
     COMPLAINED,
     Measure("unsubscribed", "Unsubscribed"),
-)
-FURTHER: Final = (
-    Measure("waiting", "Waiting", "late", is_share=False, rare=True),
+    Measure("waiting", "Delayed", "late", is_share=False, rare=True),
     SKIPPED,
-    Measure("digested", "In digests", is_share=False, rare=True),
+    Measure("digested", MARKS[DIGESTED].word, is_share=False, rare=True),
     Measure("seen", "Seen"),
     Measure("clicked", "Clicked"),
     Measure("parts", "SMS parts", is_share=False, rare=True),
 )
-MEASURES: Final = {one.name: one for one in (*MAIN, *FURTHER)}
+MEASURES: Final = {one.name: one for one in _IN_ORDER}
 
 
-def readings_of(results: Results, measures: tuple[Measure, ...]) -> list[Reading]:
+def readings_of(results: Results) -> list[Reading]:
     """The figures that apply to these results."""
-    return [one.read(results, results.complaint_limits) for one in measures if one.applies(results)]
+    return [one.read(results, results.complaint_limits) for one in _IN_ORDER if one.applies(results)]

@@ -7,7 +7,7 @@ from tidings.console.layout.pages import address_of
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import optional
 from tidings.console.overview.spans import span_of
-from tidings.console.results.measures import MEASURES, Reading, readings_of
+from tidings.console.results.measures import Reading, readings_of
 from tidings.console.results.view import PERIODS, USUAL_PERIOD
 from tidings.contracts.results import ResultSplit
 from tidings.contracts.scopes import Scope
@@ -31,7 +31,4 @@ async def summary_of(context: RequestContext, field: ResultSplit, value: str) ->
     found = await optional(context.tidings.statistics.results(since=span.since, **wanted), None)
     if found is None:
         return None
-    return ResultSummary(
-        readings_of(found, tuple(MEASURES.values())) if found.counts.total else [],
-        address_of("/results", **wanted),
-    )
+    return ResultSummary(readings_of(found) if found.counts.total else [], address_of("/results", **wanted))

@@ -8,6 +8,7 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from tidings.console.overview.chart import GAP, Label, Segment, scale
+from tidings.console.overview.spans import day_name, day_of
 from tidings.console.results.measures import COMPLAINED, Measure
 from tidings.contracts.results import ResultPeriod, Results
 from tidings.contracts.statistics import Interval
@@ -52,7 +53,8 @@ def trend_of(results: Results, measures: Sequence[Measure], by: Interval, zone: 
     top = min(top, STEPS) if first.is_share else top
 
     def line(value: float) -> Label:
-        return Label(round(100 - 100 * value * unit / top, 2), first.written(value))
+        words = f"{100 * value:g}%" if first.is_share else first.written(value)
+        return Label(round(100 - 100 * value * unit / top, 2), words)
 
     limits = results.complaint_limits
     return Trend(
@@ -114,17 +116,11 @@ def _times(periods: Sequence[ResultPeriod], by: Interval, zone: ZoneInfo) -> Ite
     every = 1 if week else ceil(len(periods) / TIMES)
     for place in range(every // 2, len(periods), every):
         since = periods[place].since
-        words = f"{_day_of(since, zone):%a}" if week else _time(since, by, zone)
+        words = f"{day_of(since, zone):%a}" if week else _time(since, by, zone)
         yield Label(round(100 * (place + 0.5) / len(periods), 2), words)
 
 
 def _time(since: datetime, by: Interval, zone: ZoneInfo, *, weekday: bool = False) -> str:
     if by is Interval.HOUR:
         return f"{since.astimezone(zone):%H:%M}"
-    day = _day_of(since, zone)
-    return f"{f'{day:%a} ' if weekday else ''}{day.day} {day:%b}"
-
-
-def _day_of(since: datetime, zone: ZoneInfo) -> datetime:
-    """A time in the day that begins at `since`. In some time zones, that is shortly before midnight."""
-    return since.replace(minute=59).astimezone(zone)
+    return day_name(since, zone) if weekday else f"{day_of(since, zone):%-d %b}"

@@ -11,7 +11,7 @@ from tidings.console.layout.choices import categories_of, senders_of, template_i
 from tidings.console.layout.pages import address_of
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import optional
-from tidings.console.layout.words import title_of
+from tidings.console.layout.words import template_words, title_of
 from tidings.console.overview.spans import CHOICES, TimeChoice
 from tidings.console.results.measures import MEASURES, Measure
 from tidings.contracts.channels import CHANNELS
@@ -68,7 +68,7 @@ async def names_for(context: RequestContext) -> dict[ResultSplit, Mapping[str, s
         optional(context.tidings.broadcasts.find().page(limit=BROADCASTS), None),
     )
     return {
-        ResultSplit.TEMPLATE_ID: {**{one: one for one in templates}, INLINE_ID: "Without a template"},
+        ResultSplit.TEMPLATE_ID: {one: template_words(one) for one in (*templates, INLINE_ID)},
         ResultSplit.MAILBOX_PROVIDER: _MAILBOXES,
         ResultSplit.BROADCAST_ID: {
             str(one.id): title_of(one) for one in (broadcasts.broadcasts if broadcasts else ())

@@ -26,7 +26,7 @@ READY_MADE: Final[Mapping[str, str]] = {
     "one-time-code": "Shows a code to sign in with",
     "invoice": "Lists the items to pay in a table",
     "security-alert": "Reports a new sign-in",
-    "digest": "Collects several updates in one email",
+    "digest": "A newsletter with several items, which you send yourself",
     "activity-digest": "Lists the events of a digest, and who caused them",
 }
 """The templates that come with Tidings. A new template starts with their version 1, not a later one."""
