@@ -39,6 +39,26 @@ async def test_waiting_email_shows_the_address(stack, plain_page):
     await stack.http.delete(f"{stack.gateway}/v1/notifications/{waiting}")
 
 
+async def test_suppressed_email_of_a_broadcast(stack, page):
+    """An email has the same state among the recipients of its broadcast as on its own page."""
+    name = f"list-{uuid4().hex[:8]}"
+
+    async def api(method, path, body):
+        answer = await stack.http.request(method, f"{stack.gateway}/v1{path}", json=body)
+        return answer.raise_for_status().json()
+
+    user = (await api("PUT", f"/users/external/{name}", {"email": f"{name}@example.com"}))["id"]
+    await api("PATCH", f"/users/{user}/preferences", {"frequency_caps": [{"most": 1, "per": "day"}]})
+    await stack.wait_settled(await stack.accept(user_id=user))
+    await api("PUT", f"/audiences/{name}", {"name": name})
+    await api("POST", f"/audiences/{name}/members", {"add": [user]})
+    news = {"channel": "email", "content": {"email": {"subject": "News", "text": "News"}}}
+    sent = await api("POST", "/broadcasts", {"request_id": name, "audience": name, "notification": news})
+    await page.goto(f"/broadcasts/{sent['id']}")
+    await page.locator("tbody").get_by_role("link", name="Suppressed").click()
+    await expect(page).to_have_title("Without a template, suppressed · Tidings")
+
+
 async def test_ready_made_digest_is_a_newsletter(plain_page):
     """The template keeps its id, and is called a newsletter where people choose it."""
     for path in ("/templates?search=digest", "/templates/digest", "/send"):
