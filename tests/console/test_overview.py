@@ -13,6 +13,7 @@ from playwright.async_api import expect
 
 from console.conftest import SECONDS, open_context, start_session
 from tidings.client.sdk import Tidings
+from tidings.console.layout.measures import is_alarming
 from tidings.console.layout.pages import Pages
 from tidings.console.overview.attention import (
     AttentionItem,
@@ -23,9 +24,8 @@ from tidings.console.overview.attention import (
 )
 from tidings.console.overview.chart import LEAST_FAILED, draw, scale
 from tidings.console.overview.findings import AttentionList
-from tidings.console.overview.outcomes import compared, is_alarming
-from tidings.console.overview.spans import CHOICES, day_name, span_of
-from tidings.console.results.view import PERIODS
+from tidings.console.overview.outcomes import compared
+from tidings.console.overview.spans import CHOICES, PERIODS, day_name, span_of
 from tidings.contracts.callbacks import CallbackEndpoint, EndpointStatus
 from tidings.contracts.codes import Channel
 from tidings.contracts.dead_letters import DeadLetterGroup, DeadLetterGroups

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from tidings.console.results.measures import COMPLAINED, DELIVERED
+from tidings.console.layout.measures import COMPLAINED, DELIVERED
 from tidings.console.results.trends import trend_of
 from tidings.contracts.results import COMPLAINT_LIMITS, ResultCounts, ResultPeriod, Results, ResultShares
 from tidings.contracts.statistics import Interval

@@ -6,8 +6,8 @@ from uuid import uuid4
 from playwright.async_api import expect
 
 from tidings.client.sdk import Tidings
+from tidings.console.layout.measures import MEASURES
 from tidings.console.overview.outcomes import OUTCOMES
-from tidings.console.results.measures import MEASURES
 from tidings.contracts.users import NewUser
 from tidings.kit.ids import now
 

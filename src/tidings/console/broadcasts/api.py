@@ -18,13 +18,13 @@ from msgspec.structs import replace
 from tidings.console.broadcasts.preview import saved_preview
 from tidings.console.broadcasts.words import OUTCOMES, STATES, counts_of, shown, why
 from tidings.console.layout.choices import categories_of
+from tidings.console.layout.measures import MEASURES, SKIPPED, TOTAL, Counted, Measure, Reading
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.spreadsheets import download
 from tidings.console.layout.submitting import Rejection, optional, submit
 from tidings.console.layout.words import plural
-from tidings.console.results.measures import MEASURES, SKIPPED, TOTAL, Counted, Measure, Reading
 from tidings.contracts.broadcast_changes import BroadcastRetry
 from tidings.contracts.broadcasts import (
     EXPORTED,

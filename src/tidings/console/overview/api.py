@@ -10,11 +10,12 @@ from litestar.di import NamedDependency
 from litestar.params import FromQuery
 
 from tidings.console.layout.delays import waiting_in
+from tidings.console.layout.measures import is_alarming
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.words import indented
 from tidings.console.overview.chart import Bar, draw, failed_share
 from tidings.console.overview.findings import Findings
-from tidings.console.overview.outcomes import OUTCOMES, compared, is_alarming
+from tidings.console.overview.outcomes import OUTCOMES, compared
 from tidings.console.overview.spans import CHOICES, ChartSpan, day_name, span_of
 from tidings.console.settings import ConsoleSettings
 from tidings.contracts.codes import Channel

@@ -7,10 +7,10 @@ from typing import Final
 
 from tidings.console.dead_letters.causes import DeadLetterCause, causes_of
 from tidings.console.dead_letters.words import cause_of
+from tidings.console.layout.measures import COMPLAINED
 from tidings.console.layout.words import in_words, listed, plural
+from tidings.console.overview.spans import PERIODS
 from tidings.console.providers.rules import standing_of
-from tidings.console.results.measures import COMPLAINED
-from tidings.console.results.view import PERIODS
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.callbacks import CallbackEndpoint, EndpointStatus
 from tidings.contracts.channels import MISSING_ADDRESS

@@ -15,8 +15,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.layout.navigation import NavigationAlert
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.overview import attention
-from tidings.console.overview.spans import span_of
-from tidings.console.results.view import PERIODS
+from tidings.console.overview.spans import PERIODS, span_of
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.statistics import Backlog
 from tidings.kit.ids import now

@@ -30,9 +30,6 @@ OUTCOMES: Final = (
 
 FEW: Final = 50
 """Below this number, twice as many can be chance."""
-SEVERAL: Final = 3
-"""Fewer failures are ordinary, whatever their share."""
-HIGH_SHARE: Final = 0.05
 _ALIKE: Final = 0.2
 _TENTH: Final = 0.1
 _HALF: Final = 0.5
@@ -45,11 +42,6 @@ class CountComparison:
 
     words: str
     odd: bool
-
-
-def is_alarming(failures: int, share: float | None) -> bool:
-    """Whether these failures need action, so that pages show them in red."""
-    return failures >= SEVERAL and (share or 0) >= HIGH_SHARE
 
 
 def compared(count: int, earlier: int, when: str) -> CountComparison | None:

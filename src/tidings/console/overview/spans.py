@@ -1,7 +1,7 @@
 """The period that the overview shows, and the earlier one to compare it with."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import Final
 from zoneinfo import ZoneInfo
@@ -34,6 +34,12 @@ CHOICES: Final[Mapping[str, TimeChoice]] = {
     "week": TimeChoice("7 days", "in the 7 days before", "A week before", Interval.HOUR, 7 * 24, 7 * 24),
     "month": TimeChoice("30 days", "four weeks earlier", "Four weeks earlier", Interval.DAY, 30, 28),
 }
+PERIODS: Final[Mapping[str, TimeChoice]] = {
+    **CHOICES,
+    # The shares of single hours vary too much to show a trend.
+    "week": replace(CHOICES["week"], interval=Interval.DAY, bars=7, shift=7),
+}
+"""The periods of results."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,12 +7,12 @@ from typing import Any, Final
 
 from litestar import Response
 
+from tidings.console.layout.measures import COMPLAINED, LOST, MEASURES, TOTAL, Counted, Measure, readings_of
 from tidings.console.layout.pages import UTC, address_of
 from tidings.console.layout.request_context import RequestContext, SignedIn
-from tidings.console.overview.spans import day_name, span_of
-from tidings.console.results.measures import COMPLAINED, LOST, MEASURES, TOTAL, Counted, Measure, readings_of
+from tidings.console.overview.spans import PERIODS, day_name, span_of
 from tidings.console.results.trends import highest, sparkline, trend_of
-from tidings.console.results.view import DIMENSIONS, PERIODS, ResultView, names_for, view_in
+from tidings.console.results.view import DIMENSIONS, ResultView, names_for, view_in
 from tidings.contracts.results import Results, ResultSplit
 from tidings.contracts.statistics import Interval
 from tidings.kit.datetimes import written

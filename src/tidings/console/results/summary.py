@@ -3,12 +3,12 @@
 from dataclasses import dataclass
 from typing import Any
 
+from tidings.console.layout.measures import Reading, readings_of
 from tidings.console.layout.pages import address_of
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import optional
-from tidings.console.overview.spans import span_of
-from tidings.console.results.measures import Reading, readings_of
-from tidings.console.results.view import PERIODS, USUAL_PERIOD
+from tidings.console.overview.spans import PERIODS, span_of
+from tidings.console.results.view import USUAL_PERIOD
 from tidings.contracts.results import ResultSplit
 from tidings.contracts.scopes import Scope
 from tidings.kit.ids import now

@@ -7,9 +7,9 @@ from math import ceil
 from typing import Final
 from zoneinfo import ZoneInfo
 
+from tidings.console.layout.measures import COMPLAINED, Measure
 from tidings.console.overview.chart import GAP, Label, Segment, scale
 from tidings.console.overview.spans import day_name, day_of
-from tidings.console.results.measures import COMPLAINED, Measure
 from tidings.contracts.results import ResultPeriod, Results
 from tidings.contracts.statistics import Interval
 

@@ -3,31 +3,24 @@
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, Final
 from uuid import UUID
 
 from tidings.console.layout.choices import categories_of, senders_of, template_ids
+from tidings.console.layout.measures import MEASURES, Measure
 from tidings.console.layout.pages import address_of
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import optional
 from tidings.console.layout.words import template_words, title_of
-from tidings.console.overview.spans import CHOICES, TimeChoice
-from tidings.console.results.measures import MEASURES, Measure
+from tidings.console.overview.spans import PERIODS
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import INLINE_ID
 from tidings.contracts.results import MailboxProvider, ResultSplit
 from tidings.contracts.senders import DEFAULT_SENDER
-from tidings.contracts.statistics import Interval
 
 BROADCASTS: Final = 50
-
-PERIODS: Final[Mapping[str, TimeChoice]] = {
-    **CHOICES,
-    # The shares of single hours vary too much to show a trend.
-    "week": replace(CHOICES["week"], interval=Interval.DAY, bars=7, shift=7),
-}
 USUAL_PERIOD: Final = "week"
 
 

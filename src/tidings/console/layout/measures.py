@@ -4,12 +4,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from tidings.console.layout.words import DIGESTED, MARKS, percent
-from tidings.console.overview.outcomes import SEVERAL, is_alarming
 from tidings.contracts.codes import Status
 from tidings.contracts.results import ComplaintLimits, ResultGroup, ResultPeriod, Results
 
 Counted = Results | ResultGroup | ResultPeriod
 
+SEVERAL: Final = 3
+"""Fewer failures are ordinary, whatever their share."""
+HIGH_SHARE: Final = 0.05
 NOTABLE_SHARE: Final = 0.02
 
 
@@ -66,6 +68,11 @@ class Measure:
         if self in LOST and share >= NOTABLE_SHARE and count >= SEVERAL:
             return "bad" if is_alarming(count, share) else "late"
         return ""
+
+
+def is_alarming(failures: int, share: float | None) -> bool:
+    """Whether these failures need action, so that pages show them in red."""
+    return failures >= SEVERAL and (share or 0) >= HIGH_SHARE
 
 
 def _of_state(status: Status) -> Measure:
