@@ -26,7 +26,7 @@ ROLES: Final[Mapping[Role, str]] = {
 SCOPES: Final[Mapping[Scope, str]] = {
     Scope.NOTIFICATIONS_WRITE: "send notifications and test emails, and cancel notifications",
     Scope.NOTIFICATIONS_READ: "read notifications, their timelines and in-app inboxes",
-    Scope.BROADCASTS_READ: "read the broadcasts of colleagues too, with notifications:read",
+    Scope.BROADCASTS_READ: "read the broadcasts of colleagues, if it can read notifications",
     Scope.USERS_WRITE: "change users, their devices, preferences, categories and suppressions",
     Scope.USERS_READ: "read users, their devices, preferences, categories and suppressions",
     Scope.TEMPLATES_WRITE: "write and publish templates",
