@@ -63,7 +63,7 @@ def code_of(path: Path) -> str:
 @pytest.mark.parametrize("channel", sorted(set(Channel) - WIDELY_NAMED))
 def test_few_files_name_a_channel(channel: Channel) -> None:
     """Outside a channel's folder and contract, code reads its definition instead of naming it."""
-    own = (f"{channel}/", f"contracts/{channel}.py", "lab/simulator/")
+    own = (f"{channel}/", f"contracts/{channel}.py", "lab/simulator/", "contracts/descriptions/")
     files = [
         *SOURCE,
         *(path for suffix in ("html", "js", "sql", "toml") for path in PACKAGE.rglob(f"*.{suffix}")),

@@ -106,7 +106,7 @@ def start(
 async def list_(*, status: BroadcastStatus | None, as_json: bool, client: Tidings) -> None:
     """List the broadcasts of this API key, newest first.
 
-    A key with the scope `*` lists the broadcasts of all keys.
+    A key with the scope `broadcasts:read` lists the broadcasts of all keys.
     """
     answer([one async for one in client.broadcasts.find(status=status)], show_list, as_json=as_json)
 

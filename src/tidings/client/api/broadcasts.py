@@ -62,7 +62,7 @@ class BroadcastsClient(HttpClient):
     def find(
         self, *, status: BroadcastStatus | None = None, user_id: UUID | str | None = None
     ) -> Listing[Broadcast, Broadcasts]:
-        """The API key's own broadcasts, newest first; with the scope `*`, all broadcasts."""
+        """The API key's own broadcasts, newest first; with `broadcasts:read`, all broadcasts."""
         return each(
             self._http, Broadcasts, PATH, lambda page: page.broadcasts, status=status, user_id=user_id
         )
