@@ -41,7 +41,7 @@ end
 # by the time of one request was cancelled, has expired, or is stuck in its queue: it joins again if it
 # returns. While a destination fails and no retry keeps its place, its messages wait a tenth of their age, so
 # that they do not all return after each hold. That is 30 s at most, because it delays the line afterwards.
-# A message that expires before its turn keeps no place. Earlier releases stored waits without a limit.
+# A message that expires before its turn keeps no place. Release 0.1 stores waits without a limit.
 _ASK = """
 local overdue = redis.call('ZRANGEBYSCORE', due, '-inf', now - own.seconds, 'LIMIT', 0, 1000)
 for _, id in ipairs(overdue) do leave(id) end

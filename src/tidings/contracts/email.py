@@ -107,7 +107,7 @@ class EmailForm(Outgoing, frozen=True, kw_only=True):
     """An email that is ready to render: MJML translated, CSS inlined, preheader and text in place.
 
     `text_made`: the text was generated from the HTML, because none was given. `text_late`: the text depends
-    on the values, so it is generated from each rendered HTML. Only earlier releases then use `text`.
+    on the values, so it is generated from each rendered HTML. Only release 0.1 then uses `text`.
     `ignored`: messages about the parts of the source that could not be compiled.
     """
 
@@ -244,7 +244,7 @@ class EmailOptions(Incoming, frozen=True, kw_only=True):
     sender: SenderId | None = None
     shown_to: ShownAddresses = []
     shown_cc: ShownAddresses = []
-    # An unset field is not written, so fingerprints and stored requests stay as earlier releases know them.
+    # An unset field is not written, so fingerprints and stored requests stay as in builds before 1.0.
     from_name: FromName | UnsetType | None = UNSET
     from_name_for: (
         Annotated[Address, Meta(description="`from_name` applies only if the sender has this address")]
@@ -275,7 +275,7 @@ class EmailParts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     reply_to: str | None = None
     further_reply_to: list[str] = []
-    """Apart from the first, which workers of an earlier release read too."""
+    """Apart from the first, which has its own field in the messages of builds before 1.0."""
     cc: list[str] = []
     bcc: list[str] = []
     headers: dict[str, str] = {}
@@ -290,7 +290,7 @@ class EmailParts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     from_name: str | None = None
     from_name_for: str | None = None
     unsubscribe_headers: dict[str, str] = {}
-    """The caller's `List-Unsubscribe` headers. Workers of an earlier release reject them in `headers`."""
+    """The caller's `List-Unsubscribe` headers. Builds before 1.0 store them apart from `headers` too."""
     broadcast_id: UUID | None = None
     """For the header `Feedback-ID`."""
 

@@ -51,7 +51,7 @@ class InboxContent(Incoming, frozen=True, kw_only=True):
     title: Annotated[str, Meta(min_length=1, max_length=2_000)]
     body: Annotated[str, Meta(max_length=10_000)] = ""
     link: Line | None = None
-    icon: Line | UnsetType | None = UNSET  # earlier releases reject the field, even if it is null
+    icon: Line | UnsetType | None = UNSET  # templates of builds before 1.0 can lack the field
     actions: Annotated[list[InboxAction], Meta(max_length=3)] = []
     data: Annotated[dict[str, str], Meta(max_length=100)] = {}
 

@@ -210,7 +210,7 @@ class SubscriptionChange(msgspec.Struct, frozen=True, kw_only=True, omit_default
 class ReceiptReport(msgspec.Struct, frozen=True, kw_only=True):
     """Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
 
-    Only earlier releases fill `accepted`, with the receipts of that kind.
+    Only builds before 1.0 fill `accepted`, with the receipts of that kind.
     """
 
     schema: Literal[1, 2, 3] = 1
@@ -221,7 +221,7 @@ class ReceiptReport(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CallbackOrder(msgspec.Struct, frozen=True, kw_only=True):
-    """A request to post an event from the gateway's tables now. Only earlier releases publish it."""
+    """A request to post an event from the gateway's tables now. Only builds before 1.0 publish it."""
 
     schema: Literal[1] = 1
     delivery_id: UUID

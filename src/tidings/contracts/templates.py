@@ -130,7 +130,7 @@ class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
     provided: list[str] = []
     """Variables such as `person`, `actor` and `sender` that workers provide, unless a request does.
 
-    They are still in `variables`, so that gateways of earlier releases require them from callers.
+    They are still in `variables`, as in the versions that builds before 1.0 have stored.
     """
 
     @cached_property

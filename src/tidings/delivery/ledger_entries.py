@@ -85,7 +85,7 @@ def send_in(text: bytes) -> ProviderAccepted | UnconfirmedSend:
     if text.startswith(b"sent "):
         return msgspec.json.decode(text.removeprefix(b"sent "), type=ProviderAccepted)
     verb, *attempt, name = text.decode().split(" ")
-    # The previous release stores no attempt, and a claim has its owner in that place.
+    # Entries of builds before 1.0 can lack the attempt, and a claim has its owner in that place.
     number = int(attempt[0]) if verb == "unsure" and attempt else 0
     return UnconfirmedSend(name.removesuffix(_IN_BATCH), number, name.endswith(_IN_BATCH))
 

@@ -225,5 +225,5 @@ class _Conclusion:
 def _queued_at(delivery: Delivery) -> datetime | None:
     try:
         return datetime.fromisoformat(delivery.message.headers.get(QUEUED_AT, ""))
-    except ValueError:  # published by an earlier release
+    except ValueError:  # published by a build before 1.0
         return None

@@ -175,7 +175,7 @@ def _with_digests(defaults: BatchDefaults, with_crlf: Mapping[int, bytes]) -> Ba
         msgspec.structs.replace(file, content=sha256(file.content or b"").digest())
         for file in email.attachments
     ]
-    # Earlier releases included the default category, and programs may repeat emails that those accepted.
+    # Builds before 1.0 included the default category, and programs may repeat emails that those accepted.
     return msgspec.structs.replace(
         defaults,
         category=defaults.category or DEFAULT_CATEGORY,

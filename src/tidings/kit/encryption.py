@@ -41,7 +41,7 @@ def unseal(secrets: Sequence[str], content_id: str, sealed: bytes, *, purpose: s
     for secret in secrets if encrypted else ():
         with suppress(InvalidTag):
             return _cipher(secret, purpose).decrypt(nonce, encrypted, content_id.encode())
-    if sealed:  # tokens of earlier releases contain nothing to decrypt
+    if sealed:  # tokens of builds before 1.0 may contain nothing to decrypt
         _UNSEALING.failed(f"no secret fits ({purpose})")
     raise Unsealable(f"{content_id} ({purpose}) cannot be read with this service secret")
 

@@ -30,7 +30,7 @@ class Flow(NamedTuple):
     source: str = ""
 
     def headers(self) -> dict[str, str]:
-        """The header that continues this flow in another service. Earlier releases ignore it."""
+        """The header that continues this flow in another service. Release 0.1 ignores it."""
         return {FLOW_HEADER: f"{self.rank} {quote(self.source)}"} if self.source else {}
 
     @classmethod

@@ -50,7 +50,7 @@ def spellings_of(user_id: UUID) -> list[str]:
 
 
 def stored_forms(text: str) -> list[str]:
-    """The forms in which an id may be stored: ours, or that of a caller of an earlier release."""
+    """The forms in which an id may be stored: ours, or that of a caller, in builds before 1.0."""
     return list(dict.fromkeys([in_one_form(text), text]))
 
 

@@ -35,7 +35,7 @@ class BatchRequest:
                 self._refused.append(Sent(index=index, problem=error.problem))
             else:
                 self._indexes.append(index)
-        # Gateways of earlier releases reject the field, even if it is false.
+        # Builds before 1.0 left a false value out, and a repeated request must stay the same.
         mode = {"all_or_nothing": True} if all_or_nothing else {}
         self.body = {"notifications": self._items, "defaults": shared, **mode}
 

@@ -101,7 +101,7 @@ class AuthoringClient:
             channel=channel,
             partial=partial,
             archived=archived,
-            sources=sources or None,  # gateways of earlier releases do not know it
+            sources=sources,
         )
 
     async def partials(self) -> list[Partial]:

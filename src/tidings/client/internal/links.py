@@ -30,7 +30,7 @@ from tidings.kit.signed_links import (
 UNSUBSCRIBE = "unsubscribe"
 PREFERENCES = "preferences"
 MUTE = "mute"
-"""These links share the path of `UNSUBSCRIBE`. Earlier releases reject their signature."""
+"""These links share the path of `UNSUBSCRIBE`."""
 ENGAGEMENT = "engagement"
 
 UNSUBSCRIBED_FROM = "tidings-unsubscribed-from"
@@ -46,7 +46,7 @@ ENGAGEMENT_LIFETIME = timedelta(days=30)
 _MOST_PREFIX_BYTES = 100
 """A longer prefix could make `List-Unsubscribe` too long for a line of a header."""
 
-# One letter each, and ids of 22 characters, so that links stay short. Earlier releases only read `u` and `c`.
+# One letter each, and ids of 22 characters, so that links stay short.
 _USER, _CATEGORY, _SENDER, _ADDRESS, _TOPIC = "u", "c", "s", "a", "t"
 _NOTIFICATION, _DEVICE, _EXPIRES = "n", "d", "x"
 
@@ -68,7 +68,7 @@ class RecipientLink(msgspec.Struct, frozen=True):
     """The user of a link, and the category to unsubscribe from. Without a category, it is the whole channel.
 
     `sender` is the id of the sender of the message, and `address` is the email address or phone number that
-    got it. Links of earlier releases have neither, and their channel is email. `topic` is the topic or
+    got it. Links of builds before 1.0 may have neither, and their channel is email. `topic` is the topic or
     prefix that the page offers to mute. Only links in emails have a `notification_id`.
     """
 
@@ -84,8 +84,7 @@ class RecipientLink(msgspec.Struct, frozen=True):
 class _Content(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
     """The content of a token, without names, because text messages are paid by their length.
 
-    Links in emails name their claims instead, so that earlier releases can read them. These releases would
-    turn off email for the link of another channel, so they must not be able to read it.
+    Links in emails name their claims instead, as in builds before 1.0, whose links still open.
     """
 
     user: bytes
@@ -161,7 +160,7 @@ def preferences_path(
 
     The page shows the name and the categories of `sender`; None is the installation's own sender.
     """
-    # The channel only says what kind of address it is. Without one, earlier releases can read the link.
+    # The channel only says what kind of address it is, so a link without an address needs none.
     link = RecipientLink(user_id, None, sender, channel if address else Channel.EMAIL, address)
     return _path(secret, PREFERENCES, link)
 

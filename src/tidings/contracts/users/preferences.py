@@ -71,7 +71,7 @@ class QuietHours(Incoming, frozen=True, kw_only=True):
     start: LocalTime
     end: LocalTime
     channels: Annotated[tuple[Channel, ...], Meta(min_length=1)] = (Channel.EMAIL, Channel.PUSH)
-    """A default with another channel could not be read by workers of earlier releases."""
+    """The default of builds before 1.0. Together, these two mean every channel with quiet hours."""
 
     def apply_to(self, channel: Channel) -> bool:
         """Whether notifications on this channel wait for the end of these hours."""

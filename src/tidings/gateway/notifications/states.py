@@ -40,7 +40,7 @@ WAITING: Final = [status for status in Status if not status.settled]
 UNTOUCHED: Final = "status = 'scheduled' and dispatch_at = send_at"
 """SQL for whether no sweeper has taken a notification yet, so that no worker can have it.
 
-The sweeper changes `dispatch_at` before it publishes a notification, also in earlier releases.
+The sweeper changes `dispatch_at` before it publishes a notification, also in release 0.1.
 """
 HELD: Final = f"digest_key is not null and {UNTOUCHED}"
 """SQL for whether a notification waits for a digest. Two indexes have this condition (indexes.sql)."""

@@ -80,7 +80,7 @@ class Catalogue:
     async def _bounded(self, template: CompiledTemplate) -> CompiledTemplate:
         """The version without a schema that could block the gateway.
 
-        Earlier releases published such schemas.
+        Builds before 1.0 published such schemas.
         """
         if template.schema is None:
             return template

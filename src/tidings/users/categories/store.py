@@ -136,7 +136,7 @@ async def _check_sender(connection: Connection, sender: str | None) -> None:
 
 
 def _category(row: asyncpg.Record) -> Category:
-    # An earlier release may have made the category required, and left its digest in the row.
+    # A build before 1.0 may have made the category required, and left its digest in the row.
     digest = None if row["required"] else row["digest"]
     return msgspec.convert({**row, **row["channels"], "digest": digest}, Category)
 

@@ -38,7 +38,7 @@ async def find_recipients(
     """Find the users for these recipients. New users are stored, and changed details are updated.
 
     The contacts of unchanged users are cached while the gateway commits, so that workers need not ask.
-    `for_token` and `skip_locked` are in the query, where earlier releases ignore them.
+    `for_token` and `skip_locked` are in the query, where release 0.1 reads the one and ignores the other.
     """
     read = [read_recipient(one, phone_numbers) for one in data.recipients]
     store = replace(recipient_store, skip_locked=skip_locked)

@@ -60,7 +60,7 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
 
 
 def earlier_form(message: EmailMessage, email: NewNotification) -> tuple[NewNotification, list[str]]:
-    """The request that earlier releases sent with a `request_id`, and the recipients who are not in it.
+    """The request that builds before 1.0 sent with a `request_id`, and the recipients who are not in it.
 
     The request has one recipient and the copies, and lacks the option `email`.
     """

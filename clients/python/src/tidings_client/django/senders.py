@@ -41,7 +41,7 @@ def with_from(notification: NewNotification, from_email: str) -> NewNotification
 
 
 def as_sent(notification: NewNotification) -> NewNotification:
-    """The notification without the notes, and without empty lists that an older gateway may not know."""
+    """The notification without the notes, and without empty lists that builds before 1.0 did not send."""
     plain = notification.copy()
     options = plain.get("email", EmailOptions()).items()
     kept = {name: value for name, value in options if value or not name.startswith("shown_")}
@@ -58,7 +58,7 @@ def addresses_in(header: str) -> list[str]:
 
 
 def one_or_all(addresses: list[str]) -> str | list[str]:
-    """Addresses for replies. A gateway of an earlier release knows only a single one."""
+    """Addresses for replies. A single one is not in a list, as in requests of builds before 1.0."""
     return addresses[0] if len(addresses) == 1 else addresses
 
 
@@ -101,7 +101,7 @@ class SenderSelection:
         except Refused as refused:
             if refused.problem.status in {0, 401}:
                 raise  # no gateway or no valid key: sending would fail too
-            found = []  # the gateway is of an earlier release, or does not accept the address
+            found = []  # the gateway does not accept the address, for example
         if len(self._known) >= MAX_KEPT:
             self._known.clear()
         sender = found[0].id if found else None

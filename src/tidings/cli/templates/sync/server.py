@@ -135,7 +135,7 @@ class Synced:
     def tag(self, path: str) -> str | None:
         """The tag of `path` when both sides were last equal; None if that is unknown."""
         tag = self._tags.get(path)
-        return tag and uncompressed_tag(tag)  # earlier releases stored tags that a proxy had changed
+        return tag and uncompressed_tag(tag)  # builds before 1.0 stored tags that a proxy had changed
 
     def record(self, path: str, etag: str | None) -> None:
         """Record that both sides of `path` are equal now."""

@@ -20,7 +20,7 @@ PURPOSE = "tidings kept answers"
 class StoredResponse(msgspec.Struct, frozen=True, array_like=True):
     """A response as it was sent. Without a `body`, it was too long to store.
 
-    `caller` is the caller who got it. It is null in responses that the previous release has stored.
+    `caller` is the caller who got it. It can be null in responses of builds before 1.0.
     """
 
     status: int

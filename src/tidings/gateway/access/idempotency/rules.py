@@ -23,7 +23,7 @@ def may_see(caller: Principal, first: FirstCaller | None, *, holds_secret: bool)
     It takes a credential of the same kind with at least the same permissions. A response that contains a new
     credential (`holds_secret`) also needs one that is valid for as long.
 
-    Responses of the previous release do not name their first caller. Only the API key itself has all
+    Responses of builds before 1.0 may not name their first caller. Only the API key itself has all
     permissions of the credentials made from it.
     """
     if first is None:

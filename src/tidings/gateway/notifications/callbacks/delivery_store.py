@@ -99,7 +99,7 @@ _BACKLOG = "select " + ", ".join(
         "missed": "status = 'missed' and status in ('failed', 'missed')",
     }.items()
 )
-# Only earlier releases mark a running attempt, with `queued_at`, and the delivery is left to that attempt.
+# Only builds before 1.0 mark a running attempt, with `queued_at`, and the delivery is left to that attempt.
 # If an unmarked attempt fails, `LeaseStore.settle` keeps the delivery due.
 _RESEND = f"""
 update callback_deliveries set status = 'pending',

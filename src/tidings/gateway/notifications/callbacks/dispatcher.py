@@ -95,7 +95,7 @@ class CallbackDispatcher:
         self.wakeup.clear()
 
     async def take_over(self, delivery: Delivery) -> Settlement:
-        """Make an event due that a gateway of an earlier release has put into the callbacks queue."""
+        """Make an event due that a build before 1.0 has put into the callbacks queue."""
         try:
             await self._store.take_over(msgspec.json.decode(delivery.message.body, type=CallbackOrder))
         except msgspec.DecodeError as error:

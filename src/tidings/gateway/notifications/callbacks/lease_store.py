@@ -148,7 +148,7 @@ class LeaseStore:
             await self._judge(connection, key, failures_after(failures, some), some)
 
     async def take_over(self, order: CallbackOrder) -> None:
-        """End the lease that earlier releases take on a single event."""
+        """End the lease that builds before 1.0 take on a single event."""
         await self._database.execute(
             _TAKE_OVER, order.delivery_id, order.attempt, now(), limit=BACKGROUND_TIMEOUT
         )
@@ -180,8 +180,8 @@ async def _stop(connection: Connection, endpoint_id: UUID, status: EndpointStatu
 
 
 # The plans are kept, so they must not depend on how small the table was. The commit does not wait for the
-# disk: if a power failure takes results, their events are posted again. Earlier releases hold the lock while
-# they lease single events.
+# disk: if a power failure takes results, their events are posted again. Release 0.1 holds the lock while
+# it leases single events.
 _BEGIN_ROUND = """
 set local plan_cache_mode = force_generic_plan; set local enable_seqscan = off; set local enable_sort = off;
 set local enable_bitmapscan = off; set local enable_hashjoin = off; set local enable_mergejoin = off;
@@ -198,7 +198,7 @@ from callback_endpoints e cross join lateral {_FIRST_DUE} d where e.status = 'ac
 """
 _LOCK = "select id, failures from callback_endpoints where id = any($1::uuid[]) order by id for update"
 # Waiting for a free endpoint could deadlock, because the round has already locked its own.
-# Earlier releases know no leases, but they leave an endpoint alone until `rest_until`.
+# Release 0.1 knows no leases, but leaves an endpoint alone until `rest_until`.
 _LEASE = f"""
 update callback_endpoints set leased_by = $1, leased_until = now() + $3, rest_until = now() + $3
 where id = any(array(

@@ -23,7 +23,7 @@ _WITH_BROKER = [Status.QUEUED, Status.RETRYING, Status.PARKED]
 OLDEST, NEWEST = 200_000, 5_000
 """A sweeper only looks at both ends of what is due, so that no backlog makes its search too slow."""
 SOURCE_OF_ROW = f"coalesce(headers ->> '{SOURCE}', channel || owner || template_id)"
-"""SQL for the source of a notification. Rows of earlier releases and of broadcasts have no such header."""
+"""SQL for the source of a notification. Rows of builds before 1.0 and of broadcasts have no such header."""
 DISPATCHED_COLUMNS = f"""
 id, channel, message ->> 'priority' as priority, headers, {SOURCE_OF_ROW} as source,
 (case when send_at is null then message

@@ -29,7 +29,7 @@ SIZE_OF_MESSAGE: Final = (
 )
 """SQL for the stored bytes of a notification's whole message."""
 READS_SHORT_ROWS: Final = "set local tidings.reads_short_rows = on"
-"""Without this, gateways of the previous release rewrite all short rows when one deletes old callbacks."""
+"""Without this, gateways of release 0.1 rewrite all short rows when one deletes old callbacks."""
 
 
 class StoredTrace(msgspec.Struct, frozen=True):

@@ -93,7 +93,7 @@ def _letter(delivery: Delivery) -> FailedMessage:
     reason, queue = headers.get(REASON, Reason.DELIVERY_LIMIT), headers.get(QUEUE, "")
     detail, message = headers.get(DETAIL, ""), _message_in(delivery.message.body)
     identity = (delivery.message.id, queue, reason, detail)
-    # Mask secrets after the identity was computed. Workers of earlier releases may quote secrets.
+    # Mask secrets after the identity was computed. Letters of builds before 1.0 may quote secrets.
     if message is not None and detail:
         detail = headers[DETAIL] = without_secrets(detail, message)
     recorded_at = now()

@@ -63,7 +63,7 @@ class Planner:
             error.errors = [replace(one, field=in_notification(one.field)) for one in error.errors]
             raise
         user_id = resolved.first.user_id
-        # A default channel is stored, because gateways of earlier releases need one to run the schedule.
+        # A default channel is stored, so the schedule keeps it, as in builds before 1.0.
         channel = None if resolved.first.template_channels else resolved.first.channel
         new = replace(new, notification=replace(notification, user_id=user_id, to=None, channel=channel))
         zone = await self._zone(new.time_zone, user_id)

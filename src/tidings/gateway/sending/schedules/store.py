@@ -32,7 +32,7 @@ BY_REQUEST = "It was paused by request"
 class StoredSchedule:
     """A schedule, its recipient, and what its next occurrences are calculated from.
 
-    A schedule without a `planned` occurrence is paused or has ended. Schedules of earlier releases can lack
+    A schedule without a `planned` occurrence is paused or has ended. Schedules of builds before 1.0 can lack
     `began_at`. `senders` are those to which its API key is limited.
     """
 

@@ -30,7 +30,7 @@ class DueSchedule:
     """A schedule that is due.
 
     `next_local` is the local time of its occurrence in `zone`, and `next_at` the same time in UTC. `due_at`
-    is the end of the lease. Schedules of earlier releases can lack `began_at`. `notification` is the stored
+    is the end of the lease. Schedules of builds before 1.0 can lack `began_at`. `notification` is the stored
     JSON, and `refusals` counts the latest occurrences that were refused in a row. `senders` are the only ones
     that the schedule's API key can use; none means all.
     """

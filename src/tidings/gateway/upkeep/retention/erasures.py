@@ -175,7 +175,7 @@ async def _note(
 
 
 async def _stored_forms(connection: Connection, user_id: UUID) -> list[str]:
-    """All stored forms of a user's id, because earlier releases stored it as callers wrote it."""
+    """All stored forms of a user's id, because builds before 1.0 stored it as callers wrote it."""
     rows = await connection.fetch(_ODD_FORMS, user_id.hex)
     return [str(user_id), *(row["name"] for row in rows)]
 

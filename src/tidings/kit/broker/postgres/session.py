@@ -174,7 +174,7 @@ class ConsumerSession:
 @asynccontextmanager
 async def open_session(url: str, queue: str, failed_queue: str) -> AsyncIterator[ConsumerSession]:
     """Connect, listen to the queue and show other consumers that this one is alive."""
-    async with open_connection(url, store.consumer_name(queue)) as connection:
+    async with open_connection(url, f"tidings-broker {queue}") as connection:
         session = ConsumerSession(connection, queue, failed_queue, owner=secrets.randbits(62))
         connection.add_termination_listener(session.lose)
         try:

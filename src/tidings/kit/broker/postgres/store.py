@@ -52,11 +52,6 @@ async def delayed(connection: Connection, queue: str) -> int:
     return count
 
 
-def consumer_name(queue: str) -> str:
-    """The name of a consumer's session in PostgreSQL, by which others can count it."""
-    return f"tidings-broker {queue}"
-
-
 async def show_consumer(connection: Connection, queue: str, key: int) -> None:
     """Have `consumers` count one more, for as long as this connection exists."""
     await connection.execute("SELECT pg_advisory_lock(hashtext($1), $2)", queue, key)
@@ -67,18 +62,13 @@ async def hide_consumer(connection: Connection, queue: str, key: int) -> None:
 
 
 async def consumers(connection: Connection, queue: str) -> int:
-    # Consumers of earlier releases hold no such lock, but always have a session.
     count: int = await connection.fetchval(
         """
-        SELECT greatest(
-            (SELECT count(*) FROM pg_locks
-             WHERE locktype = 'advisory' AND objsubid = 2 AND classid = hashtext($1)::oid
-                 AND database = (SELECT oid FROM pg_database WHERE datname = current_database())),
-            (SELECT count(*) FROM pg_stat_activity
-             WHERE datname = current_database() AND application_name = $2))
+        SELECT count(*) FROM pg_locks
+        WHERE locktype = 'advisory' AND objsubid = 2 AND classid = hashtext($1)::oid
+            AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
         """,
         queue,
-        consumer_name(queue),
     )
     return count
 

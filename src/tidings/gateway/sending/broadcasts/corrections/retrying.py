@@ -161,7 +161,7 @@ class BroadcastRetrier:
         if due:
             await change_counts(connection, broadcast_id, {(CREATED, ""): -due, (PENDING, ""): due})
             await keep_used(connection, broadcast_id, removed=due)
-            # A gateway of an earlier release may have finished it between two steps.
+            # A build before 1.0 may have finished it between two steps.
             await self._states.apply(connection, REOPEN, broadcast_id)
 
 

@@ -108,7 +108,7 @@ class AudienceCounter:
             Unprocessable: the audience or the category no longer exists.
             Unavailable: the user service is not responding.
         """
-        # The stored query has no `topic`, so that gateways of earlier releases can continue it.
+        # The stored query has no `topic`, so that gateways of release 0.1 can continue it.
         query = replace(tally.query, topic=tally.message.topic)
         part = await about_audience(self._reach(tally.request.audience, query))
         skipped = {reason: getattr(part, reason) for reason in _UNREACHABLE}
@@ -149,7 +149,7 @@ class AudienceCounter:
         except RemoteProblem as refused:
             if not query.topic or refused.problem.status != HTTPStatus.UNPROCESSABLE_ENTITY:
                 raise
-        # User services of the previous release do not know `topic`.
+        # User services of release 0.1 do not know `topic`.
         return await self._users.audience_reach(audience_id, replace(query, topic=None))
 
 

@@ -59,7 +59,7 @@ class AudienceLister:
         if row is None:
             return False
         if row["looked_again"] and (up_to := row["listed_up_to"]):
-            # An earlier release has asked for the newest users again, but they may have joined since.
+            # A build before 1.0 has asked for the newest users again, but they may have joined since.
             await self._add(row["id"], row["listed_after"], AudienceSlice(people=[], up_to=up_to), [])
             return True
         part = msgspec.convert(dict(row), _Part)
