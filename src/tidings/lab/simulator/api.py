@@ -76,9 +76,7 @@ async def list_emails(
     reader = read if bodies else summarise
     # Reading a thousand emails takes about a second. SMTP continues in the meantime.
     messages = await asyncio.to_thread(lambda: [reader(key, stored) for key, stored in page.entries])
-    return InboxPage(
-        messages=messages, total=page.total, dropped=emails.dropped, next_cursor=page.next_cursor
-    )
+    return InboxPage(messages=messages, total=page.total, dropped=page.dropped, next_cursor=page.next_cursor)
 
 
 @routes.get("/inbox/{email_id:int}", tags=["inbox"], summary="One email with its headers")
@@ -127,7 +125,7 @@ async def list_pushes(
     only = (lambda stored: stored.token == token) if token else None
     page = pushes.page(limit=limit, before=cursor, only=only)
     received = [ReceivedPush(id=key, **msgspec.structs.asdict(stored)) for key, stored in page.entries]
-    return PushPage(pushes=received, total=page.total, dropped=pushes.dropped, next_cursor=page.next_cursor)
+    return PushPage(pushes=received, total=page.total, dropped=page.dropped, next_cursor=page.next_cursor)
 
 
 @routes.delete("/push", tags=["push"], summary="Delete all push messages")

@@ -19,6 +19,7 @@ class JournalPage(msgspec.Struct, Generic[T], frozen=True):
 
     entries: list[tuple[int, T]]
     total: int
+    dropped: int
     next_cursor: int | None
 
 
@@ -78,7 +79,7 @@ class Journal(Generic[T]):
             total = len(matching)
         entries = [entry for _, entry in zip(range(limit), older, strict=False)]
         more = len(entries) == limit and next(older, None) is not None
-        return JournalPage(entries, total, entries[-1][0] if more else None)
+        return JournalPage(entries, total, self.dropped, entries[-1][0] if more else None)
 
     async def page_with(
         self, count: int, seconds: float, *, limit: int, before: int | None, only: Callable[[T], bool] | None

@@ -56,7 +56,7 @@ async def list_chats(
     return ChatPage(
         messages=[read_chat(key, stored) for key, stored in page.entries],
         total=page.total,
-        dropped=chats.dropped,
+        dropped=page.dropped,
         throttled=rates.throttled(fits),
         next_cursor=page.next_cursor,
     )

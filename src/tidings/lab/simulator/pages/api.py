@@ -60,7 +60,7 @@ async def email_page(
 ) -> Response[str]:
     """The list of emails and the selected one. `list_only` is for refreshing the list."""
     page = emails.page(limit=PER_PAGE, before=cursor)
-    frame = frame_of(page, dropped=emails.dropped, selected=email_id, cursor=cursor)
+    frame = frame_of(page, selected=email_id, cursor=cursor)
     frame["providers"] = PROVIDERS
     frame["rows"] = await asyncio.to_thread(lambda: [summarise(key, stored) for key, stored in page.entries])
     if list_only:
@@ -81,7 +81,7 @@ async def push_page(
 ) -> Response[str]:
     """The list of push messages and the selected one."""
     page = pushes.page(limit=PER_PAGE, before=cursor)
-    frame = frame_of(page, dropped=pushes.dropped, selected=push_id, cursor=cursor)
+    frame = frame_of(page, selected=push_id, cursor=cursor)
     frame["rows"] = [_push_row(key, stored) for key, stored in page.entries]
     if list_only:
         return pages.render("push_list.html", frame)
@@ -172,7 +172,7 @@ async def chat_page(
     A narrow window needs `addresses` to show the addresses to register.
     """
     page = chats.page(limit=PER_PAGE, before=cursor)
-    frame = frame_of(page, dropped=chats.dropped, selected=chat_id, cursor=cursor)
+    frame = frame_of(page, selected=chat_id, cursor=cursor)
     frame["rows"] = [_chat_row(key, stored) for key, stored in page.entries]
     if list_only:
         return pages.render("chat_list.html", frame)

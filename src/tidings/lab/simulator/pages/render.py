@@ -6,6 +6,7 @@ from typing import Any
 
 from litestar import MediaType, Response
 from minijinja import Environment
+from msgspec.structs import asdict
 
 from tidings.lab.simulator.journal import JournalPage
 
@@ -35,17 +36,9 @@ class InboxPages:
         return Response(html, status_code=200 if found else 404, media_type=MediaType.HTML, headers=_HEADERS)
 
 
-def frame_of(
-    page: JournalPage[Any], *, dropped: int, selected: int | None, cursor: int | None
-) -> dict[str, object]:
+def frame_of(page: JournalPage[Any], *, selected: int | None, cursor: int | None) -> dict[str, object]:
     """The values that every list needs."""
-    return {
-        "total": page.total,
-        "dropped": dropped,
-        "next_cursor": page.next_cursor,
-        "cursor": cursor,
-        "selected": selected,
-    }
+    return {**asdict(page), "cursor": cursor, "selected": selected}
 
 
 def source(name: str) -> str:

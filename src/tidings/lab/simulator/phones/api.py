@@ -63,7 +63,7 @@ async def list_sms(
     return SmsPage(
         messages=[read_sms(key, stored) for key, stored in page.entries],
         total=page.total,
-        dropped=messages.dropped,
+        dropped=page.dropped,
         next_cursor=page.next_cursor,
     )
 

@@ -124,7 +124,7 @@ async def list_deliveries(
     return DeliveryPage(
         deliveries=[_report(key, sent) for key, sent in page.entries],
         total=page.total,
-        dropped=sender.deliveries.dropped,
+        dropped=page.dropped,
         next_cursor=page.next_cursor,
     )
 

@@ -3,7 +3,7 @@
 import asyncio
 import itertools
 import random
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Annotated
 
 import msgspec
@@ -29,7 +29,7 @@ class StormOrder(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     shuffle: bool = True
 
 
-class StormReport(msgspec.Struct, frozen=True, kw_only=True):
+class StormReport(msgspec.Struct, kw_only=True):
     """The progress of a storm. `distinct` counts different events, `accepted` and `refused` the sent ones."""
 
     provider: WebhookProvider
@@ -73,8 +73,8 @@ class Storms:
             refused=0,
             running=True,
         )
-        self._task = asyncio.create_task(self._blow(order.provider, events, self.report))
-        return self.report
+        self._task = asyncio.create_task(self._blow(events, self.report))
+        return msgspec.structs.replace(self.report)
 
     async def end(self) -> None:
         """Stop the current storm."""
@@ -93,20 +93,18 @@ class Storms:
             random.shuffle(events)
         return events
 
-    async def _blow(self, provider: WebhookProvider, events: Sequence[Event], begun: StormReport) -> None:
-        size = BATCH if provider == "sendgrid" else 1
+    async def _blow(self, events: Sequence[Event], report: StormReport) -> None:
+        size = BATCH if report.provider == "sendgrid" else 1
         batches = iter([events[start : start + size] for start in range(0, len(events), size)])
-        self.report = begun
-        try:
-            await asyncio.gather(*(self._send(provider, batches) for _ in range(CONCURRENCY)))
-        finally:
-            self.report = msgspec.structs.replace(self.report, running=False)
 
-    async def _send(self, provider: WebhookProvider, batches: Iterator[Sequence[Event]]) -> None:
-        for batch in batches:
-            accepted = await self._sender.deliver(provider, batch)
-            if self.report is None:
-                return
-            counted = "accepted" if accepted else "refused"
-            before: int = getattr(self.report, counted)
-            self.report = msgspec.structs.replace(self.report, **{counted: before + len(batch)})
+        async def send() -> None:
+            for batch in batches:
+                if await self._sender.deliver(report.provider, batch):
+                    report.accepted += len(batch)
+                else:
+                    report.refused += len(batch)
+
+        try:
+            await asyncio.gather(*(send() for _ in range(CONCURRENCY)))
+        finally:
+            report.running = False

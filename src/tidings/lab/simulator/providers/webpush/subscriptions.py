@@ -1,6 +1,5 @@
 """Browsers with a subscription: their private data, and their public endpoint."""
 
-import base64
 import secrets
 from dataclasses import dataclass
 from typing import Annotated, Any
@@ -15,6 +14,7 @@ from litestar.params import FromPath, JSONBody
 from msgspec import Meta
 
 from tidings.kit.http.routes import Routes
+from tidings.kit.signed_links import as_text
 
 MAX_SUBSCRIPTIONS = 100_000
 SECRET_BYTES = 16
@@ -55,7 +55,7 @@ class Browser:
     def public_keys(self) -> BrowserKeys:
         """The keys that the page sends to its server."""
         point = self.private_key.public_key().public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
-        return BrowserKeys(p256dh=base64url(point), auth=base64url(self.secret))
+        return BrowserKeys(p256dh=as_text(point), auth=as_text(self.secret))
 
 
 class Browsers(FIFOCache[str, Browser | None]):
@@ -102,8 +102,3 @@ async def subscribe(
 async def unsubscribe(name: FromPath[str], subscriptions: NamedDependency[Browsers]) -> None:
     """End a subscription. Pushes to its endpoint get a 410 from now on."""
     subscriptions.end(name)
-
-
-def base64url(raw: bytes) -> str:
-    """Base64url without padding."""
-    return base64.urlsafe_b64encode(raw).rstrip(b"=").decode()
