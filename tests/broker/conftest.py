@@ -11,9 +11,8 @@ import pytest
 from support.postgres import PostgresNode
 from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE, provision
-from tidings.contracts.queues import QueueSpec, Topology
 from tidings.kit.broker import open_broker
-from tidings.kit.broker.port import Broker
+from tidings.kit.broker.port import Broker, BrokerTopology, QueueSpec
 
 OpenAnother = Callable[..., AbstractAsyncContextManager[Broker]]
 
@@ -64,10 +63,10 @@ def engine(request: pytest.FixtureRequest) -> Engine:
 
 
 @pytest.fixture
-def topology() -> Topology:
+def topology() -> BrokerTopology:
     """A work queue with a failed queue and short delays, only for this test."""
     name = secrets.token_hex(4)
-    return Topology(
+    return BrokerTopology(
         namespace=name,
         queues=(QueueSpec(name=f"{name}.work.queue", routing_key="work", service="gateway"),),
         failed_queue=f"{name}.failed.queue",
@@ -76,12 +75,12 @@ def topology() -> Topology:
 
 
 @pytest.fixture
-def queue(topology: Topology) -> str:
+def queue(topology: BrokerTopology) -> str:
     return topology.queues[0].name
 
 
 @pytest.fixture
-def open_another(engine: Engine, topology: Topology) -> OpenAnother:
+def open_another(engine: Engine, topology: BrokerTopology) -> OpenAnother:
     """Opens another broker on the same queues, like a second process."""
 
     def open_it(*, publish_limit: float = PATIENCE) -> AbstractAsyncContextManager[Broker]:

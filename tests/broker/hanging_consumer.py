@@ -5,9 +5,8 @@ import sys
 
 import msgspec
 
-from tidings.contracts.queues import Topology
 from tidings.kit.broker import open_broker
-from tidings.kit.broker.port import Acknowledge, Delivery, Settlement
+from tidings.kit.broker.port import Acknowledge, BrokerTopology, Delivery, Settlement
 
 
 async def hang(delivery: Delivery) -> Settlement:
@@ -17,11 +16,11 @@ async def hang(delivery: Delivery) -> Settlement:
     return Acknowledge()
 
 
-async def main(url: str, topology: Topology) -> None:
+async def main(url: str, topology: BrokerTopology) -> None:
     async with open_broker(url, topology) as broker:
         await broker.consume(topology.queues[0].name, hang, concurrency=1)
         await asyncio.Event().wait()
 
 
 if __name__ == "__main__":
-    asyncio.run(main(sys.argv[1], msgspec.json.decode(sys.argv[2], type=Topology)))
+    asyncio.run(main(sys.argv[1], msgspec.json.decode(sys.argv[2], type=BrokerTopology)))

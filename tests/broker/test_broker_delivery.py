@@ -9,9 +9,16 @@ import pytest
 from broker.conftest import OpenAnother
 from broker.scripted import Gate, Script, messages
 from support.polling import eventually
-from tidings.contracts.queues import Topology
 from tidings.kit.broker import open_broker
-from tidings.kit.broker.port import Acknowledge, Broker, Delivery, Message, Requeue, Settlement
+from tidings.kit.broker.port import (
+    Acknowledge,
+    Broker,
+    BrokerTopology,
+    Delivery,
+    Message,
+    Requeue,
+    Settlement,
+)
 
 
 async def test_handler_gets_whole_message(broker: Broker, queue: str) -> None:
@@ -195,7 +202,7 @@ async def test_ping_succeeds_on_running_broker(broker: Broker) -> None:
     await broker.ping()
 
 
-def test_unknown_url_scheme_is_rejected(topology: Topology) -> None:
+def test_unknown_url_scheme_is_rejected(topology: BrokerTopology) -> None:
     """The error for an unknown scheme lists the supported ones."""
     with pytest.raises(ValueError, match="no broker speaks 'kafka': the URL must start with amqp://"):
         open_broker("kafka://localhost", topology)

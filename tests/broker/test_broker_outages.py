@@ -11,8 +11,7 @@ import pytest
 from broker.conftest import Engine, OpenAnother
 from broker.scripted import Gate, Script, messages
 from support.polling import eventually
-from tidings.contracts.queues import Topology
-from tidings.kit.broker.port import Broker, BrokerUnavailable, Message
+from tidings.kit.broker.port import Broker, BrokerTopology, BrokerUnavailable, Message
 
 HANGING_CONSUMER = Path(__file__).with_name("hanging_consumer.py")
 
@@ -39,7 +38,7 @@ async def test_messages_survive_power_cut(engine: Engine, open_another: OpenAnot
 
 
 async def test_message_of_killed_consumer_is_delivered_again(
-    engine: Engine, broker: Broker, queue: str, topology: Topology
+    engine: Engine, broker: Broker, queue: str, topology: BrokerTopology
 ) -> None:
     """If a process is killed, its message goes to another consumer, marked as redelivered."""
     await broker.publish(queue, messages(1))

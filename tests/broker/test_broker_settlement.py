@@ -6,9 +6,8 @@ import pytest
 
 from broker.scripted import Script, messages
 from support.polling import eventually
-from tidings.contracts.queues import Topology
 from tidings.kit.broker.handling import RAISED_DELAY, RAISED_LIMIT
-from tidings.kit.broker.port import Broker, Delay, Message, Reject, Requeue
+from tidings.kit.broker.port import Broker, BrokerTopology, Delay, Message, Reject, Requeue
 
 
 async def test_delayed_message_counts_attempts(broker: Broker, queue: str) -> None:
@@ -49,7 +48,7 @@ async def test_delay_between_two_waiting_queues(broker: Broker, queue: str, seco
     assert [delivery.attempt for delivery in script.deliveries] == [1, 2, 3]
 
 
-async def test_long_delay_on_brief_queue(broker: Broker, topology: Topology) -> None:
+async def test_long_delay_on_brief_queue(broker: Broker, topology: BrokerTopology) -> None:
     """A queue with only the shortest waiting queue also supports longer delays."""
     script = Script(Delay(0.5))
     await broker.publish(topology.failed_queue, messages(1))
@@ -75,7 +74,7 @@ async def test_delayed_messages_do_not_block_others(broker: Broker, queue: str) 
     await eventually(one_is_delayed)
 
 
-async def test_dead_letter_keeps_whole_message(broker: Broker, queue: str, topology: Topology) -> None:
+async def test_dead_letter_keeps_whole_message(broker: Broker, queue: str, topology: BrokerTopology) -> None:
     """The failed queue contains the whole message, with the reason, the detail and its original queue."""
     work, failed = Script(Delay(0), Reject("recipient", "550 no such user \udcff\0")), Script()
     await broker.publish(queue, [Message("m1", b"\x00body", {"traceparent": "00-ab-cd-01"})])
@@ -97,7 +96,7 @@ async def test_dead_letter_keeps_whole_message(broker: Broker, queue: str, topol
     assert len(work.deliveries) == 2
 
 
-async def test_failed_queue_works_like_any_queue(broker: Broker, topology: Topology) -> None:
+async def test_failed_queue_works_like_any_queue(broker: Broker, topology: BrokerTopology) -> None:
     """Messages in the failed queue can be published, delayed and acknowledged."""
     script = Script(Delay(0.2))
     await broker.publish(topology.failed_queue, messages(1))
@@ -117,7 +116,7 @@ async def test_message_is_retried_after_handler_raised(broker: Broker, queue: st
 
 
 async def test_message_is_dead_lettered_if_handler_keeps_raising(
-    broker: Broker, queue: str, topology: Topology
+    broker: Broker, queue: str, topology: BrokerTopology
 ) -> None:
     """If the handler raises on the last attempt, the dead letter contains the error."""
     work = Script(*[Delay(0)] * (RAISED_LIMIT - 1), ValueError("a bug"))
@@ -132,7 +131,7 @@ async def test_message_is_dead_lettered_if_handler_keeps_raising(
 
 
 async def test_message_that_is_never_settled_is_dead_lettered(
-    broker: Broker, queue: str, topology: Topology
+    broker: Broker, queue: str, topology: BrokerTopology
 ) -> None:
     """After several deliveries without a settlement, a message becomes a dead letter, on every broker."""
     work, failed = Script(*[Requeue()] * 50), Script()

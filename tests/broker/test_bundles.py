@@ -6,10 +6,10 @@ from collections import Counter
 from broker.conftest import Engine, OpenAnother
 from broker.scripted import Gate, Script, messages
 from support.polling import eventually
-from tidings.contracts.queues import Topology
 from tidings.kit.broker.port import (
     Acknowledge,
     Broker,
+    BrokerTopology,
     Delay,
     Delivery,
     Message,
@@ -54,7 +54,7 @@ async def test_bundled_messages_are_delivered_one_by_one(broker: Broker, queue: 
 
 
 async def test_messages_of_a_bundle_are_settled_separately(
-    broker: Broker, queue: str, topology: Topology
+    broker: Broker, queue: str, topology: BrokerTopology
 ) -> None:
     """One message is delayed and one rejected. The others are delivered only once."""
     work, failed = Choosing(m1=[Delay(0.2)], m2=[Reject("recipient", "no such user")]), Script()
@@ -83,7 +83,7 @@ async def test_returned_message_does_not_lose_its_place(broker: Broker, queue: s
 
 
 async def test_only_the_cause_of_dying_consumers_is_dead_lettered(
-    broker: Broker, queue: str, topology: Topology
+    broker: Broker, queue: str, topology: BrokerTopology
 ) -> None:
     """If consumers never finish one message of a bundle, the others are handled, and it ends alone."""
     work, failed = Choosing(m1=[Requeue()] * 50), Script()

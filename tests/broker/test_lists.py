@@ -9,8 +9,7 @@ import pytest
 
 from broker.scripted import Gate, Script, messages
 from support.polling import eventually
-from tidings.contracts.queues import Topology
-from tidings.kit.broker.port import Acknowledge, Broker, Delay, Delivery, Reject, Settle
+from tidings.kit.broker.port import Acknowledge, Broker, BrokerTopology, Delay, Delivery, Reject, Settle
 
 
 class Holding:
@@ -34,7 +33,7 @@ class Holding:
 
 
 async def test_messages_that_arrive_together_are_one_list(
-    broker: Broker, queue: str, topology: Topology
+    broker: Broker, queue: str, topology: BrokerTopology
 ) -> None:
     """The handler of a list settles each message in its own way. A second settlement changes nothing."""
     lists, failed = list[list[tuple[str, int]]](), Script()

@@ -5,9 +5,8 @@ import secrets
 import pytest
 
 from support.servers import PATIENCE
-from tidings.contracts.queues import QueueSpec, Topology
 from tidings.kit.broker import open_broker
-from tidings.kit.broker.port import Acknowledge, Message, consuming
+from tidings.kit.broker.port import Acknowledge, BrokerTopology, Message, QueueSpec, consuming
 from tidings.kit.diagnosis.queues import look_at_queues
 
 pytestmark = pytest.mark.rabbitmq
@@ -24,7 +23,7 @@ async def test_diagnosis_of_queue_without_consumers(engine):
     namespace = secrets.token_hex(4)
     work, failed = f"{namespace}.queue", f"{namespace}.failed"
     queues = (QueueSpec(name=work, routing_key="work", service="gateway"),)
-    topology = Topology(namespace=namespace, queues=queues, failed_queue=failed, delays=(1.0,))
+    topology = BrokerTopology(namespace=namespace, queues=queues, failed_queue=failed, delays=(1.0,))
     async with open_broker(engine.url, topology, publish_limit=PATIENCE) as broker:
         look = look_at_queues(broker, topology)
         (found,) = await look.examine()

@@ -14,9 +14,8 @@ from support.polling import eventually
 from support.rabbitmq import RabbitNode
 from support.relay import relay_to
 from support.servers import PATIENCE
-from tidings.contracts.queues import QueueSpec, Topology
 from tidings.kit.broker import open_broker
-from tidings.kit.broker.port import Broker, BrokerUnavailable, Message
+from tidings.kit.broker.port import Broker, BrokerTopology, BrokerUnavailable, Message, QueueSpec
 
 pytestmark = pytest.mark.rabbitmq
 
@@ -27,7 +26,9 @@ def engine(rabbit_engine: Engine) -> Engine:
     return rabbit_engine
 
 
-async def test_consumer_declares_deleted_queue_again(engine: Engine, topology: Topology, queue: str) -> None:
+async def test_consumer_declares_deleted_queue_again(
+    engine: Engine, topology: BrokerTopology, queue: str
+) -> None:
     """A consumer whose queue is deleted declares it again and continues."""
     script = Script()
     async with open_broker(engine.url, topology, publish_limit=PATIENCE) as broker:
@@ -39,7 +40,9 @@ async def test_consumer_declares_deleted_queue_again(engine: Engine, topology: T
         await eventually(lambda: len(script.deliveries) == 2)
 
 
-async def test_publisher_declares_deleted_queue_again(engine: Engine, topology: Topology, queue: str) -> None:
+async def test_publisher_declares_deleted_queue_again(
+    engine: Engine, topology: BrokerTopology, queue: str
+) -> None:
     """A message without a queue is not confirmed, and the next call declares the missing queue."""
     async with open_broker(engine.url, topology, publish_limit=PATIENCE) as broker:
         await broker.publish(queue, messages(1))
@@ -54,7 +57,7 @@ async def test_publisher_declares_deleted_queue_again(engine: Engine, topology: 
     ("wrong", "remedy"), [("guest:wrong@{}/", "add_user"), ("guest:guest@{}/nowhere", "add_vhost")]
 )
 async def test_rejected_connection_names_setting(
-    engine: Engine, topology: Topology, wrong: str, remedy: str
+    engine: Engine, topology: BrokerTopology, wrong: str, remedy: str
 ) -> None:
     """If the user, the password or the vhost is wrong, the error names the setting and what to do."""
     url = "amqp://" + wrong.format(engine.url.rpartition("@")[2].rstrip("/"))
@@ -73,7 +76,7 @@ async def test_user_without_permission_for_a_new_channel(engine: Engine) -> None
         # RabbitMQ rejects the first of many commands before the last one is sent.
         for name in ("work.queue", "added.queue", *(f"added.{n}.queue" for n in range(50)), "optional.queue")
     ]
-    topology = Topology(
+    topology = BrokerTopology(
         namespace="before", queues=tuple(specs), failed_queue="work.failed.queue", delays=(0.2,)
     )
     url = f"amqp://earlier:secret@{engine.url.rpartition('@')[2]}"
@@ -92,7 +95,9 @@ async def test_user_without_permission_for_a_new_channel(engine: Engine) -> None
     assert all("added.queue' in vhost '/' refused for user 'earlier'" in refusal for refusal in refusals)
 
 
-async def test_message_of_other_program_is_delivered(engine: Engine, topology: Topology, queue: str) -> None:
+async def test_message_of_other_program_is_delivered(
+    engine: Engine, topology: BrokerTopology, queue: str
+) -> None:
     """A message from another program, without an id and with unusual headers, is delivered."""
     script = Script()
     async with (
@@ -113,7 +118,7 @@ async def test_message_of_other_program_is_delivered(engine: Engine, topology: T
 
 async def test_connection_with_high_latency(engine: Engine, queue: str) -> None:
     """With a round trip of 100 ms, many queues are declared, and messages are sent and received."""
-    far = Topology(
+    far = BrokerTopology(
         namespace=f"far-{queue}",
         queues=(QueueSpec(name=queue, routing_key="work", service="gateway"),),
         failed_queue=f"far-{queue}.failed",
@@ -129,7 +134,9 @@ async def test_connection_with_high_latency(engine: Engine, queue: str) -> None:
         await eventually(lambda: len(script.deliveries) == 1)
 
 
-async def test_queue_with_other_arguments_is_named(engine: Engine, topology: Topology, queue: str) -> None:
+async def test_queue_with_other_arguments_is_named(
+    engine: Engine, topology: BrokerTopology, queue: str
+) -> None:
     """The error names a queue that exists with other arguments, so that the operator can delete it."""
     async with await aio_pika.connect(engine.url) as operator:
         await (await operator.channel()).declare_queue(queue, durable=True)
@@ -144,7 +151,9 @@ async def test_queue_with_other_arguments_is_named(engine: Engine, topology: Top
         await eventually(names_the_queue)
 
 
-async def test_bundle_rejected_by_earlier_release(engine: Engine, topology: Topology, queue: str) -> None:
+async def test_bundle_rejected_by_earlier_release(
+    engine: Engine, topology: BrokerTopology, queue: str
+) -> None:
     """If a consumer rejects a whole bundle because it cannot read it, each message is a dead letter."""
     failed = Script()
     async with (

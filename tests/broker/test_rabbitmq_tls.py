@@ -12,15 +12,15 @@ from support.certificates import Certificates
 from support.polling import eventually
 from support.relay import relay_to
 from support.servers import PATIENCE
-from tidings.contracts.queues import Topology
 from tidings.kit.broker import open_broker
+from tidings.kit.broker.port import BrokerTopology
 
 pytestmark = pytest.mark.rabbitmq
 
 
 @pytest.mark.parametrize("engine", ["@rabbit"], indirect=True)
 async def test_expired_certificate_is_renewed(
-    engine: Engine, topology: Topology, queue: str, tmp_path: Path
+    engine: Engine, topology: BrokerTopology, queue: str, tmp_path: Path
 ) -> None:
     """With an expired certificate, a consumer waits and logs the reason, until it is renewed."""
     certificates, script = Certificates(tmp_path), Script()

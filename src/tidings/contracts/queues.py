@@ -3,11 +3,11 @@
 from collections.abc import Collection
 from typing import Annotated
 
-import msgspec
 from msgspec import Meta
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority
+from tidings.kit.broker.port import BrokerTopology, QueueSpec
 
 STATUS_QUEUE = "status.queue"
 TICKETS_QUEUE = "tickets.queue"
@@ -34,29 +34,6 @@ def work_queue(channel: Channel, priority: Priority) -> str:
     return _LANES[channel, priority]
 
 
-class QueueSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """A work queue, the routing key that leads to it, and the service that consumes it.
-
-    `brief`: its messages never wait for more than a few seconds, so it needs only one waiting queue.
-    `optional`: an installation can lack it, because it was added after the first release.
-    """
-
-    name: str
-    routing_key: str
-    service: str
-    brief: bool = False
-    optional: bool = False
-
-
-class Topology(msgspec.Struct, frozen=True, kw_only=True):
-    """Everything that a broker adapter declares. Delays are ascending seconds; the failed queue is brief."""
-
-    namespace: str
-    queues: tuple[QueueSpec, ...]
-    failed_queue: str
-    delays: tuple[float, ...]
-
-
 RETRY_DELAYS = (10.0, 60.0, 300.0, 1800.0, 7200.0, 21600.0)
 """The default waits in seconds after the first, second and further failures."""
 
@@ -74,7 +51,9 @@ FINEST_TIER = 1.0
 """The precision of a delay in seconds: other delays are composed of tiers, and this is the smallest."""
 
 
-def topology(delays: tuple[float, ...] = RETRY_DELAYS, *, without: Collection[Channel] = ()) -> Topology:
+def topology(
+    delays: tuple[float, ...] = RETRY_DELAYS, *, without: Collection[Channel] = ()
+) -> BrokerTopology:
     """The queues of Tidings, with a waiting tier for each retry delay and one for what is left over.
 
     The queues of the channels in `without` are left out.
@@ -89,7 +68,7 @@ def topology(delays: tuple[float, ...] = RETRY_DELAYS, *, without: Collection[Ch
             name=name, routing_key=key, service=channel, brief=brief, optional=channel.is_optional
         )
 
-    return Topology(
+    return BrokerTopology(
         namespace="notifications",
         queues=(
             *(of_channel(name, one) for (one, _), name in _LANES.items() if one not in without),

@@ -10,6 +10,8 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Protocol
 
+import msgspec
+
 LONGEST_LIST = 100
 
 
@@ -105,48 +107,31 @@ class Consumer(Protocol):
         """Accept no more messages, let handlers finish for `limit` seconds, and hand the rest back."""
 
 
-class WorkQueue(Protocol):
-    """A work queue as a topology names it."""
+class QueueSpec(msgspec.Struct, frozen=True, kw_only=True):
+    """A work queue, the routing key that leads to it, and the service that consumes it.
 
-    @property
-    def name(self) -> str:
-        """The name of the queue."""
+    `brief`: its messages never wait for more than a few seconds, so it needs only one waiting queue.
+    `optional`: an installation can lack it, because it was added after the first release. The other queues
+    can be used if the broker's user has no permission for this one.
+    """
 
-    @property
-    def routing_key(self) -> str:
-        """The routing key of the queue on the direct exchange."""
-
-    @property
-    def service(self) -> str:
-        """The service that consumes the queue."""
-
-    @property
-    def brief(self) -> bool:
-        """Whether its messages wait for a few seconds at most, so that it only needs the shortest delay."""
-
-    @property
-    def optional(self) -> bool:
-        """Whether the other queues can be used if the broker's user has no permission for this one."""
+    name: str
+    routing_key: str
+    service: str
+    brief: bool = False
+    optional: bool = False
 
 
-class BrokerTopology(Protocol):
-    """The queues that an adapter declares, with the delays (in seconds, ascending) for their messages."""
+class BrokerTopology(msgspec.Struct, frozen=True, kw_only=True):
+    """Everything that a broker adapter declares. `namespace` is the prefix of the exchanges' names.
 
-    @property
-    def namespace(self) -> str:
-        """Prefix of the exchanges' names."""
+    `delays` are those of the waiting queues, in ascending seconds. The queue for dead letters is brief.
+    """
 
-    @property
-    def queues(self) -> Sequence[WorkQueue]:
-        """The work queues."""
-
-    @property
-    def failed_queue(self) -> str:
-        """The queue for dead letters. It is brief."""
-
-    @property
-    def delays(self) -> Sequence[float]:
-        """The delays of the waiting queues in seconds, ascending."""
+    namespace: str
+    queues: tuple[QueueSpec, ...]
+    failed_queue: str
+    delays: tuple[float, ...]
 
 
 class Broker(Protocol):
@@ -190,6 +175,7 @@ class Broker(Protocol):
 
     async def depth(self, queue: str) -> int:
         """Messages that wait in the queue now, without delivered or delayed ones."""
+        return (await self.counts(queue)).waiting
 
     async def delayed(self, queue: str) -> int:
         """Messages that return to the queue when their `Delay` is over."""

@@ -10,12 +10,11 @@ from prometheus_client import Gauge
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.codes import Channel, Priority
-from tidings.contracts.queues import Topology
 from tidings.contracts.results import ResultSplit
 from tidings.gateway.history.results.store import ResultQuery, ResultStore
 from tidings.gateway.history.statistics.periods import span_asked_for
 from tidings.gateway.upkeep.monitoring.store import MonitoringStore
-from tidings.kit.broker.port import Broker
+from tidings.kit.broker.port import Broker, BrokerTopology
 from tidings.kit.database import Database
 from tidings.kit.gauges import GaugeReading
 from tidings.kit.http.requests import REQUEST_SECONDS
@@ -57,7 +56,7 @@ for _route in ("/v1/notifications", "/v1/notifications/batch"):
 
 
 def gauge_readings(
-    database: Database, broker: Broker, topology: Topology, services: Mapping[str, ServiceHttp]
+    database: Database, broker: Broker, topology: BrokerTopology, services: Mapping[str, ServiceHttp]
 ) -> Sequence[GaugeReading]:
     """All gauges, each read independently of the others. `services` are those that the gateway calls."""
     store = MonitoringStore(database)

@@ -55,9 +55,6 @@ class RabbitBroker(Broker):
         self._consumers.append(consumer)
         return consumer
 
-    async def depth(self, queue: str) -> int:
-        return (await self.counts(queue)).waiting
-
     async def delayed(self, queue: str) -> int:
         """The messages in the waiting queues of this topology's delays."""
         self._layout.route(queue)
