@@ -20,7 +20,8 @@ from tidings.contracts.explaining import Would
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.senders import NewSender
 from tidings.kit.ids import new_id, now
-from tidings.push.providers.webpush.keys import base64url, public_point, read_private_key
+from tidings.kit.signed_links import as_text
+from tidings.push.providers.webpush.keys import public_point, read_private_key
 
 pytestmark = pytest.mark.journey
 
@@ -385,5 +386,5 @@ async def test_push_keys() -> None:
     assert code == 0, shown
     made, again = json.loads(shown), json.loads((await run_command("push", "keys", "--json"))[1])
     point = public_point(read_private_key(made["private"]).public_key())
-    assert base64url(point) == made["public"]
+    assert as_text(point) == made["public"]
     assert made["private"] != again["private"]

@@ -11,7 +11,8 @@ from support.commands import run_command
 from tidings.email.senders.dkim import DkimSigner
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.settings import load_settings
-from tidings.push.providers.webpush.keys import base64url, public_point, read_private_key
+from tidings.kit.signed_links import as_text
+from tidings.push.providers.webpush.keys import public_point, read_private_key
 
 NAMES = {
     "service_secret",
@@ -58,7 +59,7 @@ async def test_services_read_the_secret_files(tmp_path: Path) -> None:
     assert settings.metrics_token is not None
 
     vapid = read_private_key((tmp_path / "push_vapid_private_key").read_text())
-    assert base64url(public_point(vapid.public_key())) in shown.split()
+    assert as_text(public_point(vapid.public_key())) in shown.split()
 
     key = (tmp_path / "email_dkim_key").read_bytes()
     headers = [("From", "a@example.com"), ("To", "b@example.com")]

@@ -7,30 +7,31 @@ from itertools import pairwise
 from uuid import uuid4
 
 import pytest
+from redis.asyncio import Redis
 
 from support.polling import eventually
 from support.servers import ValkeyNode
 from tidings.contracts.codes import Channel, Priority
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.delivery.routing.budget import LONGEST_PATIENCE, Budget, Budgets
+from tidings.delivery.routing.budget import LONGEST_PATIENCE, Budget
 from tidings.kit.cache import open_redis
 
 
 @pytest.fixture
-async def workers(any_valkey_url: str) -> AsyncIterator[list[Budgets]]:
+async def workers(any_valkey_url: str) -> AsyncIterator[list[Redis]]:
     """The budgets in three worker processes. The time limit is long, so slow responses also count."""
     async with AsyncExitStack() as stack:
         connections = [await stack.enter_async_context(open_redis(any_valkey_url)) for _ in range(3)]
-        yield [Budgets(redis, Channel.EMAIL) for redis in connections]
+        yield list(connections)
 
 
-def shared(workers: list[Budgets], config: ProviderConfig) -> list[Budget]:
+def shared(workers: list[Redis], config: ProviderConfig) -> list[Budget]:
     """One provider's budget in each worker."""
     name = f"provider-{uuid4().hex[:8]}"
-    return [budgets.of(name, config) for budgets in workers]
+    return [Budget(redis, Channel.EMAIL, name, config) for redis in workers]
 
 
-async def test_daily_budget_is_shared_by_workers(workers: list[Budgets]) -> None:
+async def test_daily_budget_is_shared_by_workers(workers: list[Redis]) -> None:
     """Of many simultaneous reservations in all workers, exactly as many succeed as the day allows."""
     budgets = shared(workers, ProviderConfig(per_day=10))
     waits = await asyncio.gather(
@@ -43,7 +44,7 @@ async def test_daily_budget_is_shared_by_workers(workers: list[Budgets]) -> None
     assert budgets[0].words[Priority.CRITICAL] == "its budget of 10 a day is spent"
 
 
-async def test_budget_per_second_spaces_reservations(workers: list[Budgets]) -> None:
+async def test_budget_per_second_spaces_reservations(workers: list[Redis]) -> None:
     """At five a second, each reservation of three workers waits a fifth of a second longer."""
     budgets = shared(workers, ProviderConfig(per_second=5))
     waits = await asyncio.gather(*(budget.reserve(30) for budget in budgets for _ in range(10)))
@@ -56,7 +57,7 @@ async def test_budget_per_second_spaces_reservations(workers: list[Budgets]) -> 
     assert all(later - earlier <= 0.21 for earlier, later in pairwise(known))
 
 
-async def test_lower_priorities_do_not_delay_higher_ones(workers: list[Budgets]) -> None:
+async def test_lower_priorities_do_not_delay_higher_ones(workers: list[Redis]) -> None:
     """A one-time code does not wait for the places that a broadcast has reserved."""
     one, other, _ = shared(workers, ProviderConfig(per_second=0.2))
     assert [await one.reserve(30, Priority.BULK) for _ in range(8)][-1] is None
@@ -66,7 +67,7 @@ async def test_lower_priorities_do_not_delay_higher_ones(workers: list[Budgets])
     assert all(wait is not None for wait in codes)
 
 
-async def test_waiting_message_lets_higher_priorities_pass(workers: list[Budgets]) -> None:
+async def test_waiting_message_lets_higher_priorities_pass(workers: list[Redis]) -> None:
     """A place that was already reserved moves back, so the budget is not exceeded."""
     one, other, _ = shared(workers, ProviderConfig(per_second=2))
     assert await one.enter(30, Priority.BULK)
@@ -76,7 +77,7 @@ async def test_waiting_message_lets_higher_priorities_pass(workers: list[Budgets
     assert await waiting
 
 
-async def test_batch_counts_once_a_second_and_each_message_for_the_day(workers: list[Budgets]) -> None:
+async def test_batch_counts_once_a_second_and_each_message_for_the_day(workers: list[Redis]) -> None:
     """Seven messages share the only place of these minutes, and use seven places of the day."""
     one, other, _ = shared(workers, ProviderConfig(per_second=0.001, per_day=10))
     entered = await asyncio.gather(*(one.enter(30, Priority.BULK, batch_size=100) for _ in range(9)))
@@ -87,7 +88,7 @@ async def test_batch_counts_once_a_second_and_each_message_for_the_day(workers: 
     assert (left.left_this_second, left.left_today) == (0, 3)
 
 
-async def test_each_batch_needs_its_own_place(workers: list[Budgets]) -> None:
+async def test_each_batch_needs_its_own_place(workers: list[Redis]) -> None:
     """Messages beyond the size of a batch wait for the next place, until they are cancelled."""
     one, other, _ = shared(workers, ProviderConfig(per_second=0.001))
     entering = [asyncio.create_task(one.enter(30, Priority.BULK, batch_size=3)) for _ in range(6)]
@@ -102,7 +103,7 @@ async def test_each_batch_needs_its_own_place(workers: list[Budgets]) -> None:
     assert not await one.enter(30, Priority.BULK, batch_size=3)
 
 
-async def test_budget_reserves_nothing_beyond_patience(workers: list[Budgets]) -> None:
+async def test_budget_reserves_nothing_beyond_patience(workers: list[Redis]) -> None:
     """A caller that would have to wait too long gets no place, and uses none up."""
     budget, other, _ = shared(workers, ProviderConfig(per_second=0.04))
     assert await budget.reserve(1) == 0
@@ -113,7 +114,7 @@ async def test_budget_reserves_nothing_beyond_patience(workers: list[Budgets]) -
     assert 0 < wait <= 25
 
 
-async def test_budget_knows_when_asking_again_is_pointless(workers: list[Budgets]) -> None:
+async def test_budget_knows_when_asking_again_is_pointless(workers: list[Redis]) -> None:
     """If even the longest patience does not reach the next place, the budget says how long to wait."""
     budget = shared(workers, ProviderConfig(per_second=0.01))[0]
     assert await budget.reserve(LONGEST_PATIENCE) == 0
@@ -123,14 +124,14 @@ async def test_budget_knows_when_asking_again_is_pointless(workers: list[Budgets
     assert budget.words[Priority.BULK] == "its budget of 0.01 a second is spent"
 
 
-async def test_budget_allows_short_bursts(workers: list[Budgets]) -> None:
+async def test_budget_allows_short_bursts(workers: list[Redis]) -> None:
     """At a hundred a second, ten simultaneous calls do not have to wait."""
     budget = shared(workers, ProviderConfig(per_second=100))[0]
     waits = [await budget.reserve(1) for _ in range(10)]
     assert waits == [0.0] * 10
 
 
-async def test_budgets_of_providers_are_independent(workers: list[Budgets]) -> None:
+async def test_budgets_of_providers_are_independent(workers: list[Redis]) -> None:
     """The use of one provider does not reduce the budget of another."""
     for _ in range(3):
         assert await shared(workers, ProviderConfig(per_day=1))[0].reserve(0) == 0
@@ -140,7 +141,7 @@ async def test_budget_is_unlimited_without_redis() -> None:
     """While Redis is down, sending too fast is better than not sending at all."""
     node = ValkeyNode()
     async with open_redis(node.url) as redis:
-        budget = Budgets(redis, Channel.EMAIL).of("smtp", ProviderConfig(per_day=1))
+        budget = Budget(redis, Channel.EMAIL, "smtp", ProviderConfig(per_day=1))
         node.stop()
         assert [await budget.reserve(0) for _ in range(3)] == [0.0] * 3
         assert budget.wait(Priority.BULK) == 0

@@ -19,7 +19,7 @@ from tidings.delivery.receipts.suppressions import SuppressionRules
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import ReceiptRules
 from tidings.email.api import list_sending_domains, send_test_email
-from tidings.email.attachments import Attachments, AttachmentsClient
+from tidings.email.attachments import Attachments, fetch_attachment
 from tidings.email.channel import EmailChannel
 from tidings.email.diagnosis.domains import look_at_domains
 from tidings.email.providers.refresh_tokens import TokenStore
@@ -85,7 +85,7 @@ async def open_email(
             EMAIL_KINDS.providers(providers.configs, resources),
             EmailSandboxProvider(receipts_publisher(given.broker, Channel.EMAIL)),
             given.renderer,
-            Attachments(outbound, AttachmentsClient(gateway).fetch),
+            Attachments(outbound, partial(fetch_attachment, gateway)),
             given.users,
             SenderLookup(senders, given.users),
         )

@@ -105,18 +105,10 @@ def _later(attachment: Attachment, why: str) -> Retry:
     )
 
 
-class AttachmentsClient:
-    """Reads attachments by the ids in messages. The token needs the scope `attachments:read`."""
+async def fetch_attachment(gateway: ServiceHttp, attachment_id: UUID) -> bytes:
+    """A `FetchKept` for up to 10 MiB, in up to three attempts. The token needs the scope `attachments:read`.
 
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
-
-    async def fetch(self, attachment_id: UUID) -> bytes:
-        """A file's bytes, at most 10 MiB, in up to three attempts.
-
-        Raises:
-            RemoteProblem: `unknown_attachment`, because its notification was deleted.
-            RemoteUnavailable: the gateway is not responding.
-        """
-        answer = await self._http.call("GET", f"/v1/attachments/{attachment_id}", attempts=3)
-        return answer.body
+    The gateway responds with `unknown_attachment` if the file's notification was deleted.
+    """
+    answer = await gateway.call("GET", f"/v1/attachments/{attachment_id}", attempts=3)
+    return answer.body

@@ -3,7 +3,6 @@
 OpenID Connect Discovery 1.0, https://openid.net/specs/openid-connect-discovery-1_0.html
 """
 
-from base64 import urlsafe_b64encode
 from collections.abc import Mapping
 from dataclasses import dataclass
 from hashlib import sha256
@@ -18,6 +17,7 @@ from msgspec import Meta
 
 from tidings.kit.errors import Unavailable
 from tidings.kit.settings import HttpSettings, SettingsError
+from tidings.kit.signed_links import as_text
 
 TIMEOUT: Final = 5.0
 METADATA_SECONDS: Final = 3_600.0
@@ -160,7 +160,7 @@ class OpenIdProvider:
 
 def nonce_of(secret: str) -> str:
     """The nonce for a secret. ID tokens contain it, and others may read them (Core 1.0, section 15.5.2)."""
-    return urlsafe_b64encode(sha256(secret.encode()).digest()).rstrip(b"=").decode("ascii")
+    return as_text(sha256(secret.encode()).digest())
 
 
 def _key_of(data: Mapping[str, Any]) -> VerificationKeyOfProvider | None:

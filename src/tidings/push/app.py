@@ -15,6 +15,7 @@ from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import HttpApi
 from tidings.kit.ids import now
 from tidings.kit.outbound import open_outbound
+from tidings.kit.signed_links import as_text
 from tidings.push.browser.api import routes
 from tidings.push.channel import PushChannel
 from tidings.push.providers.expo.provider import ExpoProvider
@@ -22,7 +23,7 @@ from tidings.push.providers.fcm.provider import FcmProvider
 from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.resources import PushResources
 from tidings.push.providers.sandbox import PushSandboxProvider
-from tidings.push.providers.webpush.keys import base64url, public_point
+from tidings.push.providers.webpush.keys import public_point
 from tidings.push.providers.webpush.provider import WebPushConfig, private_key
 from tidings.push.receipts.tickets import Tickets
 from tidings.push.receipts.worker import consuming_tickets
@@ -59,7 +60,7 @@ def public_key(providers: Providers) -> str | None:
     """The VAPID key with which browsers subscribe: that of the first Web Push provider, if there is one."""
     for name, config in providers.configs.items():
         if isinstance(config, WebPushConfig):
-            return base64url(public_point(private_key(name, config).public_key()))
+            return as_text(public_point(private_key(name, config).public_key()))
     return None
 
 

@@ -26,6 +26,7 @@ from tidings.contracts.push import RenderedAction, RenderedPush, StoredManner
 from tidings.delivery.outcome import ProviderAccepted, Refused
 from tidings.kit.ids import now
 from tidings.kit.settings import SettingsError
+from tidings.kit.signed_links import as_text
 from tidings.push.outbound_message import MAX_TTL_SECONDS
 from tidings.push.providers.webpush.encryption import (
     MAX_PLAINTEXT_BYTES,
@@ -35,7 +36,6 @@ from tidings.push.providers.webpush.encryption import (
 )
 from tidings.push.providers.webpush.keys import (
     Vapid,
-    base64url,
     from_base64url,
     make_vapid_keys,
     public_point,
@@ -45,7 +45,7 @@ from tidings.push.providers.webpush.provider import payload
 
 BROWSER_KEY = generate_private_key(SECP256R1())
 BROWSER_SECRET = b"0123456789abcdef"
-RECEIVER = read_receiver(base64url(public_point(BROWSER_KEY.public_key())), base64url(BROWSER_SECRET))
+RECEIVER = read_receiver(as_text(public_point(BROWSER_KEY.public_key())), as_text(BROWSER_SECRET))
 
 
 @pytest.fixture
@@ -63,7 +63,7 @@ def test_webpush_example_of_standard() -> None:
     ephemeral = read_private_key("yfWPiYE-n46HLnH0KqZOF1fJJU3MYrct3AELtAQ-oRw")
     salt = from_base64url("DGv6ra1nlYgDCS1FRnbzlw")
     body = encrypt_with(b"When I grow up, I want to be a watermelon", receiver, ephemeral, salt)
-    assert base64url(body) == (
+    assert as_text(body) == (
         "DGv6ra1nlYgDCS1FRnbzlwAAEABBBP4z9KsN6nGRTbVYI_c7VJSPQTBtkgcy27mlmlMoZIIgDll6e3vCYLocInmYWAmS6Tlz"
         "AC8wEqKK6PBru3jl7A_yl95bQpu6cVPTpK4Mqgkf1CXztLVBSt2Ks3oZwbuwXPXLWyouBWLVWGNWQexSgSxsj_Qulcy4a-fN"
     )

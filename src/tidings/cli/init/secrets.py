@@ -20,7 +20,8 @@ from cryptography.hazmat.primitives.serialization import (
 from tidings.cli.home import generate_secret
 from tidings.cli.init.folder import SecretsFolder, folder_option
 from tidings.cli.output import out, table
-from tidings.push.providers.webpush.keys import base64url, make_vapid_keys, public_point, read_private_key
+from tidings.kit.signed_links import as_text
+from tidings.push.providers.webpush.keys import make_vapid_keys, public_point, read_private_key
 
 DKIM_BITS = 2048
 """Recommended in RFC 8301, section 3.2. With longer keys, the DNS response may not fit into a packet."""
@@ -57,7 +58,7 @@ def _dkim_key() -> str:
 
 
 def _vapid_publication(text: str) -> str:
-    public = base64url(public_point(read_private_key(text).public_key()))
+    public = as_text(public_point(read_private_key(text).public_key()))
     return f"Browsers subscribe to Web Push with this public key:\n\n  {public}\n"
 
 

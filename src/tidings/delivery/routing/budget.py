@@ -108,22 +108,11 @@ _FREE = _Place("reserved", 0.0, 0)
 _LANES = {priority: number for number, priority in enumerate(RANKED, start=1)}
 
 
-class Budgets:
-    """Creates the budgets of one channel's providers."""
-
-    def __init__(self, redis: Redis, channel: Channel) -> None:
-        self._redis = redis
-        self._channel = channel
-
-    def of(self, name: str, config: ProviderConfig, lanes: Collection[Priority] = RANKED) -> "Budget":
-        """The budget of a provider that is in these `lanes`."""
-        return Budget(self._redis, self._channel, name, config, lanes)
-
-
 class Budget:
-    """One provider's budget. A place counts for the day even if the provider then rejects the message.
+    """The budget of a provider that is in these `lanes`.
 
-    Messages that ask at the same time share one call to Redis.
+    A place counts for the day even if the provider then rejects the message. Messages that ask at the same
+    time share one call to Redis.
     """
 
     def __init__(
@@ -132,7 +121,7 @@ class Budget:
         channel: Channel,
         provider: str,
         config: ProviderConfig,
-        lanes: Collection[Priority],
+        lanes: Collection[Priority] = RANKED,
     ) -> None:
         self._redis = redis
         self._script = redis.register_script(_RESERVE)

@@ -10,6 +10,7 @@ from math import inf
 from typing import Any, Generic
 
 from prometheus_client import Gauge
+from redis.asyncio import Redis
 
 from tidings.contracts.allowances import RANKED
 from tidings.contracts.codes import Channel, Priority, Reason
@@ -18,7 +19,7 @@ from tidings.delivery.channel import Content, Provider, Target
 from tidings.delivery.outcome import Answer, Held
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.breaker import Breaker, CallPermit
-from tidings.delivery.routing.budget import Budget, Budgets
+from tidings.delivery.routing.budget import Budget
 from tidings.delivery.routing.calls import CallLog
 from tidings.delivery.routing.senders import RejectedSenders
 from tidings.kit.datetimes import written
@@ -180,7 +181,7 @@ class Routes(Generic[Content, Target]):
         channel: Channel,
         providers: Sequence[Provider[Content, Target]],
         file: Providers,
-        budgets: Budgets,
+        redis: Redis,
     ) -> None:
         self._changed = asyncio.Event()
         self.wakeup = Wakeup()
@@ -189,7 +190,9 @@ class Routes(Generic[Content, Target]):
             provider.name: Route(
                 provider,
                 Breaker(f"{channel}/{provider.name}", self.wake),
-                budgets.of(provider.name, file.configs[provider.name], _lanes_of(provider.name, file)),
+                Budget(
+                    redis, channel, provider.name, file.configs[provider.name], _lanes_of(provider.name, file)
+                ),
                 RejectedSenders(f"{channel}/{provider.name}", self.wake),
                 CallLog(),
             )

@@ -19,7 +19,7 @@ from support.polling import eventually
 from support.world import World
 from tidings.client.http import RemoteProblem, ServiceHttp
 from tidings.contracts.messages import DeliveryMessage
-from tidings.email.attachments import AttachmentsClient
+from tidings.email.attachments import fetch_attachment
 
 MIB = 1024 * 1024
 CONTENT = bytes(range(256)) * 4
@@ -137,13 +137,12 @@ async def test_email_service_fetches_attachments(
     )
     async with aiohttp.ClientSession() as session:
         allowed = ServiceHttp(session, gateway_url, lambda: service_token("gateway", "attachments:read"))
-        client = AttachmentsClient(allowed)
-        assert await client.fetch(attachment_id) == CONTENT
+        assert await fetch_attachment(allowed, attachment_id) == CONTENT
         lacking = ServiceHttp(session, gateway_url, lambda: service_token("gateway", "notifications:read"))
         with pytest.raises(RemoteProblem, match="missing_scope"):
-            await AttachmentsClient(lacking).fetch(attachment_id)
+            await fetch_attachment(lacking, attachment_id)
         with pytest.raises(RemoteProblem, match="unknown_attachment"):
-            await client.fetch(uuid4())
+            await fetch_attachment(allowed, uuid4())
 
 
 async def test_api_keys_cannot_read_attachments(

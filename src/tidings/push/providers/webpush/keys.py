@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat,
 from yarl import URL
 
 from tidings.kit.ids import now
+from tidings.kit.signed_links import as_text
 
 SCALAR_BYTES = 32
 
@@ -38,7 +39,7 @@ def make_vapid_keys() -> VapidKeys:
     """Generate a key pair. If you lose the private key, you lose every subscription that was made with it."""
     key = ec.generate_private_key(ec.SECP256R1())
     scalar = key.private_numbers().private_value.to_bytes(SCALAR_BYTES, "big")
-    return VapidKeys(public=base64url(public_point(key.public_key())), private=base64url(scalar))
+    return VapidKeys(public=as_text(public_point(key.public_key())), private=as_text(scalar))
 
 
 def read_private_key(text: str) -> ec.EllipticCurvePrivateKey:
@@ -63,11 +64,6 @@ def public_point(key: ec.EllipticCurvePublicKey) -> bytes:
     return key.public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
 
 
-def base64url(raw: bytes) -> str:
-    """Base64url without padding (RFC 7515)."""
-    return base64.urlsafe_b64encode(raw).rstrip(b"=").decode()
-
-
 def from_base64url(text: str) -> bytes:
     """Decode base64url, with or without padding.
 
@@ -85,7 +81,7 @@ class Vapid:
     """
 
     def __init__(self, key: EllipticCurvePrivateKey, subject: str) -> None:
-        self.public_key = base64url(public_point(key.public_key()))
+        self.public_key = as_text(public_point(key.public_key()))
         self._key = key
         self._subject = subject
         # Endpoints come from users, who could invent any number of origins. So the memory for them is
