@@ -190,7 +190,7 @@ select sum(uuid_hash(n.id)) from unnest($2::text[]) as its (status) cross join l
 where {WAS_REPEATED}
 """  # noqa: S608 - a constant of ours
 # The address of the recipient `r` names its holder until the broadcast ends, and then `holder_notification`
-# does (ending.py). A retry may have replaced that notification. Gateways of earlier releases note none.
+# does (ending.py). A retry may have replaced that notification. Builds before 1.0 may note none.
 _HOLDER_GOT = f"""
 select case when r.shared_address is null and r.holder_notification is null then true else (
     select {MAY_REACH} or {WAS_REPEATED} from notifications n where id = coalesce((
