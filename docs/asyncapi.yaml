@@ -1717,7 +1717,7 @@ components:
       description: |-
         Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
 
-        Only earlier releases fill `accepted`, with the receipts of that kind.
+        Only builds before 1.0 fill `accepted`, with the receipts of that kind.
       type: object
       properties:
         schema:
@@ -1951,7 +1951,7 @@ components:
       - at
     CallbackOrder:
       title: CallbackOrder
-      description: A request to post an event from the gateway's tables now. Only earlier releases publish
+      description: A request to post an event from the gateway's tables now. Only builds before 1.0 publish
         it.
       type: object
       properties:

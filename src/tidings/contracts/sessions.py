@@ -58,7 +58,7 @@ class Session(Outgoing, frozen=True, kw_only=True):
 
 
 class CurrentSession(Session, frozen=True, kw_only=True):
-    """Your own session, and the `channels` that this installation has. Earlier releases do not list them."""
+    """Your own session, and the `channels` that this installation has."""
 
     channels: list[str] | None = None
 

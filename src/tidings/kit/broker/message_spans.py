@@ -96,6 +96,9 @@ class RecordedBroker(Broker):
 
         return await self._broker.consume_lists(queue, handle, concurrency=concurrency, longest=longest)
 
+    async def depth(self, queue: str) -> int:
+        return await self._broker.depth(queue)
+
     async def delayed(self, queue: str) -> int:
         return await self._broker.delayed(queue)
 

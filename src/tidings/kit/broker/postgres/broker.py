@@ -66,6 +66,11 @@ class PostgresBroker(Broker):
         self._consumers.append(consumer)
         return consumer
 
+    async def depth(self, queue: str) -> int:
+        self._check(queue)  # `counts` would also read all locks of the server
+        async with self._connection(f"asking for {queue}") as connection:
+            return await store.waiting(connection, queue)
+
     async def delayed(self, queue: str) -> int:
         self._check(queue)
         async with self._connection(f"asking for {queue}") as connection:
