@@ -2,7 +2,6 @@
 
 import asyncio
 import secrets
-from contextlib import suppress
 from http import HTTPStatus
 from uuid import UUID
 
@@ -15,7 +14,6 @@ from tidings.cli.setup.templates import store_ready_made
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.api.credentials import ApiKeysClient
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
-from tidings.contracts.keys import NewApiKey
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import NewPushToken, NewUser, User, Users
 from tidings.kit.auth import ServiceTokens
@@ -70,19 +68,14 @@ async def _create_user(users: ServiceHttp) -> User:
     return (await users.call("PUT", f"/users/external/{external_id}", body=user)).read(User)
 
 
-async def ensure_relay_key(job: RelayKey) -> str:
-    """The outbox relay's API key: that of the last start if it works and has the scopes, or a new one."""
+async def usable_relay_key(job: RelayKey) -> str | None:
+    """The outbox relay's own API key, if it still works and has the scopes."""
     async with open_repeating_session() as session:
-
-        def keys(key: str) -> ApiKeysClient:
-            return ApiKeysClient(ServiceHttp(session, job.gateway_url, lambda: key, seconds=CALL_SECONDS))
-
+        keys = ApiKeysClient(ServiceHttp(session, job.gateway_url, lambda: job.key, seconds=CALL_SECONDS))
         try:
-            if job.last_key:
-                with suppress(RemoteProblem):
-                    if set(_RELAY_SCOPES) <= set((await keys(job.last_key).current()).scopes):
-                        return job.last_key
-            return (await keys(job.api_key).create(NewApiKey(name="outbox", scopes=_RELAY_SCOPES))).key
-        except (RemoteProblem, RemoteUnavailable) as error:
-            message = f"Cannot create an API key for the outbox: {error}. Set TIDINGS_OUTBOX_API_KEY instead."
+            return job.key if set(_RELAY_SCOPES) <= set((await keys.current()).scopes) else None
+        except RemoteProblem:
+            return None
+        except RemoteUnavailable as error:
+            message = f"Cannot check the API key of the outbox: {error}. Set TIDINGS_OUTBOX_API_KEY instead."
             raise CannotContinue(message) from error

@@ -39,11 +39,10 @@ class Seeding(msgspec.Struct, frozen=True, kw_only=True, tag=True):
 
 
 class RelayKey(msgspec.Struct, frozen=True, kw_only=True, tag=True):
-    """A job whose result is an API key for the outbox relay: `last_key`, or one that `api_key` creates."""
+    """A job whose result is `key` if the outbox relay can still use it, and otherwise None."""
 
     gateway_url: str
-    api_key: str
-    last_key: str | None
+    key: str
 
 
 Job = DatabaseSetup | BrokerCheck | Seeding | RelayKey

@@ -8,7 +8,7 @@ from aio_pika.exceptions import CONNECTION_EXCEPTIONS, ChannelNotFoundEntity
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.setup.database import prepare
-from tidings.cli.setup.first_data import ensure_relay_key, ensure_seeded
+from tidings.cli.setup.first_data import ensure_seeded, usable_relay_key
 from tidings.cli.setup.jobs import LOOK_EVERY, LOOKS, BrokerCheck, DatabaseSetup, Job, RelayKey
 from tidings.contracts.queues import STATUS_QUEUE, WORK_QUEUES
 
@@ -24,7 +24,7 @@ async def run_job(job: Job) -> str | None:
         await check_broker_is_free(job)
         return None
     if isinstance(job, RelayKey):
-        return await ensure_relay_key(job)
+        return await usable_relay_key(job)
     return await ensure_seeded(job)
 
 

@@ -117,17 +117,17 @@ class Startup:
             await self.stack.start_service(name, environment_of(name, self.environment) | variables)
 
     async def _outbox(self) -> None:
-        """Start the relay last, because its API key comes from the gateway."""
+        """Start the relay last, because the gateway has to check its API key."""
         if is_set("TIDINGS_OUTBOX_API_KEY", self.environment):
             await self._service("outbox")
             return
-        job = RelayKey(
-            gateway_url=self.environment["TIDINGS_GATEWAY_URL"],
-            api_key=self.environment["TIDINGS_GATEWAY_BOOTSTRAP_API_KEY"],
-            last_key=self.state.outbox_api_key,
-        )
-        self.state.outbox_api_key = key = await self.stack.run_job(job)
-        await self._service("outbox", TIDINGS_OUTBOX_API_KEY=key or "")
+        # Callbacks and request ids belong to a key, so the relay shares the one that is printed. But if the
+        # folder has a key for the relay, its rows and endpoints depend on that one.
+        if own_key := self.state.outbox_api_key:
+            job = RelayKey(gateway_url=self.environment["TIDINGS_GATEWAY_URL"], key=own_key)
+            self.state.outbox_api_key = await self.stack.run_job(job)
+        key = self.state.outbox_api_key or self.environment["TIDINGS_GATEWAY_BOOTSTRAP_API_KEY"]
+        await self._service("outbox", TIDINGS_OUTBOX_API_KEY=key)
 
     async def _seed(self, needed: Sequence[asyncio.Task[None]], ports: Ports) -> str:
         await asyncio.gather(*needed)
