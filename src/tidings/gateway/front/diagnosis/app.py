@@ -8,6 +8,7 @@ from tidings.contracts.queues import topology
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
 from tidings.gateway.front.diagnosis.broadcasts import look_at_broadcasts
 from tidings.gateway.front.diagnosis.buffering import look_at_stream
+from tidings.gateway.front.diagnosis.callbacks import look_at_outbox_callbacks
 from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, Diagnoses
 from tidings.gateway.front.diagnosis.lost import look_for_lost_messages
 from tidings.gateway.front.diagnosis.store import ExpectedStore
@@ -35,6 +36,7 @@ def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagno
         look_at_settings(concerns),
         *look_at_database(database, settings.database_url, schema="gateway", production=production),
         look_at_broadcasts(database),
+        look_at_outbox_callbacks(database),
         look_at_digests(services["users"], TemplatesClient(services["templates"])),
         look_at_broker(broker),
         look_at_queues(broker, queues),

@@ -1,0 +1,34 @@
+"""Warns if an outbox sends with an API key that has no callback endpoint, while another key has one."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from tidings.kit.database import Database
+from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.findings import Area, Finding, Subject
+
+_SUBJECT: Final = Subject(Area.SERVICES, "callbacks of relayed rows")
+_DETAIL: Final = "An outbox relay sends with the API key “{}”, which has no endpoint, so it gets no callbacks"
+_REMEDY: Final = "If you expect them, set TIDINGS_OUTBOX_API_KEY to the key that has added the endpoint"
+
+
+def look_at_outbox_callbacks(database: Database) -> DiagnosticCheck:
+    """The check only warns for a day after the set-up, because the endpoint may be another application's."""
+
+    async def examine() -> Iterable[Finding]:
+        return [_SUBJECT.warning(_DETAIL.format(name), _REMEDY) for (name,) in await database.fetch(_UNHEARD)]
+
+    return DiagnosticCheck(Subject(Area.DATABASE, "callbacks"), examine)
+
+
+_UNHEARD = """
+select name from api_keys relay
+where revoked_at is null and id::text not in (select owner from callback_endpoints) and exists (
+    select from callback_endpoints endpoint join api_keys other on other.id::text = endpoint.owner
+    where endpoint.status = 'active' and other.revoked_at is null and other.sandbox = relay.sandbox
+        and greatest(endpoint.created_at, relay.created_at) > now() - interval '1 day'
+) and id::text in (
+    select owner from (select owner, request_id from notifications order by id desc limit 1000) newest
+    where request_id ~ '^outbox-[0-9a-f-]{36}$'
+) order by id
+"""
