@@ -6,6 +6,7 @@ from uuid import uuid4
 import pytest
 from playwright.async_api import expect
 
+from console.conftest import open_context, start_session
 from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import NewAudience
@@ -13,6 +14,8 @@ from tidings.contracts.broadcasts import BroadcastNotification, BroadcastStatus,
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
+from tidings.contracts.keys import NewApiKey
+from tidings.contracts.scopes import Role
 from tidings.contracts.templates import NewTemplate, TemplateContent
 from tidings.contracts.users import NewUser
 from tidings.kit.ids import now
@@ -101,6 +104,30 @@ async def test_unsent_broadcast_is_offered_again(page, audience):
     await page.get_by_role("button", name="Discard").click()
     await page.reload()
     await expect(restore).to_have_count(0)
+
+
+@pytest.mark.parametrize("signs_out", [True, False])
+async def test_unsent_broadcast_is_not_offered_to_the_next_person(stack, browser, signs_out):
+    """The text survives the end of a session. Signing out deletes it, and so does another person's visit."""
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        other = await tidings.api_keys.create(NewApiKey(name=f"Olga {uuid4().hex}", role=Role.OPERATOR))
+    async with await open_context(stack, browser) as context:
+        page = await context.new_page()
+
+        async def offers_to(key):
+            await context.clear_cookies()
+            await start_session(context, key)
+            await page.goto("/broadcasts/new")
+            return await page.get_by_role("button", name="Restore").count()
+
+        await offers_to(stack.ready["api_key"])
+        await page.get_by_label("Name", exact=True).fill("Closing the shop")
+        assert await offers_to(stack.ready["api_key"]) == 1
+        if signs_out:
+            await page.locator(".who summary").click()
+            await page.get_by_role("button", name="Sign out").click()
+            await page.get_by_label("API key").wait_for()
+        assert await offers_to(stack.ready["api_key"] if signs_out else other.key) == 0
 
 
 async def test_writing_a_broadcast_without_scripts(stack, plain_page, audience):

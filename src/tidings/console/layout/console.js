@@ -5,6 +5,14 @@
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
 document.cookie = `time_zone=${zone}; path=/; max-age=31536000; samesite=strict`;
 
+// The tab keeps unsent text and the last search. They outlast a session, but nobody else may see them.
+const signedIn = document.body.dataset.person;
+if (signedIn && sessionStorage.getItem("person") !== signedIn) {
+  sessionStorage.clear();
+  sessionStorage.setItem("person", signedIn);
+}
+document.getElementById("sign-out")?.addEventListener("submit", () => sessionStorage.clear());
+
 const announce = (words) => { document.getElementById("announcement").textContent = words; };
 
 /** Replace a region with the one of another page, and keep the scroll position and the focus. */
