@@ -40,7 +40,7 @@ async def test_waiting_email_shows_the_address(stack, plain_page):
 
 
 async def test_suppressed_email_of_a_broadcast(stack, page):
-    """An email has the same state among the recipients of its broadcast as on its own page."""
+    """A recipient has the outcome that the chip counts. Below it stands the state of the email's own page."""
     name = f"list-{uuid4().hex[:8]}"
 
     async def api(method, path, body):
@@ -55,6 +55,8 @@ async def test_suppressed_email_of_a_broadcast(stack, page):
     news = {"channel": "email", "content": {"email": {"subject": "News", "text": "News"}}}
     sent = await api("POST", "/broadcasts", {"request_id": name, "audience": name, "notification": news})
     await page.goto(f"/broadcasts/{sent['id']}")
+    await page.get_by_role("link", name="Skipped 1").wait_for()
+    await expect(page.locator("tbody")).to_contain_text("Skipped")
     await page.locator("tbody").get_by_role("link", name="Suppressed").click()
     await expect(page).to_have_title("Without a template, suppressed · Tidings")
 
