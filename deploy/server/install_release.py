@@ -30,7 +30,7 @@ PORTS = {
     "outbox": 8009,
     "chat": 8010,
 }
-"""The services in the order of an upgrade: the gateway must be able to read reports of newer workers."""
+"""The services with their default ports. They can be restarted in any order."""
 STORING = ("gateway", "users", "templates", "inbox")
 OPTIONAL = {"inbox": "DATABASE_URL", "sms": "PROVIDERS_FILE", "outbox": "DATABASE_URL", "chat": "URL"}
 """Services that an installation only has if this setting exists for them."""
@@ -114,7 +114,7 @@ class Services:
             _run([release / "bin/tidings", "migrate", *storing], self._settings)
 
     def restart(self) -> None:
-        """Restart the services in order, each after the previous one is healthy."""
+        """Restart the services one by one, each after the previous one is healthy."""
         for name in self._names:
             print(f"restarting {name}", flush=True)
             _run(shlex.split(self._restart.replace("{}", name)))

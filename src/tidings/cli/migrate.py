@@ -9,10 +9,19 @@ from tidings.cli.options import run_async
 from tidings.cli.output import exit_unless
 from tidings.cli.ports import STORING, set_up
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
+from tidings.gateway.upkeep.rollback import find_obstacles
 from tidings.kit.indexes import build_beside
 from tidings.kit.migrations import Migrator
 from tidings.kit.output import steady_output
-from tidings.kit.settings import DatabaseUrl, DirectUrl, LogFormat, LogSettings, load_settings
+from tidings.kit.settings import (
+    CacheUrl,
+    DatabaseUrl,
+    DirectUrl,
+    LogFormat,
+    LogSettings,
+    Settings,
+    load_settings,
+)
 from tidings.kit.telemetry import configure_logging
 
 
@@ -24,6 +33,10 @@ class MigrationSettings(LogSettings, frozen=True, kw_only=True):
     database_direct_url: DirectUrl | None = None
 
 
+class _CacheSettings(Settings, frozen=True, kw_only=True):
+    cache_url: CacheUrl | None = None
+
+
 @click.command()
 @click.argument("services", nargs=-1, type=click.Choice(STORING), metavar="[SERVICE]...")
 @click.option(
@@ -32,7 +45,7 @@ class MigrationSettings(LogSettings, frozen=True, kw_only=True):
 @click.option(
     "--prepare-rollback",
     is_flag=True,
-    help="Also say that the previous release can start again. It needs no rewritten data.",
+    help="Also list what the previous release cannot handle in this installation, and what to do about it.",
 )
 @exit_on_wrong_settings()
 @run_async
@@ -60,6 +73,19 @@ async def migrate(*, services: tuple[str, ...], check: bool, prepare_rollback: b
             await migrator.run(partial(build_beside, schema=service, indexes=large))
         line = f"{service}: {'missing ' + ', '.join(lacking) if lacking else 'up to date'}"
         if prepare_rollback and service == "gateway":
-            line += ", and ready for the previous release"
+            line += await _before_rollback(migrator)
         click.echo(line, file=steady_output())  # a job that has migrated does not fail for a full disk
     exit_unless(up_to_date)
+
+
+async def _before_rollback(migrator: Migrator) -> str:
+    """The rest of the gateway's line: what the previous release cannot handle."""
+    found = await migrator.run(find_obstacles)
+    cache_url = load_settings(_CacheSettings, "gateway", os.environ).cache_url or ""
+    if "+" in cache_url.partition("://")[0]:
+        found.append(
+            "TIDINGS_CACHE_URL names Sentinels or a cluster. Give all services a single Redis first."
+        )
+    if not found:
+        return ", and ready for the previous release. Nothing was found that it cannot handle"
+    return "\n- ".join([". The previous release cannot handle these things:", *found])

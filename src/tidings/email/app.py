@@ -33,6 +33,7 @@ from tidings.email.senders.sender import EmailSenders, SenderLookup
 from tidings.email.settings import EmailSettings
 from tidings.kit.auth import ServiceTokens
 from tidings.kit.broker.port import Broker
+from tidings.kit.diagnosis.releases import open_upgrade_gate
 from tidings.kit.http.process import Service, serving
 from tidings.kit.outbound import open_outbound
 
@@ -72,6 +73,7 @@ async def open_email(
     async with (
         open_outbound(allow=hosts) as outbound,
         worker.open_collaborators(Channel.EMAIL, settings) as given,
+        open_upgrade_gate("email", settings.cache_url) as upgrade_gate,
     ):
         gateway = ServiceHttp(
             given.session, settings.gateway_url, partial(tokens.sign, "gateway"), seconds=ATTACHMENT_SECONDS
@@ -88,6 +90,7 @@ async def open_email(
             Attachments(outbound, partial(fetch_attachment, gateway)),
             given.users,
             SenderLookup(senders, given.users),
+            upgrade_gate,
         )
         async with worker.open_runtime(channel, providers, given) as runtime:
             yield runtime, webhooks

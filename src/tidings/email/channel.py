@@ -26,6 +26,7 @@ from tidings.email.mime.builder import headers_of
 from tidings.email.mime.entities import as_read
 from tidings.email.providers.sandbox import is_magic
 from tidings.email.senders.sender import EmailSender, SenderLookup
+from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.rendering.bounded import BoundedRenderer
 
 LARGE_BYTES = 1024 * 1024
@@ -41,6 +42,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
     attachments: Attachments
     users: UsersClient
     senders: SenderLookup
+    upgrade_gate: UpgradeGate
 
     def targets(self, contact: Contact) -> Sequence[tuple[str, str]]:
         """The user's address. Its ledger key is constant, so a corrected address is still the same send."""
@@ -107,6 +109,8 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         is_personal = outbound.unsubscribe_url or parts.unsubscribe_headers or inert.email != content.email
         # The sandbox sends nothing, and would report the events of the notification again for each copy.
         goes_apart = is_personal and not outbound.message.sandbox and not is_magic(outbound.target)
+        # Workers of the previous release can neither continue such copies nor read their bounces.
+        goes_apart = goes_apart and not self.upgrade_gate.is_closed
         copies: dict[str, OutboundEmail | Failed] = {}
         apart = []
         for key, address in parts.copies.items():

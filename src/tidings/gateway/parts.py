@@ -11,6 +11,7 @@ from tidings.gateway.settings import GatewaySettings
 from tidings.kit.auth import ServiceTokens
 from tidings.kit.broker.port import Broker, Handler
 from tidings.kit.database import Database
+from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.gauges import GaugeReading
 from tidings.kit.jobs import Job
 
@@ -30,6 +31,7 @@ class Connections:
     look_up_session: aiohttp.ClientSession
     database: Database
     broker: Broker
+    upgrade_gate: UpgradeGate
 
     def services(self, seconds: float = READ_TIMEOUT) -> dict[str, ServiceHttp]:
         """The other services by name, without those that have no address.

@@ -15,6 +15,7 @@ from tidings.contracts.batches import BatchItem, BatchProblem
 from tidings.contracts.channels import MISSING_ADDRESS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.lookups import LookedUp, StateCount
+from tidings.kit.diagnosis.releases import UPGRADING
 
 REQUEST_ID_PREFIX: Final = "outbox-"
 MAX_REQUEST_BYTES: Final = 16 * 1024 * 1024
@@ -36,6 +37,7 @@ _NOT_ABOUT_THE_ROW: Final = (
     HTTPStatus.REQUEST_TIMEOUT,
     HTTPStatus.TOO_MANY_REQUESTS,
 )
+_NEW_FIELDS: Final = ("$.written_at", "$.to.followers")
 _ARRIVED: Final = (Status.SENT, Status.DELIVERED)
 _NEVER_CHANGE: Final = (Status.BOUNCED, Status.SUPPRESSED, Status.EXPIRED)
 
@@ -116,9 +118,13 @@ def written_at(created_at: float | None, clock: float, asked: float, answered: f
     return min(created_at, clock) - lead
 
 
-def lacks_written_at(item: BatchItem) -> bool:
-    """Whether the gateway is of a release that does not know `written_at`."""
-    return item.problem is not None and "unknown field `written_at`" in item.problem.detail
+def waits_for_upgrade(item: BatchItem) -> bool:
+    """Whether a new gateway refuses a feature during an upgrade, or an earlier one does not know it."""
+    if item.problem is None:
+        return False
+    return item.problem.code == UPGRADING or any(
+        one.field in _NEW_FIELDS and "unknown field" in one.message for one in item.problem.errors
+    )
 
 
 def accepted(claim: ClaimedRow, notification_id: UUID, problem: dict[str, object] | None = None) -> Answer:
@@ -147,7 +153,9 @@ def postponed(claim: ClaimedRow, problem: BatchProblem, *, called: bool = True) 
 def answer_to(claim: ClaimedRow, item: BatchItem) -> Answer:
     """The answer for a row, from its item in the response to a batch."""
     if (problem := item.problem) is not None:
-        passing = problem.status in _NOT_ABOUT_THE_ROW or problem.code == STILL_RUNNING
+        passing = (
+            problem.status in _NOT_ABOUT_THE_ROW or problem.code == STILL_RUNNING or waits_for_upgrade(item)
+        )
         is_outage = problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR
         return postponed(claim, problem) if passing or is_outage else rejected(claim, problem)
     assert item.id is not None  # noqa: S101 - an item has an id or a problem

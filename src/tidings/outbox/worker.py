@@ -35,12 +35,16 @@ _ROWS = CallKind(
 
 
 class Request(NamedTuple):
-    """A row's request. `written_at` is JSON, and is not in `body`, because a gateway may not know it."""
+    """A row's request. `written_at` is JSON, and is not in `body`, because a gateway may not know it.
+
+    `is_own_time`: the application has written it. Otherwise the relay has, and may leave it out.
+    """
 
     claim: ClaimedRow
     body: bytes
     dedupe_key: str | None
     written_at: str | None
+    is_own_time: bool
 
     @property
     def whole(self) -> bytes:
@@ -159,7 +163,8 @@ class _Attempt:
                 written_at = row["written_at"]
                 if row["has_to"] and not written_at:
                     written_at = f'"{self._client.on_gateway_clock(claim.written_at).isoformat()}"'
-                requests.append(Request(claim, row["body"].encode(), row["dedupe_key"], written_at))
+                body, is_own_time = row["body"].encode(), bool(row["written_at"])
+                requests.append(Request(claim, body, row["dedupe_key"], written_at, is_own_time))
         await self._record(answers)
         return requests
 
@@ -180,7 +185,7 @@ class _Attempt:
             return
         answers, again = {}, []
         for one, item in zip(batch, items, strict=True):
-            if one.written_at and rules.lacks_written_at(item):
+            if one.written_at and not one.is_own_time and rules.waits_for_upgrade(item):
                 again.append(one._replace(written_at=None))
             else:
                 answers[one.claim] = rules.answer_to(one.claim, item)

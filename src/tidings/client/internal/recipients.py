@@ -6,7 +6,6 @@ from http import HTTPStatus
 
 import structlog
 from cachetools import TTLCache
-from msgspec import structs
 
 from tidings.client.http import BUG, REPEATS, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.recipients import (
@@ -89,12 +88,7 @@ class RecipientsClient:
             if is_too_large and (half := len(wanted) // 2):  # together, they have too many bytes or values
                 first = await self._find(wanted[:half], dry_run=dry_run)
                 return [*first, *await self._find(wanted[half:], dry_run=dry_run)]
-            if status != HTTPStatus.UNPROCESSABLE_ENTITY or not any(one.written_at for one in wanted):
-                raise
-            # A user service of an earlier release rejects the field.
-            log.warning("accepted_unchecked", what="written_at", error=error.problem.code)
-            timeless = [structs.replace(one, written_at=None) for one in wanted]
-            return await self._find(timeless, dry_run=dry_run)
+            raise
         found = answer.read(FoundRecipients)
         return [(one, found.wait_seconds) for one in found.recipients]
 

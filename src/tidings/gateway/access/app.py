@@ -12,7 +12,8 @@ from tidings.gateway.access.idempotency.responses import ResponseEncryption
 from tidings.gateway.access.idempotency.store import ResponseStore
 from tidings.gateway.access.limits.middleware import open_limits
 from tidings.gateway.access.limits.usage import CallerLimits
-from tidings.gateway.parts import Connections, Parts
+from tidings.gateway.access.upgrades import IntakeGate
+from tidings.gateway.parts import READ_TIMEOUT, Connections, Parts
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import Authenticator
 from tidings.kit.http.service import Check, production_checks
@@ -49,6 +50,8 @@ async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
                 tokens,
                 limits,
                 idempotency,
+                connections.upgrade_gate,
+                IntakeGate(connections.upgrade_gate, connections.front_ends(READ_TIMEOUT).get("intake")),
                 AuditLogs(AuditLog(database), connections.services()),
             ],
             jobs=[

@@ -7,10 +7,15 @@ from urllib.parse import urlsplit
 from msgspec.structs import replace
 
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
-from tidings.kit.diagnosis.reports import ProcessReport
+from tidings.kit.diagnosis.reports import STOP_OUTDATED, ProcessReport
 
 _SHARED = {"broker_url": Area.BROKER, "public_url": Area.SETTINGS}
 """Settings that are the same for all services."""
+_NEEDED_BESIDE = {
+    "email_sender": ({"push", "inbox", "sms", "chat"}, "email", "`sender` has no name in templates"),
+    "gateway_url": ({"users"}, "inbox", "inboxes stay open when an external id takes over a user"),
+}
+"""For each optional setting, the services that need it, beside which other one, and the effect without it."""
 
 
 def judge_processes(
@@ -27,6 +32,7 @@ def judge_processes(
     yield Subject(Area.SERVICES, "processes").ok(f"Running: {message or 'none has reported yet'}")
     yield from _unreported(running, answered)
     yield from _releases(running)
+    yield from _lacking(running)
     for setting, area in _SHARED.items():
         yield from _different(running, setting, area)
     for service in sorted(counts.keys() - many_databases):
@@ -36,6 +42,14 @@ def judge_processes(
         if answered.get(report.service) != report.process:
             for problem in report.problems():
                 yield replace(problem, services=[report.service], processes=[report.name])
+
+
+def judge_outdated(names: Sequence[str]) -> Iterable[Finding]:
+    """The finding about processes that are older than the previous release, if there are any."""
+    if names:
+        message = f"A release before the previous one is running, and can lose notifications: {_some(names)}"
+        finding = Subject(Area.SERVICES, "outdated release").error(message, STOP_OUTDATED)
+        yield replace(finding, processes=list(names))
 
 
 def failed_start(service: str, reports: Iterable[ProcessReport]) -> ProcessReport | None:
@@ -55,12 +69,26 @@ def _unreported(running: Iterable[ProcessReport], answered: Mapping[str, str | N
             yield replace(Subject(Area.CACHE, "redis").error(message, remedy), services=[service])
 
 
-def _releases(running: Iterable[ProcessReport]) -> Iterable[Finding]:
-    releases: dict[str, list[str]] = {}
+def _lacking(running: Sequence[ProcessReport]) -> Iterable[Finding]:
+    services = {one.service for one in running}
+    for setting, (needing, beside, effect) in _NEEDED_BESIDE.items():
+        lacking = sorted({one.service for one in running if setting in one.lacks} & needing)
+        if lacking and beside in services:
+            variable, names = f"TIDINGS_{setting}".upper(), ", ".join(lacking)
+            finding = Subject(Area.SETTINGS, setting).warning(
+                f"{variable} is not set for {names}, so {effect}", f"Set it, and restart {names}"
+            )
+            yield replace(finding, services=lacking)
+
+
+def _releases(running: Sequence[ProcessReport]) -> Iterable[Finding]:
+    releases: dict[tuple[int, str], list[str]] = {}
     for one in running:
-        releases.setdefault(one.release, []).append(one.name)
+        releases.setdefault((one.data_format, one.release), []).append(one.name)
     if len(releases) > 1:
-        message = "; ".join(f"{release}: {_some(names)}" for release, names in sorted(releases.items()))
+        message = "; ".join(f"{release}: {_some(names)}" for (_, release), names in sorted(releases.items()))
+        if any(one.is_of_earlier_release for one in running):
+            message += ". New features wait until the older one has stopped"
         remedy = "Finish the upgrade: restart the processes of the older release"
         yield Subject(Area.SERVICES, "releases").warning(f"Several releases are running. {message}", remedy)
 

@@ -28,6 +28,11 @@ FAILURE_KEPT_SECONDS = 600
 """How long the reason of a failed start is kept: the next start may come minutes later."""
 MOST_FINDINGS = 20
 MOST_CHARS = 500
+DATA_FORMAT = 5
+"""The format of stored data and messages. Raise it if a feature needs new processes everywhere."""
+OPTIONAL_SETTINGS = ("email_sender", "gateway_url")
+"""Settings that a service only needs beside certain others."""
+STOP_OUTDATED = "Stop these processes. Only the previous release can run beside this one"
 
 log = structlog.get_logger(__name__)
 
@@ -37,13 +42,16 @@ class ProcessReport(msgspec.Struct, frozen=True, kw_only=True):
 
     `process` is its host and pid. `uses` contains addresses without logins, by setting. `findings` stay
     undecoded, so that a code from a later release does not make the report unreadable. With `failed_start`,
-    the process ended because of a setting.
+    the process ended because of a setting. Formats before the fifth report no `data_format`. `lacks` lists
+    the `OPTIONAL_SETTINGS` that the service has, but that are not set.
     """
 
     schema: int = 1
     service: str
     process: str
     release: str = ""
+    data_format: int = 0
+    lacks: list[str] = []
     at: datetime
     uses: dict[str, str] = {}
     findings: list[msgspec.Raw] = []
@@ -53,11 +61,38 @@ class ProcessReport(msgspec.Struct, frozen=True, kw_only=True):
     def name(self) -> str:
         return f"{self.service} at {self.process}"
 
+    @property
+    def is_of_earlier_release(self) -> bool:
+        """Whether it runs, with an earlier format. A version cannot tell, because a build may set any."""
+        return self.failed_start is None and self.data_format < DATA_FORMAT
+
     def problems(self) -> Iterable[Finding]:
         """The problems that this release can read."""
         for one in self.findings:
             with suppress(msgspec.DecodeError):
                 yield msgspec.json.decode(one, type=Finding)
+
+
+class _WorkerReport(msgspec.Struct, frozen=True):
+    """The part of a worker's report about its providers that shows its format."""
+
+    worker: str
+    providers: list[dict[str, object]]
+
+
+async def find_outdated(redis: Redis) -> list[str]:
+    """The processes that are older than the previous release, and so must not run beside this one.
+
+    The third format differs from the fourth only by its version. Its workers, and those of the second, are
+    also recognised by their reports about providers, which lack `reserved_for`. The first leaves no reports.
+    """
+    reports = await process_reports(redis).read()
+    found = {one.name for one in reports if one.is_of_earlier_release and one.release.startswith("0.1.0")}
+    for channel in ("email", "push"):
+        for one in await ReportExchange(redis, f"providers:{channel}", _WorkerReport, seconds=0).read():
+            if any("reserved_for" not in provider for provider in one.providers):
+                found.add(f"{channel} at {one.worker}")
+    return sorted(found)
 
 
 def process_reports(redis: Redis) -> ReportExchange[ProcessReport]:
@@ -75,8 +110,15 @@ async def reporting(
         yield
         return
     async with open_redis(url) as redis:
-        uses = places_in(settings)
-        report = ProcessReport(service=service, process=_process(), release=release, at=now(), uses=uses)
+        report = ProcessReport(
+            service=service,
+            process=_process(),
+            release=release,
+            data_format=DATA_FORMAT,
+            lacks=[name for name in OPTIONAL_SETTINGS if getattr(settings, name, "") is None],
+            at=now(),
+            uses=places_in(settings),
+        )
         reporter = _Reporter(redis, report, examination)
         job = Job("report", reporter.write, every=WRITTEN_EVERY, waits="process_not_reported")
         async with Jobs(service, [job]).running():
@@ -105,6 +147,7 @@ class _Reporter:
         self._examination = examination
         self._report = report
         self._failed = False
+        self._is_first = True
 
     async def write(self) -> None:
         """Publish the report. An outage of Redis is only logged when it begins."""
@@ -119,6 +162,9 @@ class _Reporter:
                 self._examination.process = None  # otherwise the doctor would suspect another Redis
 
     async def _write(self) -> None:
+        if self._is_first and (outdated := await find_outdated(self._redis)):
+            log.error("outdated_release_runs", processes=outdated, hint=STOP_OUTDATED)
+        self._is_first = False
         found = [await compare_redis_clock(self._redis)]
         if self._examination is not None:
             found += await self._examination.glance()

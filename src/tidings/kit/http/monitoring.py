@@ -14,6 +14,7 @@ from prometheus_client import CONTENT_TYPE_LATEST, Gauge, generate_latest
 from tidings.kit.auth import from_this_machine
 from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.diagnosis.findings import Finding
+from tidings.kit.diagnosis.reports import DATA_FORMAT
 from tidings.kit.http.routes import Routes
 
 CHECK_TIMEOUT = 2.0
@@ -43,12 +44,16 @@ class Health(msgspec.Struct, frozen=True, kw_only=True):
     checks: dict[str, CheckResult] = {}
 
 
+FORMAT_HEADER = "Tidings-Data-Format"
+"""Shows the release of a service that has no Redis for its reports."""
+
 routes = Routes(tags=["health"], security=[{}])
 
 
 @routes.get("/health/live", summary="Check that the process is running")
-async def read_liveness(request: Request[Any, Any, Any]) -> Health:
-    return Health(status="pass", service=request.app.state.service)
+async def read_liveness(request: Request[Any, Any, Any]) -> Response[Health]:
+    health = Health(status="pass", service=request.app.state.service)
+    return Response(health, headers={FORMAT_HEADER: str(DATA_FORMAT)})
 
 
 @routes.get("/health/ready", summary="Check the service and its dependencies")

@@ -13,6 +13,7 @@ from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.management import KeyManagement, issued
 from tidings.gateway.access.credentials.sessions.checks import SessionChecks
 from tidings.gateway.access.credentials.store import KeyStore
+from tidings.gateway.access.upgrades import IntakeGate
 from tidings.kit.auth import AuthenticatedRequest, authenticated, only_services, requires
 from tidings.kit.errors import NotFound
 from tidings.kit.http.examples import example_of
@@ -66,12 +67,17 @@ routes = Routes(
     },
 )
 async def create_api_key(
-    data: JSONBody[NewApiKey], request: AuthenticatedRequest, key_management: Management
+    data: JSONBody[NewApiKey],
+    request: AuthenticatedRequest,
+    key_management: Management,
+    intake_gate: NamedDependency[IntakeGate],
 ) -> Response[IssuedApiKey]:
     """Only this response contains the secret, because Tidings stores only its hash.
 
     If the credential that creates the key expires, the key expires with it or earlier.
     """
+    if data.smtp_confidential:
+        await intake_gate.require("`smtp_confidential`")
     made = await key_management.create(data, request.user)
     headers = SHOWN_ONCE | {"Location": f"/v1/api-keys/{made.id}"}
     return Response(made, status_code=201, headers=headers)

@@ -24,6 +24,7 @@ from tidings.kit.auth import (
     credential_in,
     requires,
 )
+from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import Forbidden, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
@@ -137,13 +138,17 @@ async def issue_access_token(
     errors=ERRORS,
 )
 async def issue_inbox_token(
-    data: JSONBody[NewInboxToken], request: AuthenticatedRequest, token_exchange: Exchange
+    data: JSONBody[NewInboxToken],
+    request: AuthenticatedRequest,
+    token_exchange: Exchange,
+    upgrade_gate: NamedDependency[UpgradeGate],
 ) -> Response[AccessToken]:
     """Returns a short-lived token that opens the inbox of one user and nothing else, for their browser.
 
     The API key needs the scopes `notifications:read` and `notifications:write`, and for `preferences` also
     `users:write`.
     """
+    upgrade_gate.require("`/v1/tokens/inbox`")
     return await _issue(NewAccessToken(**structs.asdict(data)), request, token_exchange)
 
 

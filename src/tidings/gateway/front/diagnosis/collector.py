@@ -6,6 +6,7 @@ Its warnings and errors are also a metric, so that each finding can raise an ale
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from http import HTTPStatus
 from time import monotonic
 
 from msgspec.structs import replace
@@ -19,8 +20,8 @@ from tidings.kit.diagnosis.api import PROCESS
 from tidings.kit.diagnosis.configuration import fault_and_remedy
 from tidings.kit.diagnosis.examination import CHECK_TIMEOUT, Examination
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Severity, Subject, merged, worst
-from tidings.kit.diagnosis.processes import failed_start, judge_processes
-from tidings.kit.diagnosis.reports import ProcessReport, process_reports
+from tidings.kit.diagnosis.processes import failed_start, judge_outdated, judge_processes
+from tidings.kit.diagnosis.reports import STOP_OUTDATED, ProcessReport, find_outdated, process_reports
 from tidings.kit.gauges import GaugeReading
 from tidings.kit.http.monitoring import Health
 from tidings.kit.ids import now
@@ -73,7 +74,7 @@ class Diagnoses:
             return self.last
 
     async def _look(self) -> Diagnosis:
-        reports = await self._reports()
+        reports, outdated = await self._reports()
         own, others = await asyncio.gather(
             self.own.findings(),
             asyncio.gather(*(_ask(name, service, reports or ()) for name, service in self._others.items())),
@@ -85,17 +86,18 @@ class Diagnoses:
             every.append(_only_one_of_each(configured=self._cache_url is not None))
         else:
             every.extend(judge_processes(reports, answered, many_databases={"outbox"}))
-        findings = merged(every)
+        findings = merged([*every, *judge_outdated(outdated)])
         return Diagnosis(severity=worst(findings), checked_at=now(), findings=findings)
 
-    async def _reports(self) -> list[ProcessReport] | None:
+    async def _reports(self) -> tuple[list[ProcessReport] | None, list[str]]:
+        """The reports, or None without Redis, and the names of the processes that are too old."""
         if self._cache_url is None:
-            return None
+            return None, []
         try:
             async with open_redis(self._cache_url) as redis:
-                return await process_reports(redis).read()
+                return await process_reports(redis).read(), await find_outdated(redis)
         except UNREACHABLE:
-            return None
+            return None, []
 
 
 async def _ask(name: str, service: ServiceHttp | None, reports: Iterable[ProcessReport]) -> _Answer:
@@ -125,9 +127,16 @@ async def _ask_service(name: str, service: ServiceHttp | None, reports: Iterable
     except RemoteUnavailable:
         return _Answer([_silent(subject, variable, reports)])
     except RemoteProblem as refused:
-        remedy = "Give all services the same TIDINGS_SERVICE_SECRET, and the same release"
-        return _Answer([subject.error(f"It rejects the gateway: {refused.code}", remedy)])
+        return _Answer([_refusing(subject, variable, refused)])
     return _Answer([subject.ok("It responds"), *found], answer.headers.get(PROCESS))
+
+
+def _refusing(subject: Subject, variable: str, refused: RemoteProblem) -> Finding:
+    if refused.problem.status == HTTPStatus.NOT_FOUND:  # the first format has no diagnosis
+        message = f"It is of a release before the previous one, or {variable} is not its address"
+        return subject.error(message, STOP_OUTDATED)
+    remedy = "Give all services the same TIDINGS_SERVICE_SECRET, and the same release"
+    return subject.error(f"It rejects the gateway: {refused.code}", remedy)
 
 
 async def _ask_front_end(subject: Subject, variable: str, service: ServiceHttp) -> Sequence[Finding]:

@@ -1,6 +1,7 @@
 """Forwards `/v1/users…`, `/v1/templates…` and similar paths to the services, after checking the API key."""
 
 import re
+from http import HTTPStatus
 from urllib.parse import unquote
 
 import aiohttp
@@ -21,8 +22,10 @@ from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.removals.worker import Removals
 from tidings.gateway.sending.schedules.planner import Planner
 from tidings.kit.auth import Principal, ServiceTokens, authenticated
+from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.http.callers import until_caller_leaves
+from tidings.kit.ids import may_be_ours
 
 LIMIT = aiohttp.ClientTimeout(total=None, sock_connect=2, sock_read=10)
 """An import may take minutes, but never ten seconds without any data."""
@@ -42,6 +45,18 @@ INBOX = "inbox"
 """The service that answers below `/users/{id}/inbox`, and below `/inbox` for people in your application."""
 _INBOX_OF_USER = re.compile(r"/v1/users/(?!external/inbox/?$)([^/]+)(/inbox(?:/.*)?)")
 """In `/v1/users/external/inbox`, the last part is an `external_id`."""
+_USER = re.compile(r"/v1/users/([^/]+)")
+_FALSE = ("false", "0")
+
+
+def _may_lack_own_id(path: str, response: ASGIResponse) -> bool:
+    """Whether "no such user" may only mean that an earlier user service knows no own ids in this path.
+
+    It knows them in some paths, so the gateway asks it before it refuses.
+    """
+    named = _USER.match(path)
+    is_missing = response.status_code in {HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED}
+    return is_missing and named is not None and not may_be_ours(unquote(named[1]))
 
 
 async def _with_our_id(path: str, user_ids: UserIds) -> str:
@@ -87,12 +102,17 @@ def _route(name: str) -> HTTPRouteHandler:
         canceller: NamedDependency[Canceller],
         removals: NamedDependency[Removals],
         template_categories: NamedDependency[TemplateCategories],
+        upgrade_gate: NamedDependency[UpgradeGate],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
+        if upgrade_gate.is_closed and request.query_params.get("include_paired", "0").lower() not in _FALSE:
+            upgrade_gate.require("`include_paired`")  # it would be ignored, even in an erasure
         await forwarded_changes.check(name, request)
         path = await _with_our_id(request.scope["raw_path"].decode("ascii"), user_ids)
         call = forwarder.forward(request, _policy(request, path.removeprefix("/v1"), tokens))
         response = await (until_caller_leaves(call) if _IMPORT.fullmatch(path) else call)
+        if upgrade_gate.is_closed and _may_lack_own_id(path, response):
+            upgrade_gate.require("own ids in this path")
         if request.method == "DELETE":
             await cancel_fallback(unquote(path), response.status_code, request.user, search_store, canceller)
         response = await cancel_for_removed(request, response, removals)

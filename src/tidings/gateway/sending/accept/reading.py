@@ -19,6 +19,10 @@ _SLICE = 256 * 1024
 """So many characters of base64 are decoded at a time."""
 
 
+class ToFollowers(PlainNotification, frozen=True, kw_only=True):  # type: ignore[misc, valid-type] # it is a class
+    """A request that had `"to": {"followers": true}`, which earlier releases reject."""
+
+
 async def decode_files(requests: list[Any]) -> None:
     """Replace the base64 of large attachments with their bytes, while other requests get turns."""
     for fields in requests:
@@ -41,7 +45,8 @@ def read_notification(fields: object, *, subject: str = "request") -> NewNotific
     """
     if not isinstance(fields, dict):
         return read_as(PlainNotification, fields, subject=subject)
-    request = read_as(PlainNotification, readable(fields), subject=subject)
+    kind: type[NewNotification] = ToFollowers if names_followers(fields) else PlainNotification
+    request = read_as(kind, readable(fields), subject=subject)
     if names_followers(fields):
         if request.user_id is not None:
             raise invalid_field("$.to", "Give either `to` or `user_id`, not both")

@@ -21,9 +21,11 @@ from tidings.contracts.users import Category, Contact, ExternalId
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.outages import needing
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
+from tidings.gateway.sending.accept.reading import ToFollowers
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
 from tidings.kit.batching import Batcher
+from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import FieldFault, Forbidden, Unprocessable, invalid_field, invalid_fields
 from tidings.kit.ids import id_text, in_one_form, may_be_ours, uuid_of
 
@@ -52,10 +54,19 @@ class People(NamedTuple):
 class RecipientFinder:
     """Finds recipients with the user service."""
 
-    def __init__(self, users: UsersClient) -> None:
+    def __init__(self, users: UsersClient, gate: UpgradeGate) -> None:
         self._users = users
+        self._gate = gate
         self._actors = Batcher(self._find_actors, max_size=AT_ONCE, isolating=True)
         self._owners: Batcher[str, UUID | None] = Batcher(self._find_owners, max_size=MOST_IN_LIST)
+
+    def check_release(self, request: NewNotification) -> None:
+        """Raise `Unavailable` if the request names its recipients in a way that a running process rejects."""
+        if self._gate.is_closed:
+            if isinstance(request, ToFollowers):
+                self._gate.require('`"to": {"followers": true}`')
+            if request.written_at is not None:
+                self._gate.require("`written_at`")
 
     async def find(
         self, request: NewNotification, caller: Principal, *, dry_run: bool = False
@@ -177,12 +188,15 @@ class RecipientFinder:
             return None
         wanted = WantedRecipient(to=Recipient(external_id=name), actor=caller.owner)
         found = await self._users.recipients.find(wanted, dry_run=dry_run)
+        if found.user_id:
+            self._gate.require("own ids in place of ours")
         return id_text(found.user_id) if found.user_id and not await self._erased_ids([name]) else None
 
     async def _erased_ids(self, names: Iterable[str]) -> set[str]:
         """Those of these external ids that are also the `id` of an erased user. The `id` still wins."""
         if asked := list(filter(may_be_ours, names)):
-            with suppress(RemoteProblem):  # a user service of an earlier release rejects `names`
+            # The previous release rejects `names`, but accepts own ids in lists, so the gate must not refuse.
+            with suppress(RemoteProblem):
                 found = await self._users.participants(ParticipantQuery(names=asked))
                 return set(asked) - found.named.keys()
         return set()

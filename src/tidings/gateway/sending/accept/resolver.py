@@ -123,6 +123,7 @@ class RequestResolver:
             Forbidden: the caller may not store the recipient, or not use the sender.
             Unavailable: only the user service or the template service can answer, and it is not responding.
         """
+        self.recipients.check_release(request)
         request, version = request.with_content_channel(), None
         if request.channel is None and request.template_id is not None:
             request, version = await self._with_template_channels(request, request.template_id)

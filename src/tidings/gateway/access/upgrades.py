@@ -1,0 +1,23 @@
+"""Checks the release of the SMTP intake, which has no Redis and so leaves no report for the upgrade gate."""
+
+from contextlib import suppress
+from dataclasses import dataclass
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.kit.diagnosis.releases import UpgradeGate, upgrade_in_progress
+from tidings.kit.http.monitoring import FORMAT_HEADER
+
+
+@dataclass(frozen=True, slots=True)
+class IntakeGate:
+    """The upgrade gate for features that also need a new intake."""
+
+    gate: UpgradeGate
+    intake: ServiceHttp | None
+
+    async def require(self, feature: str) -> None:
+        """Raise `Unavailable` while an earlier release runs. An intake that is down refuses nothing."""
+        self.gate.require(feature)
+        with suppress(RemoteUnavailable, RemoteProblem):
+            if self.intake and FORMAT_HEADER not in (await self.intake.call("GET", "/health/live")).headers:
+                raise upgrade_in_progress(feature)

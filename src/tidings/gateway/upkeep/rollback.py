@@ -1,0 +1,53 @@
+"""Counts the stored and waiting things that the previous release cannot handle."""
+
+from datetime import timedelta
+from typing import Final
+
+from tidings.kit.database_urls import connected
+from tidings.kit.ids import first_id_at, now
+
+RECENT: Final = timedelta(days=3)
+"""Copies of sent emails are only searched in this time, because no index finds them."""
+
+_WAITING = "status in ('accepted', 'scheduled', 'queued', 'retrying', 'parked')"
+_OBSTACLES: Final = {
+    "API keys with `smtp_confidential`": (
+        """select count(*) from api_keys
+        where smtp_confidential and revoked_at is null and coalesce(expires_at > now(), true)""",
+        "Their emails become readable. Revoke the keys, or stop the SMTP intake",
+    ),
+    "closed digests that are not finished": (
+        f"""select count(*) from (
+            select id from notifications where {_WAITING} and message ? 'of_events'
+            union select digest_id from digest_changes
+        ) as digests""",  # noqa: S608 - constants
+        "Their events can be lost, or their fallbacks sent needlessly. Wait until they are finished",
+    ),
+    "emails whose copies (cc, bcc) may still be sent apart": (
+        """select count(*) from (
+            select id from notifications where status in ('queued', 'retrying', 'parked')
+                and channel = 'email' and (message #> '{email,cc,0}' is not null
+                    or message #> '{email,bcc,0}' is not null)
+            union select notification_id from events
+            where notification_id >= $1 and target ~ '^b?cc\\[' group by notification_id, target
+            having not bool_or(status in ('sent', 'failed'))
+        ) as emails""",
+        "A copy can be lost, or get the main recipient's links. Wait until they are sent",
+    ),
+    "callback endpoints with more than two valid secrets": (
+        "select count(*) from callback_endpoints where older_secrets <> '{}' and old_secret_until > now()",
+        "Only the newest two will sign. Give their receivers the newest secret",
+    ),
+}
+"""For each kind of thing, its count and the advice. `$1` is the first id of the `RECENT` time."""
+
+
+async def find_obstacles(url: str) -> list[str]:
+    """A line for each kind of thing that the gateway's schema contains, with its count and what to do."""
+    lines = []
+    async with connected(url, server_settings={"search_path": "gateway"}) as connection:
+        for name, (query, advice) in _OBSTACLES.items():
+            arguments = [first_id_at(now() - RECENT)] if "$1" in query else []
+            if count := await connection.fetchval(query, *arguments):
+                lines.append(f"{name}: {count:,}. {advice}.")
+    return lines

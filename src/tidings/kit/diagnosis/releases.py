@@ -1,0 +1,66 @@
+"""Tells whether processes of an earlier release run. What these cannot handle waits until they are gone."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Final
+
+import structlog
+from redis.asyncio import Redis
+
+from tidings.kit.cache import open_redis
+from tidings.kit.diagnosis.reports import process_reports
+from tidings.kit.errors import Unavailable
+from tidings.kit.jobs import Job, Jobs
+from tidings.kit.redis_servers import UNREACHABLE
+
+UPGRADING: Final = "upgrade_in_progress"
+LOOK_SECONDS: Final = 2.0
+
+log = structlog.get_logger(__name__)
+
+
+class UpgradeGate:
+    """Knows whether an earlier release runs. Asking costs nothing, because a job reads the reports."""
+
+    def __init__(self, redis: Redis | None = None) -> None:
+        self._redis = redis
+        self.is_closed = False
+
+    def require(self, feature: str) -> None:
+        """Raise `Unavailable` while a process runs that lacks the feature."""
+        if self.is_closed:
+            raise upgrade_in_progress(feature)
+
+    async def look(self) -> None:
+        """Read the reports. Without Redis the gate is open, so that an outage refuses nothing."""
+        try:
+            reports = await process_reports(self._redis).read() if self._redis else []
+        except UNREACHABLE:
+            reports = []
+        earlier = [one.name for one in reports if one.is_of_earlier_release]
+        if bool(earlier) != self.is_closed:
+            log.info("new_features_wait" if earlier else "new_features_work", earlier_processes=earlier)
+        self.is_closed = bool(earlier)
+
+
+def upgrade_in_progress(feature: str) -> Unavailable:
+    """The error for a request that a process of an earlier release could not handle."""
+    message = (
+        f"Processes of an earlier release are still running, and they do not know {feature}. Send the "
+        "request again after the upgrade. `tidings doctor` names the processes"
+    )
+    return Unavailable(message, code=UPGRADING, retry_after=10)
+
+
+@asynccontextmanager
+async def open_upgrade_gate(service: str, cache_url: str | None) -> AsyncIterator[UpgradeGate]:
+    """A gate that is up to date before the first request, and for as long as the block runs."""
+    if cache_url is None:
+        yield UpgradeGate()
+        return
+    async with open_redis(cache_url) as redis:
+        gate = UpgradeGate(redis)
+        await gate.look()
+        job = Job("releases", gate.look, every=LOOK_SECONDS, waits="releases_not_read")
+        async with Jobs(service, [job]).running():
+            yield gate
