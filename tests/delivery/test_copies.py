@@ -15,6 +15,7 @@ from delivery.handler import delivery_of, open_handler
 from delivery.outside import emails_to, misbehave, provider_of, publish, resend, sendgrid, smtp
 from support.answering import answering, http
 from support.polling import eventually
+from support.servers import PATIENCE
 from support.serving import service_process
 from support.world import WELCOME, fresh_address
 from tidings.client.internal.links import with_inert_links
@@ -28,6 +29,8 @@ from tidings.email.app import open_app
 from tidings.email.providers.references import read_reference
 from tidings.email.return_path import ReturnPath
 from tidings.kit.broker.port import Acknowledge, Delay
+from tidings.kit.cache import open_redis
+from tidings.kit.diagnosis.reports import ProcessReport, process_reports
 from tidings.kit.ids import now
 from upgrades.conftest import process_of_release
 
@@ -224,12 +227,27 @@ async def test_copy_that_is_sent_apart_is_retried_alone(*, handler, simulator, n
     assert await arrived() == [1, 1, 1]
 
 
+async def test_copies_go_together_during_an_upgrade(*, settings, own_valkey, reports, newsletter, arrived):
+    """While the previous release runs, copies are sent as it sends them, and so have no steps."""
+    async with open_redis(own_valkey.url, seconds=PATIENCE) as redis:
+        earlier = ProcessReport(service="email", process="host:1", at=now())
+        await process_reports(redis).put(earlier.name, earlier, seconds=3_600)
+
+    async with open_handler(msgspec.structs.replace(settings, cache_url=own_valkey.url)) as handler:
+        assert await handler.deliver(newsletter) == Acknowledge()
+    assert await arrived() == [1, 1, 1]
+    assert [one.target for one in await steps(reports, newsletter, 1)] == [None]
+
+
 @pytest.mark.parametrize(("kind", "fault"), [("smtp", {"smtp_code": 451}), ("sendgrid", {"status": 500})])
 async def test_earlier_worker_drops_no_copy(
-    *, ways, broker, simulator, reports, newsletter, copy, arrived, tmp_path_factory, kind, fault
+    *, ways, broker, simulator, reports, newsletter, copy, arrived, tmp_path_factory, own_valkey, kind, fault
 ):
     """It sends a waiting copy over SMTP. With an HTTP API, it leaves the copy to a current worker."""
-    settings = msgspec.structs.replace(ways(provider_of(kind, simulator)), max_attempts=100)
+    # Its report would close the upgrade gate of other tests.
+    settings = msgspec.structs.replace(
+        ways(provider_of(kind, simulator)), max_attempts=100, cache_url=own_valkey.url
+    )
 
     def has_step(**wanted):
         own = (one for one in reports.of(newsletter.notification_id) if one.target == "bcc[0]")

@@ -59,12 +59,21 @@ async def test_invalid_own_time(outbox):
 
 
 async def test_gateway_without_the_field(outbox, installation):
-    """If the gateway does not know `written_at`, rows are sent without it. Other errors still reject them."""
+    """If the gateway does not know `written_at`, a row is sent without it, or waits if it has its own."""
     installation.front.rename = OLDER_GATEWAY
     rows = [await outbox.add(welcome(**own)) for own in ({}, {"written_at": OWN}, {"colour": "red"})]
     await outbox.run("send")
-    assert [(await outbox.state(row))[0] for row in rows] == ["accepted", "accepted", "rejected"]
+    assert [(await outbox.state(row))[0] for row in rows] == ["accepted", "sending", "rejected"]
     assert "colour" in (await outbox.row(rows[2]))["problem"]["detail"]
+
+
+async def test_gateway_without_followers(outbox, installation):
+    """A row for `{"followers": true}` waits for a gateway that knows it. A wrong use is still rejected."""
+    installation.front.rename = (b"followers", b"followerz")
+    followers = {"followers": True}
+    rows = [await outbox.add(welcome(to=to, topic="issue:1")) for to in (followers, [followers])]
+    await outbox.run("send")
+    assert [(await outbox.state(row))[0] for row in rows] == ["sending", "rejected"]
 
 
 @pytest.mark.parametrize("rename", [OLDER_GATEWAY, (b"", b"")], ids=["without", "with another time"])

@@ -15,7 +15,7 @@ import tidings
 from simulator.running import running, settings_in
 from support.ports import free_port
 from support.programs import require_program
-from support.servers import PATIENCE, SERVICE_SECRET, client_of, create_database, provision
+from support.servers import PATIENCE, SERVICE_SECRET, ValkeyNode, client_of, create_database, provision
 from support.serving import service_process
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
@@ -52,6 +52,20 @@ async def first_database(postgres_admin_url):
     await admin.execute("update gateway.callback_deliveries set created_at = now()")
     await admin.close()
     return database
+
+
+@pytest.fixture
+def valkey():
+    """A Valkey server for this test alone: the report of an earlier release closes the upgrade gate."""
+    node = ValkeyNode()
+    yield node
+    node.stop()
+
+
+@pytest.fixture
+def valkey_url(valkey):
+    """That server's URL, instead of the one that other tests share."""
+    return valkey.url
 
 
 @pytest.fixture

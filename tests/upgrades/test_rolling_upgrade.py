@@ -3,6 +3,7 @@
 import asyncio
 from collections import Counter
 from contextlib import AsyncExitStack
+from datetime import timedelta
 from functools import partial
 
 import httpx
@@ -13,10 +14,11 @@ from support.load_balancer import load_balancer
 from support.polling import eventually
 from support.ports import free_port
 from support.rabbitmq import RabbitNode
-from support.servers import PATIENCE, SERVICE_SECRET, ValkeyNode, provision
+from support.servers import PATIENCE, SERVICE_SECRET, provision
 from support.serving import SERVICE_PROCESSES, service_process
 from tidings.email.settings import EmailSettings
 from tidings.gateway.settings import GatewaySettings
+from tidings.kit.ids import now
 from tidings.push.settings import PushSettings
 from tidings.templates.settings import TemplatesSettings
 from tidings.users.settings import UsersSettings
@@ -28,6 +30,10 @@ REPLICAS = 2
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
 LIMIT = 1_200
+ORDERS = {
+    "gateway first": ("users", "gateway", "templates", "email", "push"),
+    "workers first": ("push", "email", "templates", "gateway", "users"),
+}
 CONTENT = {
     "email": {"subject": "Hello", "text": "Hello {{ name }}"},
     "push": {"title": "Hello", "body": "{{ name }}"},
@@ -49,14 +55,6 @@ def rabbit():
     node.remove()
 
 
-@pytest.fixture
-def valkey():
-    """A Valkey server for this test alone."""
-    node = ValkeyNode()
-    yield node
-    node.stop()
-
-
 class Installation:
     """Two processes of each service, behind a load balancer."""
 
@@ -66,17 +64,17 @@ class Installation:
         self._balancers = balancers
         self._running = {service: [] for service in settings}
 
-    async def replace_all(self, start):
+    async def replace_all(self, start, order=None):
         """Replace all processes one by one. Each new one responds before the old one is stopped."""
-        for service, running_now in self._running.items():
-            for old in [*running_now] or [None] * REPLICAS:
+        for service in order or self._running:
+            for old in [*self._running[service]] or [None] * REPLICAS:
                 await self._add(service, start)
                 if old is not None:
                     await self._remove(service, old)
 
-    async def start(self, start):
-        """Start one process of each service."""
-        for service in self._running:
+    async def start(self, start, *services):
+        """Start one process of these services, by default of each."""
+        for service in services or self._running:
             await self._add(service, start)
 
     async def stop(self, *services):
@@ -264,24 +262,26 @@ async def assert_sent_once(http, simulator, ids, others):
 @pytest.mark.long
 @pytest.mark.rabbitmq
 @pytest.mark.timeout(LIMIT)
-async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, http):
+@pytest.mark.parametrize("order", ORDERS.values(), ids=ORDERS)
+async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, http, order):
     """All processes are replaced twice under load, with a sender and chat in between: each arrives once."""
     await installation.replace_all(process_of_then)
     user_id = await add_grace(http, "upgrade")
     stored = await stock(http, user_id)
     enough, sent = asyncio.Event(), []
     sending = asyncio.create_task(keep_sending(http, user_id, "upgrade", sent, enough))
-    await installation.replace_all(SERVICE_PROCESSES.start)
+    await installation.replace_all(SERVICE_PROCESSES.start, order)
     await assert_whole(http, stored)
     others = await use(http, stored, has_recipient=True)
     await add_chat(http, user_id, "upgrade")
     there, key = len(sent), await add_brand(http)
-    await installation.replace_all(process_of_then)
+    await installation.replace_all(process_of_then, order)
     with_key = {"headers": {"Authorization": f"Bearer {key['key']}"}}
     assert (await http.get("/v1/categories/general", **with_key)).json()["name"] == "General"
     enough.set()
     await sending
     assert 0 < there < len(sent)
+    print(f"{there} notifications until the end of the upgrade, {len(sent)} in all")  # noqa: T201 - a figure
     await assert_sent_once(http, simulator, [task.result() for task in sent], others)
 
 
@@ -289,8 +289,8 @@ async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of
 @pytest.mark.rabbitmq
 @pytest.mark.timeout(LIMIT)
 @pytest.mark.parametrize("release", [RELEASE, SECOND_FORMAT, THIRD_FORMAT])
-async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, release):
-    """The data of an older release opens whole, and the messages that it has left in queues arrive once."""
+async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, *, release, capsys):
+    """An older release's data opens whole, and its queued messages arrive once. It is noticed if it runs."""
     await installation.start(process_of_then)
     user_id = await add_grace(http, "upgrade")
     stored = await stock(http, user_id) if release == THIRD_FORMAT else None
@@ -300,7 +300,17 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     ids = [await send(http, request) for request in requests]
     for one in ids:
         await eventually(partial(has, http, f"notifications/{one}", "status", "queued"))
-    paths = f"users/{user_id}", "templates/upgrade"
+    later = requests[0] | {"request_id": "later", "send_at": (now() + timedelta(days=2)).isoformat()}
+    await add(http, "/v1/suppressions", {"email": "gone@example.com", "reason": "manual"})
+    paths = [
+        f"users/{user_id}",
+        "templates/upgrade",
+        "suppressions",
+        "dead-letters",
+        "callback-endpoints",
+        "schedules",
+    ]
+    paths.append(f"notifications/{await send(http, later)}")
     shown = {path: await call(http, "GET", path) for path in paths}
     await installation.stop()
 
@@ -313,3 +323,23 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
         await assert_whole(http, stored)
         others = await use(http, stored, has_recipient=False)
     await assert_sent_once(http, simulator, ids, others)
+
+    await installation.stop("email")
+    await installation.start(process_of_then, "email")
+    await eventually(partial(is_told_to_stop, http))
+    if release != RELEASE:  # its processes leave nothing in Redis
+        await installation.start(SERVICE_PROCESSES.start, "templates")
+        await eventually(partial(has_reported, http, "2 templates"))
+        await installation.stop("templates")
+        assert "outdated_release_runs" in capsys.readouterr().out
+
+
+async def is_told_to_stop(http):
+    findings = (await call(http, "GET", "diagnosis"))["findings"]
+    return any(
+        one["severity"] == "error" and "Only the previous release" in one["remedy"] for one in findings
+    )
+
+
+async def has_reported(http, processes):
+    return processes in str(await call(http, "GET", "diagnosis"))

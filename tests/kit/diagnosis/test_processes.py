@@ -5,7 +5,7 @@ import pytest
 
 from tidings.kit.diagnosis.findings import Area, Severity, Subject
 from tidings.kit.diagnosis.processes import judge_processes
-from tidings.kit.diagnosis.reports import ProcessReport, place_of
+from tidings.kit.diagnosis.reports import DATA_FORMAT, ProcessReport, place_of
 from tidings.kit.ids import now
 
 
@@ -52,6 +52,22 @@ def test_several_releases_are_reported():
     """An unfinished upgrade is a warning."""
     found = problems(report("email", "a:1"), report("email", "b:1", release="1"))
     assert found["releases"].severity == "warning"
+
+
+def test_previous_release_with_the_same_version_is_reported():
+    """The data format tells the releases apart, because a build can have any version."""
+    found = problems(report("email", "a:1", data_format=DATA_FORMAT), report("email", "b:1"))
+    assert "New features wait" in found["releases"].detail
+
+
+@pytest.mark.parametrize(
+    ("service", "setting", "beside"), [("push", "email_sender", "email"), ("users", "gateway_url", "inbox")]
+)
+def test_setting_that_another_service_makes_necessary(service, setting, beside):
+    """It is only missed while that service runs."""
+    lacking = report(service, "a:1", lacks=[setting])
+    assert problems(lacking) == {}
+    assert problems(lacking, report(beside, "a:2"))[setting].services == [service]
 
 
 def test_process_with_other_redis_is_reported():

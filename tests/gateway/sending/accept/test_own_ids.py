@@ -9,7 +9,6 @@ from aiohttp.test_utils import RawTestServer
 
 from support.ports import free_port
 from support.world import fresh_address
-from tidings.kit.ids import now
 
 PATH = "/v1/notifications"
 
@@ -118,11 +117,11 @@ async def test_address_that_is_an_own_id_gets_a_warning(gateway, world, new_body
 
 
 async def test_user_service_of_an_earlier_release(open_gateway, world, new_body):
-    """A user service that rejects `written_at` and `names` still finds the recipients."""
+    """A user service that rejects `names` still finds the recipients."""
 
     async def earlier(request):
         body = await request.read()
-        if b'"written_at"' in body or b'"names"' in body:
+        if b'"names"' in body:
             return web.Response(status=422)
         response = await world.users.http.request(request.method, request.path, content=body)
         return web.Response(body=response.content, status=response.status_code)
@@ -132,7 +131,5 @@ async def test_user_service_of_an_earlier_release(open_gateway, world, new_body)
         open_gateway(users_url=str(server.make_url("")), background=False) as gateway,
     ):
         for to in (fresh_address(), [fresh_address()]):
-            response = await gateway.post(
-                PATH, json=new_body(user_id=None, to=to, written_at=now().isoformat())
-            )
+            response = await gateway.post(PATH, json=new_body(user_id=None, to=to))
             assert response.status_code == 202, response.text
