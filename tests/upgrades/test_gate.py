@@ -194,5 +194,5 @@ insert into events (notification_id, attempt, status, at, target) values
 update notifications set message = message - 'email' || '{{"of_events": {{}}}}' where id = '{3}';
 insert into callback_endpoints (
     id, owner, url, events, channels, status, secret, older_secrets, old_secret_until, created_at, updated_at
-) values (gen_random_uuid(), '', '', '{{}}', '{{}}', 'active', '', '{{first}}', now() + '1 day', now(), now());
+) values (gen_random_uuid(), '', '', '{{}}', '{{}}', 'active', '', '{{a}}', now() + '1 day', now(), now());
 """

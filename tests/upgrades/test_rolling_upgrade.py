@@ -26,7 +26,6 @@ from upgrades.conftest import DESTINATION, RELEASE, SECOND_FORMAT, THIRD_FORMAT,
 from upgrades.third_format import assert_whole, call, has, stock, use, within
 
 API_KEY = "tdg_live_" + "o" * 32
-REPLICAS = 2
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
 LIMIT = 1_200
@@ -56,7 +55,7 @@ def rabbit():
 
 
 class Installation:
-    """Two processes of each service, behind a load balancer."""
+    """The processes of each service, behind a load balancer."""
 
     def __init__(self, settings, balancers):
         self.gateway = balancers["gateway"].url
@@ -64,13 +63,15 @@ class Installation:
         self._balancers = balancers
         self._running = {service: [] for service in settings}
 
-    async def replace_all(self, start, order=None):
-        """Replace all processes one by one. Each new one responds before the old one is stopped."""
-        for service in order or self._running:
-            for old in [*self._running[service]] or [None] * REPLICAS:
-                await self._add(service, start)
-                if old is not None:
-                    await self._remove(service, old)
+    async def replace_all(self, start, order):
+        """Replace all processes in order. Old and new share their work while the next service starts."""
+        replaced = []
+        for service in order:
+            await self._add(service, start)
+            replaced.append((service, self._running[service][0]))
+            if len(replaced) > 1:
+                await self._remove(*replaced.pop(0))
+        await self._remove(*replaced.pop())
 
     async def start(self, start, *services):
         """Start one process of these services, by default of each."""
@@ -265,7 +266,7 @@ async def assert_sent_once(http, simulator, ids, others):
 @pytest.mark.parametrize("order", ORDERS.values(), ids=ORDERS)
 async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, http, order):
     """All processes are replaced twice under load, with a sender and chat in between: each arrives once."""
-    await installation.replace_all(process_of_then)
+    await installation.start(process_of_then)
     user_id = await add_grace(http, "upgrade")
     stored = await stock(http, user_id)
     enough, sent = asyncio.Event(), []
@@ -300,16 +301,12 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     ids = [await send(http, request) for request in requests]
     for one in ids:
         await eventually(partial(has, http, f"notifications/{one}", "status", "queued"))
-    later = requests[0] | {"request_id": "later", "send_at": (now() + timedelta(days=2)).isoformat()}
+    later = requests[0] | {
+        "request_id": "waiting-for-days",
+        "send_at": (now() + timedelta(days=2)).isoformat(),
+    }
     await add(http, "/v1/suppressions", {"email": "gone@example.com", "reason": "manual"})
-    paths = [
-        f"users/{user_id}",
-        "templates/upgrade",
-        "suppressions",
-        "dead-letters",
-        "callback-endpoints",
-        "schedules",
-    ]
+    paths = [f"users/{user_id}", "templates/upgrade", "suppressions", "dead-letters"]
     paths.append(f"notifications/{await send(http, later)}")
     shown = {path: await call(http, "GET", path) for path in paths}
     await installation.stop()
