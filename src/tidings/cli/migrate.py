@@ -83,9 +83,6 @@ async def _before_rollback(migrator: Migrator) -> str:
     found = await migrator.run(find_obstacles)
     cache_url = load_settings(_CacheSettings, "gateway", os.environ).cache_url or ""
     if "+" in cache_url.partition("://")[0]:
-        found.append(
-            "TIDINGS_CACHE_URL names Sentinels or a cluster. Give all services a single Redis first."
-        )
-    if not found:
-        return ", and ready for the previous release. Nothing was found that it cannot handle"
-    return "\n- ".join([". The previous release cannot handle these things:", *found])
+        found.append("TIDINGS_CACHE_URL names Sentinels or a cluster. Change to a single Redis first.")
+    ready = ", and ready for the previous release. Nothing was found that it cannot handle"
+    return "\n- ".join([". The previous release cannot handle these things:", *found]) if found else ready

@@ -37,7 +37,6 @@ _NOT_ABOUT_THE_ROW: Final = (
     HTTPStatus.REQUEST_TIMEOUT,
     HTTPStatus.TOO_MANY_REQUESTS,
 )
-_NEW_FIELDS: Final = ("$.written_at", "$.to.followers")
 _ARRIVED: Final = (Status.SENT, Status.DELIVERED)
 _NEVER_CHANGE: Final = (Status.BOUNCED, Status.SUPPRESSED, Status.EXPIRED)
 
@@ -120,11 +119,9 @@ def written_at(created_at: float | None, clock: float, asked: float, answered: f
 
 def waits_for_upgrade(item: BatchItem) -> bool:
     """Whether a new gateway refuses a feature during an upgrade, or an earlier one does not know it."""
-    if item.problem is None:
-        return False
-    return item.problem.code == UPGRADING or any(
-        one.field in _NEW_FIELDS and "unknown field" in one.message for one in item.problem.errors
-    )
+    code, errors = (item.problem.code, item.problem.errors) if item.problem else (None, [])
+    unknown = {one.field for one in errors if "unknown field" in one.message}
+    return code == UPGRADING or not unknown.isdisjoint(("$.written_at", "$.to.followers"))
 
 
 def accepted(claim: ClaimedRow, notification_id: UUID, problem: dict[str, object] | None = None) -> Answer:

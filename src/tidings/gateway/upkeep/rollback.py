@@ -9,7 +9,6 @@ from tidings.kit.ids import first_id_at, now
 RECENT: Final = timedelta(days=3)
 """Copies of sent emails are only searched in this time, because no index finds them."""
 
-_WAITING = "status in ('accepted', 'scheduled', 'queued', 'retrying', 'parked')"
 _OBSTACLES: Final = {
     "API keys with `smtp_confidential`": (
         """select count(*) from api_keys
@@ -17,10 +16,9 @@ _OBSTACLES: Final = {
         "Their emails become readable. Revoke the keys, or stop the SMTP intake",
     ),
     "closed digests that are not finished": (
-        f"""select count(*) from (
-            select id from notifications where {_WAITING} and message ? 'of_events'
-            union select digest_id from digest_changes
-        ) as digests""",  # noqa: S608 - constants
+        """select count(*) from (select digest_id from digest_changes union select id from notifications
+        where status in ('accepted', 'scheduled', 'queued', 'retrying', 'parked') and message ? 'of_events'
+        ) as digests""",
         "Their events can be lost, or their fallbacks sent needlessly. Wait until they are finished",
     ),
     "emails whose copies (cc, bcc) may still be sent apart": (

@@ -74,11 +74,8 @@ def _lacking(running: Sequence[ProcessReport]) -> Iterable[Finding]:
     for setting, (needing, beside, effect) in _NEEDED_BESIDE.items():
         lacking = sorted({one.service for one in running if setting in one.lacks} & needing)
         if lacking and beside in services:
-            variable, names = f"TIDINGS_{setting}".upper(), ", ".join(lacking)
-            finding = Subject(Area.SETTINGS, setting).warning(
-                f"{variable} is not set for {names}, so {effect}", f"Set it, and restart {names}"
-            )
-            yield replace(finding, services=lacking)
+            message = f"TIDINGS_{setting.upper()} is not set for {', '.join(lacking)}, so {effect}"
+            yield replace(Subject(Area.SETTINGS, setting).warning(message, "Set it there"), services=lacking)
 
 
 def _releases(running: Sequence[ProcessReport]) -> Iterable[Finding]:

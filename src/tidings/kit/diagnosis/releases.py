@@ -1,7 +1,7 @@
 """Tells whether processes of an earlier release run. What these cannot handle waits until they are gone."""
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from typing import Final
 
 import structlog
@@ -22,7 +22,7 @@ log = structlog.get_logger(__name__)
 class UpgradeGate:
     """Knows whether an earlier release runs. Asking costs nothing, because a job reads the reports."""
 
-    def __init__(self, redis: Redis | None = None) -> None:
+    def __init__(self, redis: Redis | None) -> None:
         self._redis = redis
         self.is_closed = False
 
@@ -55,12 +55,9 @@ def upgrade_in_progress(feature: str) -> Unavailable:
 @asynccontextmanager
 async def open_upgrade_gate(service: str, cache_url: str | None) -> AsyncIterator[UpgradeGate]:
     """A gate that is up to date before the first request, and for as long as the block runs."""
-    if cache_url is None:
-        yield UpgradeGate()
-        return
-    async with open_redis(cache_url) as redis:
+    async with open_redis(cache_url) if cache_url else nullcontext() as redis:
         gate = UpgradeGate(redis)
         await gate.look()
         job = Job("releases", gate.look, every=LOOK_SECONDS, waits="releases_not_read")
-        async with Jobs(service, [job]).running():
+        async with Jobs(service, [job]).running(loops=redis is not None):
             yield gate

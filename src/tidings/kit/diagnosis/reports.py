@@ -110,15 +110,10 @@ async def reporting(
         yield
         return
     async with open_redis(url) as redis:
-        report = ProcessReport(
-            service=service,
-            process=_process(),
-            release=release,
-            data_format=DATA_FORMAT,
-            lacks=[name for name in OPTIONAL_SETTINGS if getattr(settings, name, "") is None],
-            at=now(),
-            uses=places_in(settings),
-        )
+        uses = places_in(settings)
+        report = ProcessReport(service=service, process=_process(), release=release, at=now(), uses=uses)
+        lacks = [name for name in OPTIONAL_SETTINGS if getattr(settings, name, "") is None]
+        report = msgspec.structs.replace(report, data_format=DATA_FORMAT, lacks=lacks)
         reporter = _Reporter(redis, report, examination)
         job = Job("report", reporter.write, every=WRITTEN_EVERY, waits="process_not_reported")
         async with Jobs(service, [job]).running():

@@ -1,4 +1,4 @@
-"""Names the broadcasts that Tidings has paused, and those with copies, because a person must act."""
+"""Names the broadcasts that Tidings has paused, because they wait until a person acts."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -14,11 +14,10 @@ NEWEST: Final = 20
 
 
 def look_at_broadcasts(database: Database) -> DiagnosticCheck:
-    """The check for broadcasts that were not paused by request, or would send copies."""
+    """The check for broadcasts that were not paused by request."""
 
     async def examine() -> Iterable[Finding]:
-        paused = [_paused(*row) for row in await database.fetch(_PAUSED, BY_REQUEST, NEWEST)]
-        return paused + [_with_copies(*row) for row in await database.fetch(_WITH_COPIES, NEWEST)]
+        return [_paused(*row) for row in await database.fetch(_PAUSED, BY_REQUEST, NEWEST)]
 
     return DiagnosticCheck(Subject(Area.DATABASE, "broadcasts"), examine)
 
@@ -31,18 +30,6 @@ def _paused(broadcast_id: UUID, name: str | None, because: str) -> Finding:
     )
 
 
-def _with_copies(broadcast_id: UUID) -> Finding:
-    return Subject(Area.SERVICES, f"copies of broadcast {broadcast_id}").warning(
-        "An earlier release has accepted it with `cc` or `bcc`. These addresses get a copy of every email",
-        f"Stop it with `tidings broadcasts stop {broadcast_id}`",
-    )
-
-
-_WITH_COPIES = """
-select id from broadcasts
-where finished_at is null and coalesce(message #> '{email,cc,0}', message #> '{email,bcc,0}') is not null
-order by id desc limit $1
-"""
 _PAUSED = """
 select id, request ->> 'name', status_because from broadcasts
 where status = 'paused' and status_because <> $1 order by id desc limit $2

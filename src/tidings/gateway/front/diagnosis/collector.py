@@ -127,16 +127,11 @@ async def _ask_service(name: str, service: ServiceHttp | None, reports: Iterable
     except RemoteUnavailable:
         return _Answer([_silent(subject, variable, reports)])
     except RemoteProblem as refused:
-        return _Answer([_refusing(subject, variable, refused)])
+        remedy = "Give all services the same TIDINGS_SERVICE_SECRET, and the same release"
+        if refused.problem.status == HTTPStatus.NOT_FOUND:  # the first format has no diagnosis
+            remedy = f"Check {variable}. If it is right, the service is outdated. {STOP_OUTDATED}"
+        return _Answer([subject.error(f"It rejects the gateway: {refused.code}", remedy)])
     return _Answer([subject.ok("It responds"), *found], answer.headers.get(PROCESS))
-
-
-def _refusing(subject: Subject, variable: str, refused: RemoteProblem) -> Finding:
-    if refused.problem.status == HTTPStatus.NOT_FOUND:  # the first format has no diagnosis
-        message = f"It is of a release before the previous one, or {variable} is not its address"
-        return subject.error(message, STOP_OUTDATED)
-    remedy = "Give all services the same TIDINGS_SERVICE_SECRET, and the same release"
-    return subject.error(f"It rejects the gateway: {refused.code}", remedy)
 
 
 async def _ask_front_end(subject: Subject, variable: str, service: ServiceHttp) -> Sequence[Finding]:

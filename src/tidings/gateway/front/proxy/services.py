@@ -46,7 +46,6 @@ INBOX = "inbox"
 _INBOX_OF_USER = re.compile(r"/v1/users/(?!external/inbox/?$)([^/]+)(/inbox(?:/.*)?)")
 """In `/v1/users/external/inbox`, the last part is an `external_id`."""
 _USER = re.compile(r"/v1/users/([^/]+)")
-_FALSE = ("false", "0")
 
 
 def _may_lack_own_id(path: str, response: ASGIResponse) -> bool:
@@ -105,7 +104,7 @@ def _route(name: str) -> HTTPRouteHandler:
         upgrade_gate: NamedDependency[UpgradeGate],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
-        if upgrade_gate.is_closed and request.query_params.get("include_paired", "0").lower() not in _FALSE:
+        if upgrade_gate.is_closed and request.query_params.get("include_paired", "").lower() in {"true", "1"}:
             upgrade_gate.require("`include_paired`")  # it would be ignored, even in an erasure
         await forwarded_changes.check(name, request)
         path = await _with_our_id(request.scope["raw_path"].decode("ascii"), user_ids)

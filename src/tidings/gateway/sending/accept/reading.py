@@ -19,7 +19,7 @@ _SLICE = 256 * 1024
 """So many characters of base64 are decoded at a time."""
 
 
-class ToFollowers(PlainNotification, frozen=True, kw_only=True):  # type: ignore[misc, valid-type] # it is a class
+class ToFollowers(PlainNotification):  # type: ignore[misc, valid-type] # it is a class
     """A request that had `"to": {"followers": true}`, which earlier releases reject."""
 
 

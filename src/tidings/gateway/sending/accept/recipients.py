@@ -62,11 +62,8 @@ class RecipientFinder:
 
     def check_release(self, request: NewNotification) -> None:
         """Raise `Unavailable` if the request names its recipients in a way that a running process rejects."""
-        if self._gate.is_closed:
-            if isinstance(request, ToFollowers):
-                self._gate.require('`"to": {"followers": true}`')
-            if request.written_at is not None:
-                self._gate.require("`written_at`")
+        if self._gate.is_closed and (request.written_at or isinstance(request, ToFollowers)):
+            self._gate.require("`written_at`" if request.written_at else '`"to": {"followers": true}`')
 
     async def find(
         self, request: NewNotification, caller: Principal, *, dry_run: bool = False
