@@ -15,7 +15,6 @@ from tidings.contracts.batches import BatchItem, BatchProblem
 from tidings.contracts.channels import MISSING_ADDRESS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.lookups import LookedUp, StateCount
-from tidings.kit.diagnosis.releases import UPGRADING
 
 REQUEST_ID_PREFIX: Final = "outbox-"
 MAX_REQUEST_BYTES: Final = 16 * 1024 * 1024
@@ -121,7 +120,7 @@ def waits_for_upgrade(item: BatchItem) -> bool:
     """Whether a new gateway refuses a feature during an upgrade, or an earlier one does not know it."""
     code, errors = (item.problem.code, item.problem.errors) if item.problem else (None, [])
     unknown = {one.field for one in errors if "unknown field" in one.message}
-    return code == UPGRADING or not unknown.isdisjoint(("$.written_at", "$.to.followers"))
+    return code == "upgrade_in_progress" or not unknown.isdisjoint(("$.written_at", "$.to.followers"))
 
 
 def accepted(claim: ClaimedRow, notification_id: UUID, problem: dict[str, object] | None = None) -> Answer:

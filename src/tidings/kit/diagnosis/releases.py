@@ -13,7 +13,6 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis_servers import UNREACHABLE
 
-UPGRADING: Final = "upgrade_in_progress"
 LOOK_SECONDS: Final = 2.0
 
 log = structlog.get_logger(__name__)
@@ -49,7 +48,7 @@ def upgrade_in_progress(feature: str) -> Unavailable:
         f"Processes of an earlier release are still running, and they do not know {feature}. Send the "
         "request again after the upgrade. `tidings doctor` names the processes"
     )
-    return Unavailable(message, code=UPGRADING, retry_after=10)
+    return Unavailable(message, code="upgrade_in_progress", retry_after=10)
 
 
 @asynccontextmanager
