@@ -209,6 +209,7 @@ nav:
           - Metrics: reference/metrics.md
           - Retention: reference/retention.md
           - Restoring: reference/restore.md
+          - Builds before 1.0: reference/before-1-0.md
           - Proof: reference/proof.md
           - Benchmarks: reference/benchmarks.md
   - Project:
