@@ -4,6 +4,7 @@ import smtplib
 from email.message import EmailMessage
 
 import pytest
+from structlog.testing import capture_logs
 
 from client.remote import Reply, problem
 from intake.conftest import KEY, NO_SENDERS, OWN_KEY, Intake, accepted, new_email, own_key
@@ -48,7 +49,7 @@ async def test_email_becomes_a_batch(intake: Intake) -> None:
 
 
 async def test_reply_names_each_warning_once(intake: Intake) -> None:
-    """The reply is still 250, and begins with the id."""
+    """The reply is still 250, and begins with the id. Few programs show it, so the intake logs it too."""
     warning = {"code": "unknown_category", "field": "$.category", "message": "There is no category securty"}
     item = {"id": "01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a", "status": "accepted", "warnings": [warning]}
     answer = Reply({"accepted": 2, "refused": 0, "items": [item | {"index": n} for n in range(2)]}, 202)
@@ -59,7 +60,9 @@ async def test_reply_names_each_warning_once(intake: Intake) -> None:
         smtp.rcpt("grace@example.com")
         return smtp.data(new_email(X_Tidings_Category="securty").as_bytes())
 
-    code, text = await intake.talk(send, NO_SENDERS, answer)
+    with capture_logs() as lines:
+        code, text = await intake.talk(send, NO_SENDERS, answer)
+    assert [one["code"] for one in lines if one["event"] == "accepted_with_warning"] == ["unknown_category"]
     assert (code, text.decode().startswith(f"2.0.0 Ok: accepted as {item['id']}")) == (250, True)
     assert text.decode().split(". Warning: ")[1:] == ["There is no category securty (unknown_category)"]
 

@@ -212,3 +212,15 @@ async def test_text_that_is_not_an_address(site: Site) -> None:
     with pytest.raises(Refused, match=r"Write it as ada@example\.com") as raised:
         await site.send(EmailBackend, EmailMessage("Hi", "Hi", to=["nobody"]))
     assert "external_id" not in f"{raised.value} {raised.value.errors}"
+
+
+@both_backends
+@pytest.mark.parametrize("names", [["ada"], ["ada", "bob"]])
+async def test_warnings_are_logged_once(site: Site, backend, names, caplog) -> None:
+    """A misspelt category shows in the application's log, however many emails have it."""
+    category, to = f"typo-{uuid4().hex[:8]}", addresses(*names)
+    for _ in range(2):
+        message = EmailMessage("Hi", "Hi", to=to)
+        message.tidings = {"category": category}
+        assert await site.send(backend, message) == 1
+    assert caplog.text.count(f"unknown_category: There is no category {category}") == 1

@@ -1,6 +1,9 @@
 """The outcomes of notifications come back as columns, and finished rows are deleted later."""
 
+from uuid import uuid4
+
 import pytest
+from structlog.testing import capture_logs
 
 from outbox.conftest import welcome
 from support.world import fresh_address
@@ -120,6 +123,17 @@ async def test_warnings_stay_in_the_row(outbox, installation):
     await installation.end(*await installation.notifications(row), "sent")
     assert await followed(outbox, row) == ("sent", None)
     assert [one["code"] for one in (await outbox.row(row))["problem"]["warnings"]] == ["unknown_category"]
+
+
+async def test_warnings_are_logged_once(outbox):
+    """The application may never read its rows again, so the relay logs a misspelt category."""
+    content, category = {"email": {"subject": "Hello", "text": "Hello"}}, f"typo-{uuid4().hex[:8]}"
+    for _ in range(2):
+        await outbox.add({"to": fresh_address(), "content": content, "category": category})
+    with capture_logs() as lines:
+        await outbox.run("send")
+    [logged] = [one for one in lines if one["event"] == "accepted_with_warning"]
+    assert (logged["code"], category in logged["detail"]) == ("unknown_category", True)
 
 
 async def test_muted_person_stays_in_the_row(outbox, installation):

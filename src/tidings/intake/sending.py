@@ -17,7 +17,7 @@ from tidings.intake.replies import Rejected, later, rejection, reply, unreadable
 from tidings.intake.requests import ReadEmail, read_email
 from tidings.intake.upgrades import REUSED, send_in_either_form
 from tidings.kit.fair_queuing import FairSemaphore, Flow, current_flow
-from tidings.kit.telemetry import add_log_ids, continue_trace
+from tidings.kit.telemetry import add_log_ids, continue_trace, log_request_warning
 from tidings.kit.tracing.spans import SpanKind, remote_span
 
 CALL_SECONDS = 20.0
@@ -65,6 +65,8 @@ class Sending:
                 raise
             EMAILS.labels("accepted").inc()
             log.info("email_accepted", notifications=[str(item.id) for item in items])
+            for warning in (one for item in items for one in item.warnings):
+                log_request_warning(warning.code, warning.message)
         accepted = f"as {items[0].id}" if items else "before"
         warnings = dict.fromkeys(f"{one.message} ({one.code})" for item in items for one in item.warnings)
         texts = [f"Ok: accepted {accepted} ({correlation_id})", *email.warnings, *warnings]

@@ -15,6 +15,7 @@ from typing import Any, Literal
 
 import msgspec
 import structlog
+from cachetools.func import ttl_cache
 from structlog.typing import EventDict, Processor, WrappedLogger
 
 from tidings.kit.ids import now
@@ -69,6 +70,12 @@ def configure_logging(service: str, level: str = "info", layout: Literal["json",
     logging.basicConfig(handlers=[handler], level=least, force=True)
     for twice in ("aio_pika", "aiormq"):  # they log errors that they also raise
         logging.getLogger(twice).setLevel(logging.CRITICAL)
+
+
+@ttl_cache(maxsize=1_000, ttl=3600)
+def log_request_warning(code: str, message: str) -> None:
+    """Log a warning of the API that no caller would read, once an hour."""
+    structlog.get_logger(__name__).warning("accepted_with_warning", code=code, detail=message)
 
 
 class _RepeatFilter:

@@ -17,6 +17,7 @@ from tidings.contracts.keys import ApiKey
 from tidings.contracts.lookups import LookedUp, Lookup
 from tidings.contracts.scopes import Scope
 from tidings.kit.diagnosis.clocks import NOTICED, clock_in
+from tidings.kit.telemetry import log_request_warning
 
 CALL_SECONDS: Final = 20.0
 SCOPES: Final = (Scope.NOTIFICATIONS_WRITE, Scope.NOTIFICATIONS_READ)
@@ -60,7 +61,10 @@ class RelayClient:
     async def send(self, requests: Sequence[bytes]) -> list[BatchItem]:
         """Send requests in JSON as one batch. Returns a result for each."""
         body = {"notifications": [msgspec.Raw(one) for one in requests]}
-        return (await self._call("POST", f"{PATH}/batch", body)).read(BatchAnswer).items
+        items = (await self._call("POST", f"{PATH}/batch", body)).read(BatchAnswer).items
+        for warning in (one for item in items for one in item.warnings):
+            log_request_warning(warning.code, warning.message)
+        return items
 
     async def look_up(self, by: Literal["ids", "request_ids"], names: Sequence[UUID | str]) -> list[LookedUp]:
         """The notifications that Tidings knows, of up to 1,000."""

@@ -18,6 +18,7 @@ import msgspec
 
 from tidings_client.django.addresses import mailbox_of, masked
 from tidings_client.django.senders import KEY_FOR_EACH, selection
+from tidings_client.django.warning_log import warning_log
 from tidings_client.errors import Fault, Refused, TidingsError
 from tidings_client.options import NewNotification
 from tidings_client.sync import Tidings
@@ -25,6 +26,7 @@ from tidings_client.sync import Tidings
 MAX_LOGGED = 3
 MAX_TOGETHER = 100
 """The limit of a batch with `all_or_nothing`, which stores the attachments once."""
+OTHER_RECIPIENT = "deduplicated_for_other_recipient"
 REUSED = "idempotency_key_reused"
 
 _RECIPIENT = re.compile(r"\$(?:\.notifications\[(\d+)\])?\.(?:to|user_id)\b")
@@ -84,14 +86,16 @@ def send(part: NewNotification, tidings: Tidings) -> None:
             accepted = tidings.send(**(common | notifications[0]))
         except Refused as refused:
             raise _explained(refused, recipients_of(part)[0]) from None
-        if any(warning.code == "deduplicated_for_other_recipient" for warning in accepted.warnings):
+        if any(warning.code == OTHER_RECIPIENT for warning in accepted.warnings):
             _log.warning(
                 "An email is not sent to %s, because an email to another recipient has its dedupe_key",
                 masked_recipients(part),
             )
+        warning_log.add(one for one in accepted.warnings if one.code != OTHER_RECIPIENT)
     else:
         defaults = {name: value for name, value in common.items() if name not in notifications[0]}
-        tidings.send_many(notifications, all_or_nothing=True, **cast("NewNotification", defaults))
+        batch = tidings.send_many(notifications, all_or_nothing=True, **cast("NewNotification", defaults))
+        warning_log.add(one for item in batch.items for one in item.warnings)
 
 
 def is_about_recipient(error: TidingsError) -> bool:

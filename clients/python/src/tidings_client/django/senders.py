@@ -112,9 +112,11 @@ class SenderSelection:
         if address in self._logged or len(self._logged) >= MAX_KEPT:
             return
         self._logged.add(address)
-        _log.warning(
+        # The site's own address is usually the default sender, whose address the API does not show.
+        _log.log(
+            logging.INFO if address in _usual() else logging.WARNING,
             "Tidings has no stored sender with the address %s, so it chooses the sender of these emails. To "
-            "send from this address, add it as a sender, or set TIDINGS_EMAIL_SENDER in Tidings",
+            "send from this address, add it as a sender, unless it is TIDINGS_EMAIL_SENDER in Tidings",
             masked(address),
         )
 
