@@ -97,6 +97,7 @@ async def test_whole_column_decides_what_a_status_is(
         ("digest_unsubscribed_at,subscribed_at,mailing_list,email_ok,marketing,SMS permission", 200, True),
         ("DNC,dnc_flag,Werbesperre,Werbewiderspruch,No Contact,Ne pas contacter", 200, True),
         ("OPTIN_IP,OPTIN_TIME,UNSUB_REASON,cookie_consent,subscription_plan,attributes.consent", 200, False),
+        ("Subscriber ID,subscriber_uuid,SubscriberKey", 200, False),
     ],
 )
 async def test_unknown_columns_that_look_like_consent(

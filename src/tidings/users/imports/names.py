@@ -96,8 +96,8 @@ _ASKS_CONSENT = re.compile(
     r"|(?:accepts?|allows?|wants?|receives?|can|may|okto)(?:e?mails?|marketing|news)$"
 )
 _NEAR_CONSENT = re.compile(
-    r"consent|optin|optedin|subscri(?!ption(?:plan|id|tier|type))|newsletter|marketing|mailing|permission|"
-    r"gdpr|dsgvo|werbung|abonn|suscri|bounce|complain|"
+    r"consent|optin|optedin|subscri(?!ption(?:plan|id|tier|type)|ber(?:id|uuid|key|hash|number)$)|"
+    r"newsletter|marketing|mailing|permission|gdpr|dsgvo|werbung|abonn|suscri|bounce|complain|"
     r"(?<!alternatee)mail(?:s|ok|able|sallowed|senabled|disabled)$|"
     r"sperr|widerspr|werbe(?:verbot|frei|erlaub)|zustimm|einwillig|robinson|kontaktverbot|kontaktier|contactable|"
     r"^(?:no|non|dont|never|stop|kein|keine|nepas|pasde)(?:bulk)?(?:e?mail|contact|kontakt|sms|text|promo|pub|ads$)"
