@@ -3,6 +3,8 @@
 from tidings.contracts.codes import Step, Verdict
 from tidings.contracts.messages import Decision, RecordedRecipient, ResultLabels
 
+NO_CATEGORY = "There is no category "  # with the name, it ends the detail of a suppressed notification
+
 
 class Trace:
     """The decisions about one notification, in order, and the recipient that they were about.

@@ -8,7 +8,7 @@ from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import Decision, DeliveryMessage
 from tidings.contracts.quiet_hours import end_of_quiet
 from tidings.contracts.senders import SenderChoice, choose_sender
-from tidings.contracts.tracing import Trace
+from tidings.contracts.tracing import NO_CATEGORY, Trace
 from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.delivery.outcome import Expired, Outcome, Retry, Suppressed
 from tidings.kit.datetimes import written
@@ -20,6 +20,10 @@ _SKIPPED_IF_REQUIRED = [
     Decision(step, Verdict.SKIPPED, REQUIRED)
     for step in (Step.CHANNEL_PREFERENCE, Step.CATEGORY_PREFERENCE, Step.QUIET_HOURS)
 ]
+
+
+class UnknownCategory(Category, frozen=True, kw_only=True):
+    """The defaults for a category that does not exist. Its name may be a required one, misspelt."""
 
 
 def sender_of(message: DeliveryMessage, category: Category | None) -> SenderChoice:
@@ -47,13 +51,15 @@ def refusal(
         text = "The notification was accepted before an external id took over the user"
         trace.note(Step.ADDRESS, Verdict.STOPPED, "an external id has taken over the user")
         return Suppressed(Reason.USER_TAKEN_OVER, text)
+    unknown = f". {NO_CATEGORY}{category.id}" if isinstance(category, UnknownCategory) else ""
     if listed := _suppression(contact, category, channel, trace):
-        return Suppressed(Reason.ADDRESS_SUPPRESSED, f"The address is on the suppression list: {listed}")
+        why = f"{listed}{unknown}" if listed is SuppressionReason.UNSUBSCRIBE else listed
+        return Suppressed(Reason.ADDRESS_SUPPRESSED, f"The address is on the suppression list: {why}")
     if category.required:
         trace.decisions += _SKIPPED_IF_REQUIRED
         return None
     if turned_off := _turned_off(message, contact, category, channel, trace):
-        return turned_off
+        return Suppressed(turned_off.reason, f"{turned_off.detail}{unknown}")
     if message.priority is Priority.CRITICAL:
         trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, "it is critical")
         return None

@@ -13,6 +13,7 @@ from tidings.contracts.contents import INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import AddressedContactQuery, Category, Contact
+from tidings.delivery.consent import UnknownCategory
 from tidings.delivery.outcome import Failed, Retry
 
 SERVICE_DOWN_SECONDS = 5.0
@@ -87,7 +88,7 @@ class Directory:
             known = known or await self._users.category(category_id)
         except (RemoteUnavailable, RemoteProblem) as error:
             return service_down("users", error)
-        return known or Category(id=category_id, name=category_id)
+        return known or UnknownCategory(id=category_id, name=category_id)
 
 
 def _unknown(message: DeliveryMessage) -> Failed:

@@ -4,6 +4,7 @@ from datetime import UTC, datetime, timedelta
 from uuid import UUID
 
 import pytest
+from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
@@ -86,3 +87,13 @@ def test_copy_after_unknown_outcome(reason):
 
     assert ("did not reach the copy" in summary(found, None)) is (reason is None)
     assert (advice(found) is None) is (reason is not None)
+
+
+@pytest.mark.parametrize("status", [Status.SENT, Status.DELIVERED, Status.BOUNCED])
+@pytest.mark.parametrize(("test_key", "cause"), [(True, "a test key"), (False, "a test address")])
+def test_made_up_outcome(status, test_key, cause):
+    """The first sentence says that nothing was sent."""
+    found = after((status, {}), channel=Channel.EMAIL)
+    found = replace(found, sandbox=test_key, timeline=[replace(found.timeline[0], provider="sandbox")])
+
+    assert summary(found, None).startswith(f"It was not sent, because it used {cause}.")

@@ -7,7 +7,7 @@ from typing import Any
 import httpx
 
 from delivery.outside import misbehave
-from delivery.situations import LONG, no_address, preferences
+from delivery.situations import LONG, no_address, preferences, suppressed
 from gateway.conftest import OpenGateway
 from gateway.email_service import EmailService, Followed
 from simulator.running import Simulator
@@ -66,6 +66,33 @@ async def test_explaining_quiet_hours(
     assert explanation["until"] == explanation["steps"][-1]["until"]
     assert datetime.fromisoformat(explanation["until"]) > now()
     assert explanation["summary"].startswith("It is waiting until ")
+
+
+async def test_explaining_an_unknown_category(
+    caller: httpx.AsyncClient, world: World, body: dict[str, Any], explained: Followed
+) -> None:
+    """If an opt-out stops a misspelt category, the advice names the category instead of the user's choice."""
+    await preferences(email=False)(world, body["user_id"])
+    inline = {name: value for name, value in body.items() if name not in {"template_id", "variables"}}
+    inline |= {"content": {"email": {"subject": "Reset", "text": "Reset"}}, "confidential": True}
+    for category, advice in (("transactionl", "`transactionl` does not exist"), ("marketing", "has chosen")):
+        one = await accept(caller, inline | {"request_id": str(new_id()), "category": category})
+        explanation = await explained(caller, one)
+        assert (explanation["reason"], advice in explanation["advice"]) == ("channel_switched_off", True)
+
+
+async def test_explaining_deleted_content(
+    caller: httpx.AsyncClient, world: World, body: dict[str, Any], explained: Followed
+) -> None:
+    """Only the application can send a confidential email again. The advice and a repeat both say so."""
+    await suppressed(world, body["user_id"])
+    inline = {name: value for name, value in body.items() if name not in {"template_id", "variables"}}
+    inline |= {"content": {"email": {"subject": "Reset", "text": "Reset"}}, "confidential": True}
+    one = await accept(caller, inline)
+    assert "with a new `request_id`" in (await explained(caller, one))["advice"]
+    assert (
+        "with a new `request_id`" in (await caller.post(f"/v1/notifications/{one}/repeat")).json()["detail"]
+    )
 
 
 async def test_explaining_each_attempt(

@@ -6,6 +6,7 @@ from typing import Final
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.contracts.tracing import NO_CATEGORY
 from tidings.gateway.history.explain.summary import is_skipped, left_out, missed
 
 _REPLAY: Final = "then replay its dead letter"
@@ -68,6 +69,13 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
 
 def advice(found: Notification, outage: Reason | None = None) -> str | None:
     """The advice for its state, or for the `outage` that holds it up; None if there is nothing to do."""
+    text = _for_state(found, outage)
+    if text and "$.content" in found.deleted_secrets and ("again" in text or "replay" in text):
+        return f"{text} Its content was deleted, so send it from your application with a new `request_id`."
+    return text
+
+
+def _for_state(found: Notification, outage: Reason | None) -> str | None:
     reason = outage or found.reason
     if found.redacted_at is not None and found.status in {Status.FAILED, Status.DEAD_LETTERED}:
         return "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
@@ -103,6 +111,9 @@ def _after_a_miss(found: Notification, miss: TimelineEvent) -> str:
 def _usual(found: Notification, reason: Reason | None) -> str | None:
     if is_skipped(found):
         return "Nothing. The template chose this channel. The `group_id` finds the user's other channels."
+    stops = (one.detail or "" for one in found.timeline if one.status is Status.SUPPRESSED)
+    if name := next(stops, "").partition(NO_CATEGORY)[2]:
+        return f"The category `{name}` does not exist, so opt-outs apply. Correct its name, or add it."
     reason = Reason.EXPIRED if found.status is Status.EXPIRED else reason
     if reason is Reason.OUTCOME_UNKNOWN and not found.settled:
         return f"{_BY_ITSELF}."

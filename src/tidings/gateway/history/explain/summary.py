@@ -136,11 +136,12 @@ def _length(seconds: float) -> str:
 
 def summary(found: Notification, waits: Awaited | None) -> str:
     """The state in one or two sentences."""
-    if waits is not None:
-        return waits.summary
-    if found.digest_id is not None:
-        return f"It went into the digest {found.digest_id}."
+    if waits is not None or found.digest_id is not None:
+        return waits.summary if waits else f"It went into the digest {found.digest_id}."
     last = _decisive(found)
+    if last is not None and last.provider == "sandbox" and found.status in {*_TAKEN, Status.BOUNCED}:
+        cause = "a test key" if found.sandbox else "a test address"
+        return f"It was not sent, because it used {cause}. Tidings made up the outcome `{found.status}`."
     if last is not None and found.status in _TAKEN:
         on = f", on attempt {last.attempt}" if last.attempt > 1 else ""
         taken = _TAKEN[found.status].format(last.provider or "the provider")

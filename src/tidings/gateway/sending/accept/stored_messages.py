@@ -57,7 +57,8 @@ def _refuse_deleted(message: DeliveryMessage) -> None:
     gone = list(dict.fromkeys(map(json_path, deleted_paths(message))))
     if gone:
         raise Unprocessable(
-            f"Secret values are deleted after sending. Give them again: {', '.join(gone)}",
+            "Secret values are deleted when a notification is finished. Send it again from your application "
+            f"with a new `request_id`, or give them again: {', '.join(gone)}",
             code="deleted_secret",
             errors=[FieldFault(field=one, message="This secret value was deleted") for one in gone],
         )
