@@ -18,7 +18,7 @@ from tidings.console.audiences.conditions import (
     in_words,
     typed_draft,
 )
-from tidings.console.layout.forms import Form, without_id
+from tidings.console.layout.forms import without_id
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import SEVERAL, people_known_as
 from tidings.console.layout.request_context import RequestContext, SignedIn
@@ -89,10 +89,10 @@ async def show_audience(
 ) -> Response[str]:
     """An audience, with a form to change it. `count` also shows who is in it, which may take seconds."""
     audience = await context.tidings.audiences.read(audience_id)
-    page = _AudiencePage(context, audience)
+    page, members = _AudiencePage(context, audience), {"field": "audience", "is": audience.id}
     return await page.show(
         draft_of(audience.name, audience.filter),
-        matches=await page.members() if count else None,
+        matches=await context.tidings.audiences.preview(members) if count else None,
         why=await page.why(person.strip()),
         asked=person,
         saved=bool(saved),
@@ -116,19 +116,18 @@ async def change_members(audience_id: FromPath[str], context: SignedIn) -> Respo
     form = context.form
     audience = await context.tidings.audiences.read(audience_id)
     page = _AudiencePage(context, audience)
-    named = form.text("people").split()
+    draft, named = draft_of(audience.name, None), form.text("people").split()
     removing = form.text("do") == "remove"
     fault = "" if named else "Enter at least one address or ID"
     if len(named) > MAX_CHANGES:
         fault = f"Enter up to {MAX_CHANGES:,} addresses or IDs at once. For more, use an import"
     if fault:
-        return await page.show(draft_of(audience.name, None), people=form, faults={"people": fault})
+        return await page.show(draft, people=form.text("people"), faults={"people": fault})
     done = await _change_list(context, audience_id, named, removing=removing)
     words = f"{done.removed:,} removed." if removing else f"{done.added:,} added."
     if done.unknown:
-        left = Form({"people": ["\n".join(done.unknown)]})
         fault = f"{words} No user has these addresses or IDs"
-        return await page.show(draft_of(audience.name, None), people=left, faults={"people": fault})
+        return await page.show(draft, people="\n".join(done.unknown), faults={"people": fault})
     return redirect(f"/audiences/{audience_id}?saved=yes")
 
 
@@ -151,15 +150,7 @@ class _AudiencePage:
         self._audience = audience
 
     async def show(
-        self,
-        draft: Draft,
-        *,
-        matches: FilterPreview | dict[str, str] | None = None,
-        why: list[dict[str, Any]] | None = None,
-        asked: str = "",
-        people: Form | None = None,
-        faults: dict[str, str] | None = None,
-        saved: bool = False,
+        self, draft: Draft, *, why: list[dict[str, Any]] | None = None, **values: object
     ) -> Response[str]:
         """Render the page. `people` are the ids that were typed for a list."""
         return self._context.render_form(
@@ -171,12 +162,8 @@ class _AudiencePage:
             broadcasts=await broadcast_names(
                 self._context, [{"field": KINDS[row.kind].field} for row in draft.rows if row.kind in KINDS]
             ),
-            matches=matches,
             why=why,
-            asked=asked,
-            people=people.text("people") if people else "",
-            faults=faults or {},
-            saved=saved,
+            **values,
         )
 
     async def save(self, audience_id: str, draft: Draft) -> Response[Any]:
@@ -204,12 +191,6 @@ class _AudiencePage:
         except ValueError as error:
             return {"fault": str(error)}
         return {"fault": preview.first_error} if isinstance(preview, Rejection) else preview
-
-    async def members(self) -> FilterPreview | None:
-        """The people in the audience."""
-        if self._audience is None:
-            return None
-        return await self._context.tidings.audiences.preview({"field": "audience", "is": self._audience.id})
 
     async def why(self, person: str) -> list[dict[str, Any]] | None:
         """Whether people with an address or id are in the audience, and which conditions they meet."""

@@ -3,7 +3,7 @@
 A person edits a filter as rows of conditions, or as JSON if the form cannot show it.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
@@ -89,25 +89,6 @@ class Row:
         )
 
 
-def filter_of(rows: Sequence[Row], *, every: bool) -> dict[str, Any]:
-    """The filter for people who meet all conditions, or any of them."""
-    return {"all" if every else "any": [_condition(row) for row in rows]}
-
-
-def rows_of(source: Filter) -> tuple[list[Row], bool] | None:
-    """The conditions in a filter, and whether people must meet all of them.
-
-    None if the form cannot show the filter, because it contains groups in groups or other comparisons.
-    """
-    group = next((name for name in ("all", "any") if isinstance(source.get(name), list)), None)
-    conditions = [source] if group is None else source[group]
-    rows = [_row(condition) for condition in conditions]
-    every = group != "any"
-    found = [row for row in rows if row]
-    same = [_spelled(_condition(row)) for row in found] == [*map(_spelled, conditions)]
-    return (found, every) if same else None
-
-
 def in_words(condition: Filter, broadcasts: Mapping[str, str]) -> str:
     """A condition as a short text: "Language is de". Empty for a group. `broadcasts` are names by id."""
     row = _row(condition)
@@ -190,22 +171,26 @@ class Draft:
         if self.is_list:
             return None
         if self.json is None:
-            return filter_of([row for row in self.rows if row.is_complete], every=self.every)
+            return {"all" if self.every else "any": [_condition(row) for row in self.rows if row.is_complete]}
         try:
             return msgspec.json.decode(self.json, type=dict[str, Any])
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
             raise ValueError(f"This is not a JSON object: {error}") from error
 
 
-def draft_of(name: str, conditions: dict[str, Any] | None) -> Draft:
-    """The draft that shows a stored audience."""
-    if conditions is None:
+def draft_of(name: str, source: dict[str, Any] | None) -> Draft:
+    """The draft that shows a stored audience.
+
+    It is JSON if the form cannot show the filter, because it contains groups in groups or other comparisons.
+    """
+    if source is None:
         return Draft(name=name, is_list=True)
-    shown = rows_of(conditions)
-    if shown is None:
-        return Draft(name=name, json=indented(conditions))
-    rows, every = shown
-    return Draft(name=name, every=every, rows=rows)
+    group = next((one for one in ("all", "any") if isinstance(source.get(one), list)), None)
+    conditions = [source] if group is None else source[group]
+    rows = [row for row in map(_row, conditions) if row]
+    if [_spelled(_condition(row)) for row in rows] != [*map(_spelled, conditions)]:
+        return Draft(name=name, json=indented(source))
+    return Draft(name=name, every=group != "any", rows=rows)
 
 
 def typed_draft(form: Form) -> Draft:

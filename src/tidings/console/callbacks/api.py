@@ -71,7 +71,7 @@ async def recover(endpoint_id: FromPath[str], context: SignedIn) -> Response[Any
     its_id, form = _id(endpoint_id), context.form
     since = _since(form.text("since"), context)
     if isinstance(since, str):
-        return await _endpoint_page(its_id, context, fault=since, status=422)
+        return await _endpoint_page(its_id, context, fault=since)
     if since is None:
         since = (await context.tidings.callbacks.read(its_id)).created_at
     recovered = await context.tidings.callbacks.recover(its_id, since=since)
@@ -116,12 +116,7 @@ async def _name_of_key(context: RequestContext, key_id: str) -> str:
 
 
 async def _endpoint_page(
-    its_id: UUID,
-    context: RequestContext,
-    *,
-    tested: CallbackTest | None = None,
-    fault: str = "",
-    status: int = 200,
+    its_id: UUID, context: RequestContext, *, tested: CallbackTest | None = None, fault: str = ""
 ) -> Response[str]:
     asked, callbacks = context.query, context.tidings.callbacks
     typed = (context.form.text("since") or asked.get("since", "")).strip()
@@ -137,7 +132,7 @@ async def _endpoint_page(
     return context.render(
         "callbacks/endpoint.html",
         owner=await _name_of_key(context, found.owner),
-        status=status,
+        status=422 if fault else 200,
         endpoint=found,
         mark=words.mark_of_endpoint(found),
         deliveries=[

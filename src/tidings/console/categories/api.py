@@ -37,7 +37,10 @@ async def categories(context: SignedIn, cursor: FromQuery[str] = "") -> Response
     """The kinds of notification that people can turn off."""
     page = await context.tidings.categories.find().page(cursor=cursor or None)
     more = page.next_cursor and address_of("/categories", cursor=page.next_cursor)
-    found = [{"category": one, "off": _off(one)} for one in page.categories]
+    found = [
+        {"category": one, "off": [channel for channel in Channel if not getattr(one, channel)]}
+        for one in page.categories
+    ]
     return context.render("categories/list.html", found=found, more=more)
 
 
@@ -160,18 +163,8 @@ def _typed(category: Category) -> Form:
     )
 
 
-def _off(category: Category) -> list[Channel]:
-    """The channels on which the category is off by default."""
-    return [channel for channel in Channel if not getattr(category, channel)]
-
-
 async def _form(
-    context: RequestContext,
-    typed: Form,
-    *,
-    category: Category | None = None,
-    faults: dict[str, str] | None = None,
-    saved: bool = False,
+    context: RequestContext, typed: Form, *, category: Category | None = None, **values: object
 ) -> Response[str]:
     return context.render_form(
         "categories/one.html",
@@ -185,6 +178,5 @@ async def _form(
         senders=await senders_of(context),
         translations=[*_translations(typed), ("", "", "")],
         known_languages=[language_name(code) for code in KNOWN],
-        faults=faults or {},
-        saved=saved,
+        **values,
     )

@@ -50,19 +50,21 @@ async def dead_letter(letter_id: FromPath[UUID], context: SignedIn) -> Response[
 
 @routes.post()
 async def correct(letter_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
-    """Show a preview of the typed values; or save them; or save them and replay the dead letter."""
-    form, letter = context.form, await context.tidings.dead_letters.read(letter_id)
-    if written(letter, context.zone) is not None:
-        return await _rewrite(context, letter, form)
-    correction, do = await typed_into(context, letter, form), form.text("do")
-    if correction is None or do not in {"save", "replay"}:
-        return await _page(context, letter, correction, form=form)
-    if correction.faults:
-        return await _page(context, letter, correction, form=form, faults=correction.faults)
+    """Show a preview of the typed values; or save them; or save them and replay the dead letter.
+
+    A dead letter without a template has no `correction`, and no preview.
+    """
+    form, letter, zone = context.form, await context.tidings.dead_letters.read(letter_id), context.zone
+    correction = None
+    if written(letter, zone) is None:
+        correction = await typed_into(context, letter, form)
+        if correction is None or form.text("do") not in {"save", "replay"}:
+            return await _page(context, letter, correction, form=form)
+        if correction.faults:
+            return await _page(context, letter, correction, form=form, faults=correction.faults)
     try:
-        done = await submit(
-            _carried_out(context, letter_id, form, patch_of(letter, correction, context.zone))
-        )
+        patch = patch_of(letter, correction, zone) if correction else rewritten(letter, form, zone)
+        done = await submit(_carried_out(context, letter_id, form, patch))
     except ValueError as error:
         return await _page(context, letter, correction, form=form, faults={"expires": str(error)})
     return await _rejected(context, letter_id, correction, done) if isinstance(done, Rejection) else done
@@ -84,31 +86,17 @@ async def _carried_out(
     return redirect(f"/notifications/{made.notification_id}")
 
 
-async def _rewrite(context: RequestContext, letter: DeadLetterDetail, form: Form) -> Response[Any]:
-    """Do the same as `correct` for a dead letter without a template."""
-    try:
-        done = await submit(_carried_out(context, letter.id, form, rewritten(letter, form, context.zone)))
-    except ValueError as error:
-        return await _page(context, letter, None, form=form, faults={"expires": str(error)})
-    if not isinstance(done, Rejection):
-        return done
-    letter = await context.tidings.dead_letters.read(letter.id)
-    if done.code == CHANGED:
-        return await _page(context, letter, None, form=form, changed=True)
-    return await _page(context, letter, None, form=form, fault=done.detail)
-
-
 async def _rejected(
-    context: RequestContext, letter_id: UUID, correction: DeadLetterCorrection, rejection: Rejection
+    context: RequestContext, letter_id: UUID, correction: DeadLetterCorrection | None, rejection: Rejection
 ) -> Response[str]:
     """The form with its errors. If someone else has saved changes meanwhile, it shows them too."""
     letter, form = await context.tidings.dead_letters.read(letter_id), context.form
-    correction = replace(correction, revision=letter.revision)
+    correction = correction and replace(correction, revision=letter.revision)
     if rejection.code == CHANGED:
-        theirs = differences(letter, correction)
+        theirs = differences(letter, correction) if correction else []
         return await _page(context, letter, correction, form=form, theirs=theirs, changed=True)
-    faults = by_field(rejection.errors)
-    fault = "" if any(name in faults for name in correction.typed) else rejection.detail
+    faults = by_field(rejection.errors) if correction else {}
+    fault = "" if correction and any(name in faults for name in correction.typed) else rejection.detail
     return await _page(context, letter, correction, form=form, faults=faults, fault=fault)
 
 

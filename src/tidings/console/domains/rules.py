@@ -76,16 +76,16 @@ def answer(findings: Sequence[Finding]) -> str:
     records = records_in(findings)
     if not records:
         return _without_records(findings)
-    wrong, better = _titles(records, Severity.ERROR), _titles(records, Severity.WARNING)
-    if _are_of_several_domains([one.record for one in records if one.record]):
-        return _about_several(records)
-    if wrong:
-        return f"Your domain is not set up yet. Fix the DNS records for {listed(wrong)}."
+    several = _are_of_several_domains([one.record for one in records if one.record])
+    if wrong := _which(records, Severity.ERROR, several=several):
+        whose = "Some domains are" if several else "Your domain is"
+        return f"{whose} not set up yet. Fix the DNS records {wrong}."
     if all(one.severity is Severity.UNKNOWN for one in records):
         return SILENT
-    if better:
-        return f"Your domain is set up, but you can improve the records for {listed(better)}."
-    return "Your domain is set up. All records are correct."
+    set_up = "Your domains are set up" if several else "Your domain is set up"
+    if better := _which(records, Severity.WARNING, several=several):
+        return f"{set_up}, but you can improve the records {better}."
+    return f"{set_up}. All records are correct."
 
 
 def areas_of(findings: Sequence[Finding], *, faults: bool) -> list[AreaFindings]:
@@ -111,25 +111,13 @@ def _are_of_several_domains(records: Sequence[DnsRecord]) -> bool:
     return len({record.kind for record in records}) < len(records)
 
 
-def _about_several(records: Sequence[Finding]) -> str:
-    wrong, better = (
-        list(dict.fromkeys(domain_of(one.record) for one in records if one.record and one.severity is wanted))
-        for wanted in (Severity.ERROR, Severity.WARNING)
-    )
-    if wrong:
-        return f"Some domains are not set up yet. Fix the DNS records of {listed(_shortened(wrong))}."
-    if all(one.severity is Severity.UNKNOWN for one in records):
-        return SILENT
-    if better:
-        return f"Your domains are set up, but you can improve the records of {listed(_shortened(better))}."
-    return "Your domains are set up. All records are correct."
-
-
-def _shortened(names: Sequence[str]) -> list[str]:
+def _which(records: Sequence[Finding], severity: Severity, *, several: bool) -> str:
+    """The records with this severity: "for SPF and DKIM", or with `several` domains "of example.com"."""
+    found = [one.record for one in records if one.record and one.severity is severity]
+    if not found:
+        return ""
+    if not several:
+        return f"for {listed('the return path' if one.kind == 'MX' else one.kind for one in found)}"
+    names = list(dict.fromkeys(map(domain_of, found)))
     more = len(names) - MOST_NAMED
-    return [*names[:MOST_NAMED], f"{more} more"] if more > 0 else list(names)
-
-
-def _titles(records: Sequence[Finding], severity: Severity) -> list[str]:
-    kinds = [one.record.kind for one in records if one.severity is severity and one.record]
-    return ["the return path" if kind == "MX" else kind for kind in kinds]
+    return f"of {listed([*names[:MOST_NAMED], f'{more} more'] if more > 0 else names)}"

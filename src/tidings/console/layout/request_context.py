@@ -96,7 +96,8 @@ class RequestContext:
 
     def render_form(self, name: str, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
         """Render a page with a form. Its status is 422 if it shows a `fault`, or `faults` by field."""
-        return self.render(name, status=422 if values.get("fault") or values.get("faults") else 200, **values)
+        faults = values.setdefault("faults", {})
+        return self.render(name, status=422 if faults or values.get("fault") else 200, **values)
 
     def may(self, scope: str) -> bool:
         """Whether the person has this permission. Pages do not offer what the gateway would reject."""

@@ -2,17 +2,16 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Self
+from typing import Any
 from uuid import UUID
 
 from litestar import Response
 from litestar.response import Redirect
 
-from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import SignedIn
 from tidings.console.notifications.filters import GROUPS, ListFilter, asked_in
-from tidings.contracts.cancels import MAX_LEFT, CancelAnswer, NewCancels
+from tidings.contracts.cancels import MAX_LEFT, NewCancels
 from tidings.contracts.notifications import NotificationFilter
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
@@ -24,20 +23,9 @@ routes = Routes("/notifications/stop")
 class StopProgress:
     """The results so far. `refused` lists notifications that could not be cancelled, as `<id> <code>`."""
 
-    stopped: int = 0
-    refused: Sequence[str] = ()
-    before: UUID | None = None
-
-    @classmethod
-    def of(cls, form: Form) -> Self:
-        """The results in the form that the previous page sent."""
-        return cls(form.number("stopped") or 0, form.texts("refused"), uuid_of(form.text("before")))
-
-    def after(self, answer: CancelAnswer) -> "StopProgress":
-        """The results with those of the next thousand."""
-        refused = [f"{item.id} {item.problem.code}" for item in answer.items if item.problem]
-        before = answer.items[-1].id if answer.items else self.before
-        return StopProgress(self.stopped + answer.cancelled, [*self.refused, *refused], before)
+    stopped: int
+    refused: Sequence[str]
+    before: UUID | None
 
 
 @routes.get()
@@ -59,18 +47,24 @@ async def stop_some(context: SignedIn) -> Response[Any]:
     """Cancel the next thousand. The page continues automatically while there are any."""
     form = context.form
     wanted = await asked_in(form.query(), context)
-    progress, reason = StopProgress.of(form), form.text("note").strip()
+    before, reason = uuid_of(form.text("before")), form.text("note").strip()
     if wanted.faults:
         return _back(wanted)
     answer = await context.tidings.notifications.cancel_many(
-        NewCancels(filter=_waiting(wanted), before=progress.before, reason=reason[:200] or None)
+        NewCancels(filter=_waiting(wanted), before=before, reason=reason[:200] or None)
+    )
+    # The form has the results of the previous pages.
+    progress = StopProgress(
+        (form.number("stopped") or 0) + answer.cancelled,
+        form.texts("refused") + [f"{item.id} {item.problem.code}" for item in answer.items if item.problem],
+        answer.items[-1].id if answer.items else before,
     )
     return context.render(
         "notifications/stop.html",
         filter=wanted,
         waiting=answer.left,
         most=MAX_LEFT,
-        progress=progress.after(answer),
+        progress=progress,
         reason=reason,
     )
 

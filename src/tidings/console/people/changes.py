@@ -120,7 +120,7 @@ async def erase(user_id: PersonId, context: SignedIn) -> Response[Any]:
 
 
 async def _preferences_page(
-    user_id: UUID, context: RequestContext, *, form: Form | None = None, fault: str = "", saved: bool = False
+    user_id: UUID, context: RequestContext, *, form: Form | None = None, **values: object
 ) -> Response[str]:
     known = await read_person(context, user_id, all_categories=True)
     held = msgspec.to_builtins(known.user.preferences.quiet_hours)
@@ -143,19 +143,13 @@ async def _preferences_page(
         every_was=form.texts("every_was") if form else every,
         days=list(Weekday),
         channels=known.channels,
-        fault=fault,
-        saved=saved,
         tab="preferences",
+        **values,
     )
 
 
 async def _details(
-    user_id: UUID,
-    context: RequestContext,
-    *,
-    form: Form | None = None,
-    faults: dict[str, str] | None = None,
-    saved: bool = False,
+    user_id: UUID, context: RequestContext, *, form: Form | None = None, **values: object
 ) -> Response[str]:
     known = await read_person(context, user_id)
     were = fields_of(known.user)
@@ -163,13 +157,7 @@ async def _details(
     if form is not None:
         typed, were = ({name: form.text(name + end) for name in were} for end in ("", "_was"))
     return context.render_form(
-        "people/details.html",
-        known=known,
-        typed=typed,
-        were=were,
-        faults=faults or {},
-        saved=saved,
-        tab="details",
+        "people/details.html", known=known, typed=typed, were=were, tab="details", **values
     )
 
 

@@ -8,7 +8,7 @@ from litestar import Response
 from litestar.params import FromPath, FromQuery
 from litestar.response import Redirect
 
-from tidings.console.layout.forms import UNKEPT, Form
+from tidings.console.layout.forms import UNKEPT
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
@@ -42,18 +42,18 @@ async def add_destination(user_id: PersonId, context: SignedIn) -> Response[Any]
         "name": form.text("name").strip() or None,
     }
     if not typed["address"]:  # after an error page or a new sign-in, too
-        return await _page(user_id, context, form=form, faults={"address": "Enter the address"})
+        return await _page(user_id, context, faults={"address": "Enter the address"})
     if typed["provider"] not in DESTINATION_PROVIDERS:
-        return await _page(user_id, context, form=form, faults={"": "Choose a provider from the list"})
+        return await _page(user_id, context, faults={"": "Choose a provider from the list"})
     try:
         new = msgspec.convert(typed, NewDestination)
     except msgspec.ValidationError as error:
         field = "name" if "$.name" in str(error) else "address"
-        return await _page(user_id, context, form=form, faults={field: f"This {field} is too long"})
+        return await _page(user_id, context, faults={field: f"This {field} is too long"})
     added = await submit(context.tidings.users.add_destination(user_id, new), unless=NOT_ALLOWED)
     if isinstance(added, Rejection):
         faults = added.faults(lambda field: field if field in {"address", "name"} else "")
-        return await _page(user_id, context, form=form, faults=faults)
+        return await _page(user_id, context, faults=faults)
     if added.secret:
         return await _page(user_id, context, saved=True, secret=added.secret)
     return redirect(f"/people/{user_id}/destinations?saved=true")
@@ -68,24 +68,15 @@ async def remove_destination(
     return redirect(f"/people/{user_id}/destinations")
 
 
-async def _page(
-    user_id: UUID,
-    context: RequestContext,
-    *,
-    form: Form | None = None,
-    faults: dict[str, str] | None = None,
-    saved: bool = False,
-    secret: str = "",
-) -> Response[str]:
+async def _page(user_id: UUID, context: RequestContext, **values: object) -> Response[str]:
     known = await read_person(context, user_id)
+    typed = context.form.typed() if "faults" in values else {}
     return context.render_form(
         "people/destinations.html",
         known=known,
         reached=[one.id for one in (known.contact or known.user).destinations],
         address_field=ADDRESS,
-        typed={name: form.text(name) if form else "" for name in ("provider", "name")},
-        faults=faults or {},
-        saved=saved,
-        secret=secret,
+        typed={name: typed.get(name, "") for name in ("provider", "name")},
         tab="destinations",
+        **values,
     )

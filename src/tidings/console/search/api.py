@@ -57,10 +57,7 @@ async def suggest(context: SignedIn, destination_finder: Finder) -> Response[str
     )
     ids = [Destination("ID", str(one), f"/search?q={one}") for one in ids_in(text)]
     return context.render(
-        "search/suggestions.html",
-        people=people,
-        destinations=[*ids, *destinations[:MOST_DESTINATIONS]],
-        text=text,
+        "search/suggestions.html", people=people, destinations=[*ids, *destinations[:MOST_DESTINATIONS]]
     )
 
 

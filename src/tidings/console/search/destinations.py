@@ -2,13 +2,14 @@
 
 import asyncio
 import re
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 from urllib.parse import quote
 
 from cachetools import TTLCache
 
+from tidings.client.paging import Listing
 from tidings.console.layout.navigation import NAVIGATION
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import optional
@@ -63,56 +64,27 @@ def _fits(wanted: Iterable[str], destination: Destination) -> bool:
 
 
 async def _read(context: RequestContext) -> list[Destination]:
-    # A service that is not responding is left out, so that the others can still be found.
-    found = await asyncio.gather(
-        *(optional(read(context), []) for read, scope in _KINDS.items() if context.may(scope))
+    async def first(listing: Listing[Any, Any], field: str, scope: Scope) -> list[Any]:
+        # A service that is not responding is left out, so that the others can still be found.
+        page = await optional(listing.page(limit=MOST), None) if context.may(scope) else None
+        return getattr(page, field) if page else []
+
+    tidings = context.tidings
+    templates, partials, broadcasts, schedules, categories, audiences, senders = await asyncio.gather(
+        first(tidings.authoring.find(), "templates", Scope.TEMPLATES_READ),
+        first(tidings.authoring.find_partials(), "partials", Scope.TEMPLATES_READ),
+        first(tidings.broadcasts.find(), "broadcasts", Scope.NOTIFICATIONS_READ),
+        first(tidings.schedules.find(), "schedules", Scope.NOTIFICATIONS_READ),
+        first(tidings.categories.find(), "categories", Scope.USERS_READ),
+        first(tidings.audiences.find(), "audiences", Scope.USERS_READ),
+        first(tidings.senders.find(), "senders", Scope.USERS_READ),
     )
-    return [destination for destinations in found for destination in destinations]
-
-
-async def _templates(context: RequestContext) -> list[Destination]:
-    page = await context.tidings.authoring.find().page(limit=MOST)
-    return [Destination("Template", one.id, f"/templates/{one.id}") for one in page.templates]
-
-
-async def _partials(context: RequestContext) -> list[Destination]:
-    page = await context.tidings.authoring.find_partials().page(limit=MOST)
-    return [Destination("Partial", one.name, f"/partials/{one.name}") for one in page.partials]
-
-
-async def _broadcasts(context: RequestContext) -> list[Destination]:
-    page = await context.tidings.broadcasts.find().page(limit=MOST)
-    return [Destination("Broadcast", title_of(one), f"/broadcasts/{one.id}") for one in page.broadcasts]
-
-
-async def _schedules(context: RequestContext) -> list[Destination]:
-    page = await context.tidings.schedules.find().page(limit=MOST)
-    return [Destination("Schedule", schedule_title(one), f"/schedules/{one.id}") for one in page.schedules]
-
-
-async def _categories(context: RequestContext) -> list[Destination]:
-    page = await context.tidings.categories.find().page(limit=MOST)
-    return [Destination("Category", one.name, f"/categories/{one.id}", one.id) for one in page.categories]
-
-
-async def _audiences(context: RequestContext) -> list[Destination]:
-    page = await context.tidings.audiences.find().page(limit=MOST)
     return [
-        Destination("Audience", one.name, f"/audiences/{quote(one.id)}", one.id) for one in page.audiences
+        *(Destination("Template", one.id, f"/templates/{one.id}") for one in templates),
+        *(Destination("Partial", one.name, f"/partials/{one.name}") for one in partials),
+        *(Destination("Broadcast", title_of(one), f"/broadcasts/{one.id}") for one in broadcasts),
+        *(Destination("Schedule", schedule_title(one), f"/schedules/{one.id}") for one in schedules),
+        *(Destination("Category", one.name, f"/categories/{one.id}", one.id) for one in categories),
+        *(Destination("Audience", one.name, f"/audiences/{quote(one.id)}", one.id) for one in audiences),
+        *(Destination("Sender", one.name, f"/senders/{quote(one.id)}", one.address) for one in senders),
     ]
-
-
-async def _senders(context: RequestContext) -> list[Destination]:
-    page = await context.tidings.senders.find().page(limit=MOST)
-    return [Destination("Sender", one.name, f"/senders/{quote(one.id)}", one.address) for one in page.senders]
-
-
-_KINDS: Final[Mapping[Callable[[RequestContext], Awaitable[list[Destination]]], Scope]] = {
-    _templates: Scope.TEMPLATES_READ,
-    _partials: Scope.TEMPLATES_READ,
-    _broadcasts: Scope.NOTIFICATIONS_READ,
-    _schedules: Scope.NOTIFICATIONS_READ,
-    _categories: Scope.USERS_READ,
-    _audiences: Scope.USERS_READ,
-    _senders: Scope.USERS_READ,
-}

@@ -5,7 +5,7 @@ import re
 from collections.abc import Awaitable, Iterable, Sequence
 from dataclasses import dataclass
 from email.utils import parseaddr
-from typing import Final, Protocol, TypeVar
+from typing import Final, TypeVar
 from uuid import UUID
 
 from tidings.client.http import RemoteUnavailable
@@ -30,17 +30,9 @@ _OWN_DIGITS: Final = 7
 _NAME = re.compile(r"\s|@")
 
 
-class Thing(Protocol):
-    """One result."""
-
-    @property
-    def id(self) -> UUID:
-        """The id of the result."""
-
-
 _CORRELATION_ID = re.compile(r"[0-9a-f]{32}")
 
-T = TypeVar("T", bound=Thing)
+T = TypeVar("T", bound=User | Notification | DeadLetterDetail | Suppression | AuditEntry)
 A = TypeVar("A")
 
 

@@ -109,12 +109,7 @@ def _typed(sender: Sender) -> Form:
 
 
 async def _form(
-    context: RequestContext,
-    typed: Form,
-    *,
-    sender: Sender | None = None,
-    faults: dict[str, str] | None = None,
-    saved: bool = False,
+    context: RequestContext, typed: Form, *, sender: Sender | None = None, **values: object
 ) -> Response[str]:
     logo = image_source(sender.logo_url) if sender and sender.logo_url else None
     policy = POLICY.replace("img-src 'self'", f"img-src 'self' {logo}") if logo else POLICY
@@ -126,6 +121,5 @@ async def _form(
         seen=state_of(sender) if sender else "",
         accents=accents_of(sender.color)._asdict() if sender and sender.color else None,
         typed={name: typed.text(name) for name in ("id", *FIELDS)},
-        faults=faults or {},
-        saved=saved,
+        **values,
     )

@@ -142,7 +142,7 @@ def _filled(draft: NotificationDraft, template: Template, form: Form) -> Notific
         typed = turned(form.typed(), form.text("do"))
     else:
         typed = emptied(samples)
-    missing = unfilled(shape, typed, samples)
+    missing = dict(unfilled(shape, typed, samples))
     variables, faults = values_of(shape, {**typed, **missing})
     return replace(
         draft,

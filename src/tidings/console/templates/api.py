@@ -2,7 +2,6 @@
 
 from asyncio import gather
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Any, Final
 
 from litestar import Response
@@ -14,29 +13,20 @@ from tidings.client.api.authoring import WithEtag
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
-from tidings.console.results.summary import ResultSummary, summary_of
+from tidings.console.results.summary import summary_of
 from tidings.console.templates.changes import changes_in
 from tidings.console.templates.languages import language_name
 from tidings.console.templates.previews import listed, look, person_of
 from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Channel
 from tidings.contracts.results import ResultSplit
-from tidings.contracts.schedules import Schedule, ScheduleStatus
+from tidings.contracts.schedules import ScheduleStatus
 from tidings.contracts.templates import RenderRequest, Template
 from tidings.kit.http.routes import Routes
 
 SHOWN_SCHEDULES: Final = 5
 
 routes = Routes("/templates")
-
-
-@dataclass(frozen=True, slots=True)
-class TemplateUse:
-    """The recent results of a template, and its active schedules."""
-
-    results: ResultSummary | None
-    schedules: Sequence[Schedule]
-    more_schedules: bool
 
 
 @routes.get()
@@ -195,8 +185,8 @@ async def _page(
     )
 
 
-async def _template_use(context: RequestContext, template_id: str) -> TemplateUse | None:
-    """Figures about the use of a template; None without permission to read notifications."""
+async def _template_use(context: RequestContext, template_id: str) -> dict[str, object] | None:
+    """The recent results of a template and its active schedules; None without permission to read them."""
     if not context.may("notifications:read"):
         return None
     results, schedules = await gather(
@@ -205,9 +195,11 @@ async def _template_use(context: RequestContext, template_id: str) -> TemplateUs
             limit=SHOWN_SCHEDULES
         ),
     )
-    return TemplateUse(
-        results=results, schedules=schedules.schedules, more_schedules=schedules.next_cursor is not None
-    )
+    return {
+        "results": results,
+        "schedules": schedules.schedules,
+        "more_schedules": bool(schedules.next_cursor),
+    }
 
 
 async def _older(context: RequestContext, template_id: str, version: int | None) -> WithEtag[Template] | None:

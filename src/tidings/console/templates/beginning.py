@@ -89,25 +89,12 @@ def words_of(template: Template) -> dict[str, Any]:
     return {name: getattr(template, name) for name in TemplateContent.__struct_fields__}
 
 
-async def _ask(
-    context: RequestContext,
-    *,
-    new_id: str = "",
-    source: str = EMPTY,
-    copied: str = "",
-    fault: str = "",
-    name_fault: str = "",
-) -> Response[str]:
-    known = (await context.tidings.authoring.find().page(limit=200)).templates
-    ids = [one.id for one in known]
+async def _ask(context: RequestContext, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
+    ids = [one.id for one in (await context.tidings.authoring.find().page(limit=200)).templates]
     return context.render(
         "templates/new.html",
-        status=422 if fault or name_fault else 200,
+        status=422 if "fault" in values or "name_fault" in values else 200,
         ids=ids,
         ready_made={name: text for name, text in READY_MADE.items() if name in ids},
-        new_id=new_id,
-        source=source,
-        copied=copied,
-        fault=fault,
-        name_fault=name_fault,
+        **values,
     )

@@ -110,10 +110,7 @@ def _lines(diff: Sequence[str]) -> Iterator[ChangedLine]:
 
 
 def _run(diff: Sequence[str], start: int, sign: str) -> int:
-    end = start
-    while end < len(diff) and diff[end].startswith(sign):
-        end += 1
-    return end - start
+    return next((end for end in range(start, len(diff)) if not diff[end].startswith(sign)), len(diff)) - start
 
 
 def _pair(old: str, new: str) -> tuple[ChangedLine, ChangedLine]:

@@ -55,19 +55,14 @@ def merge(mark: str, mine: Fields, theirs: Fields) -> Merge:
     base = _read(mark)
     names = [*dict.fromkeys((*theirs, *mine))]
     changed = [name for name in names if mine.get(name, "") != theirs.get(name, "")]
-    by_me = {name for name in changed if _differs(base, name, mine)}
-    by_them = {name for name in changed if _differs(base, name, theirs)}
+    by_me = {name for name in changed if base.get(name, "") != _digest(mine.get(name, ""))}
+    by_them = {name for name in changed if base.get(name, "") != _digest(theirs.get(name, ""))}
     merged = {name: (mine if name in by_me else theirs).get(name, "") for name in names}
     return Merge(
         theirs=[name for name in changed if name in by_them - by_me],
         both=[name for name in changed if name in by_them & by_me],
         fields=merged,
     )
-
-
-def _differs(base: Mapping[str, str], name: str, fields: Fields) -> bool:
-    text = fields.get(name, "")
-    return base.get(name, "") != (_digest(text) if text else "")
 
 
 def _read(mark: str) -> Mapping[str, str]:
@@ -80,7 +75,7 @@ def _read(mark: str) -> Mapping[str, str]:
 
 
 def _digest(text: str) -> str:
-    return blake2b(text.encode(errors="replace"), digest_size=_DIGEST_BYTES).hexdigest()
+    return blake2b(text.encode(errors="replace"), digest_size=_DIGEST_BYTES).hexdigest() if text else ""
 
 
 @dataclass(frozen=True, slots=True)

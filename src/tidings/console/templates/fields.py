@@ -2,7 +2,8 @@
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache
 from typing import Any, Final, cast
@@ -120,15 +121,18 @@ def content_of(fields: Fields) -> TemplateContent:
     when_ambiguous = fields.get("when_ambiguous") or WhenAmbiguous.RETRY
     if when_ambiguous not in set(WhenAmbiguous):
         faults.append(SourceFault("when_ambiguous", "Choose one of the options"))
-    settings = _settings(fields, faults)
+    settings: dict[str, Any] = {}
+    for name in ("schema", "sample"):
+        with _collected(faults):
+            if (value := _object(name, fields.get(name, ""))) is not None:
+                settings[name] = value
+    with _collected(faults):
+        settings |= channels_in(fields)
     content: dict[str, LocalContent] = {}
     for locale in locales_in(fields):
         parts: dict[str, Any] = {"email": _email(fields, f"{locale}.email.")}
-        try:
+        with _collected(faults):
             parts |= {channel: _written(channel, fields, f"{locale}.{channel}.") for channel in OTHERS}
-        except UnreadableFields as found:
-            faults += found.faults
-            continue
         if any(parts.values()):
             content[locale] = LocalContent(**parts)
     if faults:
@@ -147,20 +151,13 @@ def content_of(fields: Fields) -> TemplateContent:
     return whole
 
 
-def _settings(fields: Fields, faults: list[SourceFault]) -> dict[str, Any]:
-    """The settings that are not plain texts. Errors are added to `faults`."""
-    settings: dict[str, Any] = {}
-    for name in ("schema", "sample"):
-        try:
-            if (value := _object(name, fields.get(name, ""))) is not None:
-                settings[name] = value
-        except UnreadableFields as found:
-            faults += found.faults
+@contextmanager
+def _collected(faults: list[SourceFault]) -> Iterator[None]:
+    """Add the errors of the block to `faults`."""
     try:
-        settings |= channels_in(fields)
+        yield
     except UnreadableFields as found:
         faults += found.faults
-    return settings
 
 
 def faults_in(rejection: Rejection) -> list[SourceFault]:
@@ -229,13 +226,10 @@ def in_json(channel: str) -> list[str]:
 
 def _fields(channel: Channel, part: Incoming | None) -> dict[str, str]:
     """The content for a channel that has no HTML."""
-    names = OTHERS[channel].fields
     written = {} if part is None else cast("dict[str, Any]", given(part))
     more = {name: value for name, value in written.items() if name in in_json(channel)}
-    texts = {name: written.get(name) or "" for name in names} | button_texts(
-        channel, written.get(ACTIONS, ())
-    )
-    return texts | {MORE: pretty(more) if more else ""}
+    texts = {name: written.get(name) or "" for name in OTHERS[channel].fields}
+    return texts | button_texts(channel, written.get(ACTIONS, ())) | {MORE: pretty(more) if more else ""}
 
 
 def _written(channel: Channel, fields: Fields, prefix: str) -> Incoming | None:

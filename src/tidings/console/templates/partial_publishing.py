@@ -2,9 +2,8 @@
 
 from asyncio import gather
 from collections.abc import Sequence
-from dataclasses import dataclass
 from hashlib import sha256
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 from litestar import Response
@@ -15,7 +14,7 @@ from tidings.console.layout.pages import address_of
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
 from tidings.console.templates.beginning import words_of
-from tidings.console.templates.changes import FieldChange, changes_in
+from tidings.console.templates.changes import changes_in
 from tidings.contracts.base import is_slug
 from tidings.contracts.templates import TemplateContent, TemplateDifference
 from tidings.kit.http.routes import Routes
@@ -26,18 +25,10 @@ MOST: Final = 50
 routes = Routes("/partials/{name:str}/publish")
 
 
-@dataclass(frozen=True, slots=True)
-class SharedChange:
-    """A difference, and the templates in which it is the same."""
-
-    change: FieldChange
-    templates: Sequence[str]
-
-
 @routes.get()
 async def review_all(name: FromPath[str], context: SignedIn, cursor: FromQuery[str] = "") -> Response[str]:
     """The differences that publishing all templates with a partial would make."""
-    return await _page(context, name, cursor)
+    return await _page(context, name, cursor, published=[], failed={})
 
 
 @routes.post()
@@ -83,12 +74,7 @@ def _digest(difference: TemplateDifference) -> str:
 
 
 async def _page(
-    context: RequestContext,
-    name: str,
-    cursor: str,
-    *,
-    published: Sequence[str] = (),
-    failed: dict[str, str] | None = None,
+    context: RequestContext, name: str, cursor: str, published: Sequence[str], failed: dict[str, str]
 ) -> Response[str]:
     if not is_slug(name):
         raise NotFoundException
@@ -107,14 +93,15 @@ async def _page(
         breaking=[(one.id, change) for one in changed for change in one.breaking],
         drafts=[one.id for one in found.templates if one.version and one.draft],
         published=published,
-        failed=failed or {},
+        failed=failed,
     )
 
 
-def _shared(differences: Sequence[TemplateDifference]) -> list[SharedChange]:
-    """Each difference once."""
-    found: dict[tuple[str, str], tuple[FieldChange, list[str]]] = {}
+def _shared(differences: Sequence[TemplateDifference]) -> list[dict[str, Any]]:
+    """Each difference once, with the templates in which it is the same."""
+    found: dict[tuple[str, str], dict[str, Any]] = {}
     for one in differences:
         for field, change in zip(one.fields, changes_in(one.fields), strict=True):
-            found.setdefault((field.field, field.diff), (change, []))[1].append(one.id)
-    return [SharedChange(change, templates) for change, templates in found.values()]
+            shared = found.setdefault((field.field, field.diff), {"change": change, "templates": []})
+            shared["templates"].append(one.id)
+    return [*found.values()]

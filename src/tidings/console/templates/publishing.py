@@ -102,7 +102,8 @@ async def _review(
     draft, newest, difference, rejections, broadcasts = await gather(
         context.tidings.authoring.draft(template_id),
         context.tidings.authoring.template(template_id),
-        _difference(context, template_id),
+        # If no version was published, there is nothing to compare with.
+        or_none(context.tidings.authoring.compare(template_id), only={"unknown_version"}),
         _rejections(context, template_id),
         _unfinished_broadcasts(context, template_id),
     )
@@ -156,11 +157,6 @@ async def _rejections(context: RequestContext, template_id: str) -> RejectedRequ
         found = await context.tidings.statistics.rejections(template_id)
         return found if found.rejected else None
     return None
-
-
-async def _difference(context: RequestContext, template_id: str) -> TemplateDifference | None:
-    """None if no version was published, so there is nothing to compare with."""
-    return await or_none(context.tidings.authoring.compare(template_id), only={"unknown_version"})
 
 
 async def _hints_on(context: RequestContext, draft: Template) -> list[str]:

@@ -136,11 +136,6 @@ def emptied(samples: Typed) -> dict[str, str]:
     return rows | {name: "" for name in samples if name.endswith(JSON) and name != ROOT + JSON}
 
 
-def unfilled(shape: Shape, typed: Typed, samples: Typed) -> dict[str, str]:
-    """The required fields that are empty, with sample values to use in a preview."""
-    return dict(_unfilled(shape, typed, samples, ROOT))
-
-
 def with_examples(fields: Sequence[FormField], samples: Typed) -> list[FormField]:
     """The fields with their sample values as placeholders."""
     return [
@@ -154,17 +149,18 @@ def _example(name: str, samples: Typed) -> str:
     return samples.get(name) or samples.get(_ROW.sub("[0]", name), "")
 
 
-def _unfilled(shape: Shape, typed: Typed, samples: Typed, name: str) -> Iterator[tuple[str, str]]:
+def unfilled(shape: Shape, typed: Typed, samples: Typed, name: str = ROOT) -> Iterator[tuple[str, str]]:
+    """The required fields that are empty, with sample values to use in a preview."""
     if shape.kind is FieldKind.JSON or (name + JSON in typed and name != ROOT):
         name += JSON
     elif shape.kind is FieldKind.GROUP:
         if shape.required or any(typed[one] for one in typed if one.startswith(f"{name}.")):
             for key, member in shape.members.items():
-                yield from _unfilled(member, typed, samples, f"{name}.{key}")
+                yield from unfilled(member, typed, samples, f"{name}.{key}")
         return
     elif shape.kind is FieldKind.LIST and shape.item is not None:
         for row in range(rows_of(typed, name)):
-            yield from _unfilled(shape.item, typed, samples, f"{name}[{row}]")
+            yield from unfilled(shape.item, typed, samples, f"{name}[{row}]")
         return
     may_be_empty = not shape.required or shape.nullable or samples.get(name) == ""
     if not may_be_empty and not typed.get(name, "").strip():
