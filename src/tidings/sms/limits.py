@@ -136,7 +136,8 @@ class SmsGuard:
         phone, limits = outbound.target, self.limits
         is_listed = country in limits.countries
         if not is_listed and not limits.other_countries_per_day:
-            return _not_allowed(country)
+            detail = f"Text messages are not sent to {country or 'satellite phones'}. {_remedy(country)}"
+            return Suppressed(Reason.COUNTRY_NOT_ALLOWED, detail)
         message = outbound.message
         priority = message.priority
         watched = priority is not Priority.BULK
@@ -158,13 +159,14 @@ class SmsGuard:
         reached, neighbours, seconds = cast("tuple[bytes, int, int]", answer)
         if neighbours >= MANY_NEIGHBOURS:
             NEIGHBOURS.inc()
-        match reached:
-            case b"country":
-                return self._country_limit(country, priority, seconds)
-            case b"number":
-                return self._number_limit(priority, seconds)
-            case _:
-                return None
+        if reached != b"country":
+            return self._number_limit(priority, seconds) if reached == b"number" else None
+        most = limits.other_countries_per_day
+        detail = (
+            f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their {most} text "
+            f"messages within a day{reserve_note(most, share_of(most, priority))}. {_remedy(country)}"
+        )
+        return _at_limit(Reason.COUNTRY_LIMIT, detail, priority, seconds)
 
     async def forecast(self, wanted: NewForecast) -> Sequence[RequestWarning]:
         """A warning if the limit for other countries is too small for these recipients."""
@@ -232,14 +234,6 @@ class SmsGuard:
             sent.append((at, notification_id, outbound.target))
         return None
 
-    def _country_limit(self, country: str | None, priority: Priority, seconds: float) -> Suppressed | Retry:
-        most = self.limits.other_countries_per_day
-        detail = (
-            f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their {most} text "
-            f"messages within a day{reserve_note(most, share_of(most, priority))}. {_remedy(country)}"
-        )
-        return _at_limit(Reason.COUNTRY_LIMIT, detail, priority, seconds)
-
     def _number_limit(self, priority: Priority, seconds: float) -> Suppressed | Retry:
         most = self.limits.number_per_hour
         detail = (
@@ -254,11 +248,6 @@ def _at_limit(reason: Reason, detail: str, priority: Priority, seconds: float) -
     if priority is not Priority.BULK:
         return Suppressed(reason, detail)
     return Retry(reason, detail, after=min(max(seconds, SHORTEST_WAIT), LONGEST_WAIT), counted=False)
-
-
-def _not_allowed(country: str | None) -> Suppressed:
-    detail = f"Text messages are not sent to {country or 'satellite phones'}. {_remedy(country)}"
-    return Suppressed(Reason.COUNTRY_NOT_ALLOWED, detail)
 
 
 def _remedy(country: str | None) -> str:

@@ -70,13 +70,9 @@ class Environment:
     def __init__(self) -> None:
         self._answers: deque[tuple[float, bool]] = deque(maxlen=MAX_REMEMBERED)
 
-    def saw_known(self) -> None:
-        """Apple accepted a push, or knew a token as a former one of this app."""
-        self._answers.append((monotonic(), True))
-
-    def saw_bad(self) -> None:
-        """Apple does not know a token, or it belongs to another app."""
-        self._answers.append((monotonic(), False))
+    def saw(self, *, known: bool) -> None:
+        """Note a token. It is `known` if Apple accepted a push, or knew it as a former one of this app."""
+        self._answers.append((monotonic(), known))
 
     @property
     def proven(self) -> bool:

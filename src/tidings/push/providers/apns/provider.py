@@ -123,14 +123,14 @@ class ApnsProvider(PushProvider):
 
     def _answer(self, target: PushToken, reply: ApiReply) -> Answer:
         if reply.status == HTTPStatus.OK:
-            self._environment.saw_known()
+            self._environment.saw(known=True)
             ref = reply.headers.get("apns-id")
             return ProviderAccepted(provider=self.name, provider_ref=ref, detail="HTTP 200", at=now())
         error_body = errors.read(reply)
         if error_body.reason in errors.UNKNOWN_TOKEN:
             return self._unknown(reply)
         if error_body.reason in errors.UNUSED_TOKEN or reply.status == HTTPStatus.GONE:
-            self._environment.saw_known()
+            self._environment.saw(known=True)
             return self._unused(target, reply, error_body)
         owner = errors.owner(reply, error_body.reason)
         return Refused(
@@ -142,7 +142,7 @@ class ApnsProvider(PushProvider):
         )
 
     def _unknown(self, reply: ApiReply) -> Refused:
-        self._environment.saw_bad()
+        self._environment.saw(known=False)
         if self._environment.suspect:
             detail = (
                 f"{reply.summary}: and so for every device of late; {self._configured} may not be the app's"
