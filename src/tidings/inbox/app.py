@@ -17,7 +17,7 @@ from tidings.inbox.engagement.store import NEXT_REPORT, EngagementStore, Reports
 from tidings.inbox.items.store import ItemStore
 from tidings.inbox.people import LISTENER, NEWS
 from tidings.inbox.retention.store import NEXT_EXPIRY, NEXT_STRAGGLERS, RetentionStore
-from tidings.inbox.retention.worker import Trimmer, delete_old, follow_erasures
+from tidings.inbox.retention.worker import Trimmer, follow_erasures
 from tidings.inbox.routes import API
 from tidings.inbox.settings import InboxSettings
 from tidings.inbox.streams.changes import InboxChanges
@@ -77,7 +77,7 @@ def _jobs(
 ) -> Jobs:
     store, url = RetentionStore(database), settings.database_direct_url or settings.database_url
     reports = partial(EngagementStore(database).hand_over, given.reporter)
-    old = partial(delete_old, store, days=settings.retention_days)
+    old = partial(store.delete_old, days=settings.retention_days)
     erasures = partial(follow_erasures, store, given.users)
     jobs = [
         listening(

@@ -108,18 +108,14 @@ class ExpressionReader:
         return part
 
     def names_before(self, end: str) -> list[str]:
-        """The names up to the word or sign `end`; continue after it."""
+        """The names up to the word or sign `end`; continue after it.
+
+        Before a bracket, they are parameters, whose defaults are read as expressions.
+        """
         names = list[str]()
         while (part := self.next()) not in {"", end}:
             names += [part] if _NAME.match(part) else []
-        return names
-
-    def parameters(self) -> list[str]:
-        """The names in the following brackets. Their defaults are read as expressions."""
-        names = list[str]()
-        while (part := self.next()) not in {"", ")"}:
-            names += [part] if _NAME.match(part) else []
-            if part == "=":
+            if part == "=" and end == ")":
                 self.expression()
         return names
 

@@ -78,15 +78,7 @@ class LocalFilters:
 
     def by_name(self) -> dict[str, Callable[..., str]]:
         """The filters by name, in the engine's format."""
-        kinds: dict[str, Callable[..., str]] = {
-            "date": self._date,
-            "time": self._time,
-            "datetime": self._datetime,
-            "number": self._number,
-            "percent": self._percent,
-            "currency": self._currency,
-        }
-        return {name: self._guarded(name, show) for name, show in kinds.items()}
+        return {name: self._guarded(name, getattr(self, f"_{name}")) for name in USAGE}
 
     def _guarded(self, name: str, show: Callable[..., str]) -> Callable[..., str]:
         def guarded(value: Any = None, *args: Any, **named: Any) -> str:  # noqa: ANN401 - templates pass anything

@@ -61,7 +61,7 @@ class _SourceNames:
                 self._open({str(name): value.path for name, value in tag.arguments().items()})
             case "macro" | "call":
                 self._bind({tag.next(): None} if word == "macro" else {})
-                self._open(dict.fromkeys([*(tag.parameters() if tag.peek() == "(" else ()), "caller"]))
+                self._open(dict.fromkeys([*(tag.names_before(")") if tag.peek() == "(" else ()), "caller"]))
             case "import" | "from":
                 names = tag.names_before("")
                 # In `import a as b`, only `b` is a name here.

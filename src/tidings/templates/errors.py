@@ -1,7 +1,7 @@
 """Errors for templates that do not exist or cannot be changed."""
 
 from tidings.contracts.base import is_slug
-from tidings.kit.errors import Conflict, NotFound
+from tidings.kit.errors import NotFound
 from tidings.kit.http.resources import Resource
 
 TEMPLATE = Resource("template", code="unknown_template")
@@ -32,20 +32,4 @@ def unknown_draft(template_id: str) -> NotFound:
     return NotFound(
         f"The template {template_id} has no draft. Create one with PUT /templates/{template_id}/draft",
         code="unknown_draft",
-    )
-
-
-def template_exists(template_id: str) -> Conflict:
-    return Conflict(
-        f"The template {template_id} already exists. To add a version to it, use PUT "
-        f"/templates/{template_id}. If it is archived, restore it with POST "
-        f"/templates/{template_id}/restore",
-        code="template_exists",
-    )
-
-
-def archived_template(template_id: str) -> Conflict:
-    return Conflict(
-        f"The template {template_id} is archived. Restore it with POST /templates/{template_id}/restore",
-        code="archived_template",
     )

@@ -61,14 +61,32 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         open_session() as session,
     ):
         contact_cache = ContactCache(redis, database)
-        opt_outs = OptOuts(settings.service_secrets, contact_cache.forget)
-        reply_store = ReplyStore(database, settings.retention_days)
-        destination_store = DestinationStore(database, contact_cache.forget, settings.service_secrets)
+        forget = contact_cache.forget
+        opt_outs = OptOuts(settings.service_secrets, forget)
+        replies = ReplyStore(database, settings.retention_days)
+        destinations = DestinationStore(database, forget, settings.service_secrets)
+        preferences = PreferencesStore(database, forget, opt_outs)
+        categories, senders = CategoryStore(database), SenderStore(database)
+        contacts = ContactStore(database, opt_outs)
+        audiences = AudienceStore(database)
+        suppressions = SuppressionStore(database, forget)
+        devices = DeviceStore(database, forget, most=settings.max_devices)
+        mutes = MuteStore(database, forget)
         gateway = settings.gateway_url and ServiceHttp(
             session, settings.gateway_url, partial(tokens.sign, "gateway"), seconds=CLOSING_SECONDS
         )
         takeovers = Takeovers(gateway or None, has_inbox=Channel.INBOX in settings.channels)
-        store = UserStore(database, contact_cache.forget, opt_outs, takeovers)
+        people = UserStore(database, forget, opt_outs, takeovers)
+        centre = PreferenceCentre(
+            settings.service_secrets,
+            people=people,
+            preferences=preferences,
+            mute_store=mutes,
+            categories=categories,
+            senders=senders,
+            channels=settings.channels,
+            default_name=settings.sender_name,
+        )
         concerns = production_checks(settings)
         examination = Examination(
             "users",
@@ -82,7 +100,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                 ),
             ],
         )
-        jobs = _jobs(settings, database, opt_outs, reply_store, destination_store)
+        jobs = _jobs(settings, database, opt_outs, replies, destinations)
         async with jobs.running(loops=background):
             app = build_app(
                 API,
@@ -90,12 +108,29 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                 checks={"postgresql": database.ping},
                 optional_checks={"redis": partial(check_writes, redis), **concerns},
                 provides=[
-                    *_collaborators(
-                        settings, database, contact_cache, opt_outs, destination_store, store=store
-                    ),
+                    database,
+                    people,
+                    mutes,
+                    FollowerStore(database),
+                    contacts,
+                    PhoneNumbers(settings.phone_country),
+                    preferences,
+                    categories,
+                    senders,
+                    audiences,
+                    AudienceMembers(database, audiences, people),
+                    AudienceSlices(database, audiences, categories, contacts),
+                    suppressions,
+                    devices,
+                    AuditLog(database),
+                    ImportStore(database, forget, opt_outs, suppressions),
+                    ContactFinder(contact_cache, contacts),
+                    RecipientStore(database, forget, opt_outs, contacts, devices, destinations),
+                    CategoriesAndSenders(categories.all, senders.all),
+                    centre,
                     workbooks,
-                    destination_store,
-                    reply_store,
+                    destinations,
+                    replies,
                     examination,
                 ],
             )
@@ -126,67 +161,6 @@ def _jobs(
         audit_retention(database, settings.audit_retention_days),
     ]
     return Jobs("users", jobs)
-
-
-def _collaborators(
-    settings: UsersSettings,
-    database: Database,
-    contact_cache: ContactCache,
-    opt_outs: OptOuts,
-    destinations: DestinationStore,
-    *,
-    store: UserStore,
-) -> list[object]:
-    preferences_store = PreferencesStore(database, contact_cache.forget, opt_outs)
-    category_store, sender_store = CategoryStore(database), SenderStore(database)
-    contact_store = ContactStore(database, opt_outs)
-    audience_store = AudienceStore(database)
-    suppression_store = SuppressionStore(database, contact_cache.forget)
-    device_store = DeviceStore(database, contact_cache.forget, most=settings.max_devices)
-    mute_store = MuteStore(database, contact_cache.forget)
-    return [
-        database,
-        store,
-        mute_store,
-        FollowerStore(database),
-        contact_store,
-        PhoneNumbers(settings.phone_country),
-        preferences_store,
-        category_store,
-        sender_store,
-        audience_store,
-        AudienceMembers(database, audience_store, store),
-        AudienceSlices(
-            database,
-            audiences=audience_store,
-            categories=category_store,
-            contacts=contact_store,
-        ),
-        suppression_store,
-        device_store,
-        AuditLog(database),
-        ImportStore(database, contact_cache.forget, opt_outs, suppression_store),
-        ContactFinder(contact_cache, contact_store),
-        RecipientStore(
-            database,
-            contact_cache.forget,
-            opt_outs,
-            contacts=contact_store,
-            devices=device_store,
-            destinations=destinations,
-        ),
-        CategoriesAndSenders(category_store.all, sender_store.all),
-        PreferenceCentre(
-            settings.service_secrets,
-            people=store,
-            preferences=preferences_store,
-            mute_store=mute_store,
-            categories=category_store,
-            senders=sender_store,
-            channels=settings.channels,
-            default_name=settings.sender_name,
-        ),
-    ]
 
 
 SERVICE = Service("users", UsersSettings, serving(open_app))

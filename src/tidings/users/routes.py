@@ -4,10 +4,10 @@ from tidings import __version__
 from tidings.kit.audit import api as audit
 from tidings.kit.diagnosis.api import diagnose
 from tidings.kit.http.service import HttpApi
+from tidings.users import changes
 from tidings.users.audiences import api as audiences
 from tidings.users.audiences import receivers, slices
 from tidings.users.categories import api as categories
-from tidings.users.changes import api as changes
 from tidings.users.contacts import api as contacts
 from tidings.users.destinations import api as destinations
 from tidings.users.devices import api as devices

@@ -90,6 +90,14 @@ def fit(struct: Fields, forms: Mapping[str, Callable[[str], str | None]]) -> tup
     return msgspec.structs.replace(struct, **changes), faults
 
 
+def normal_field(name: str, given: str, form: Callable[[str], str]) -> str:
+    """One value in its normal form, as in `fit`. If it has none, the request is rejected."""
+    try:
+        return form(given)
+    except ValueError as error:
+        raise invalid_field(f"$.{name}", str(error)) from error
+
+
 def normal_locale(tag: str) -> str:
     """The BCP 47 tag without extensions, in the usual upper and lower case.
 

@@ -28,8 +28,7 @@ from tidings.contracts.scopes import RECIPIENT_SCOPE
 from tidings.contracts.topics import TopicOrPrefix
 from tidings.inbox.engagement.store import ReportsDue
 from tidings.inbox.items.examples import CHANGED, COUNTS, ITEM, PAGE
-from tidings.inbox.items.rules import marks_in
-from tidings.inbox.items.store import MESSAGE, ItemStore, Version
+from tidings.inbox.items.store import MESSAGE, ItemStore, Marks, Version
 from tidings.inbox.people import Part, Person
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Forbidden, invalid_field
@@ -144,7 +143,7 @@ async def mark_message(
     topic: Topic = None,
 ) -> ChangedItem:
     """Marks a message as seen, read or archived, or removes these marks with `false`."""
-    marks = marks_in(data)
+    marks = _marks_in(data)
     changed = await item_store.change(Part(_owner_of(request.user), topic), MESSAGE.id_of(item_id), marks)
     reports_due.wake()
     return changed
@@ -193,7 +192,7 @@ async def mark_messages(
     if (data.ids is None) == (data.up_to is None):
         raise invalid_field("$.up_to", "Give either `up_to` or `ids`")
     part = Part(_owner_of(request.user), topic, data.category)
-    counts = await item_store.mark(part, marks_in(data), ids=data.ids, up_to=data.up_to)
+    counts = await item_store.mark(part, _marks_in(data), ids=data.ids, up_to=data.up_to)
     reports_due.wake()
     return MarkedInbox(counts=counts)
 
@@ -214,6 +213,26 @@ def position_before(cursor: str | None) -> int | None:
     if not (cursor.isascii() and cursor.isdigit() and len(cursor) <= _DIGITS):
         raise bad_cursor()
     return int(cursor)
+
+
+def _marks_in(change: InboxChange | InboxMark) -> Marks:
+    """The marks, with those that follow from them.
+
+    Reading or archiving a message also marks it as seen, and a message that is not seen is not read.
+
+    Raises:
+        Unprocessable: the request changes nothing, or contradicts itself.
+    """
+    seen, read, archived = change.seen, change.read, change.archived
+    if seen is None and read is None and archived is None:
+        raise invalid_field("$", "Give at least one of `seen`, `read` and `archived`")
+    if seen is False and (read or archived):
+        raise invalid_field("$.seen", "A message that is read or archived cannot be unseen")
+    if read or archived:
+        seen = True
+    if seen is False:
+        read = False
+    return Marks(seen, read, archived)
 
 
 def _owner_of(caller: Principal) -> Person:

@@ -4,7 +4,7 @@ Like every change, it first locks the inboxes, in the order of their keys.
 """
 
 from collections.abc import Iterable, Sequence
-from datetime import datetime, timedelta
+from datetime import timedelta
 from typing import Final
 from uuid import UUID
 
@@ -34,8 +34,11 @@ class RetentionStore(SqlStore):
             await _change(connection, people, _HIDE)
         return bool(people)
 
-    async def delete_old(self, *, before: datetime) -> bool:
-        """Delete messages that arrived before a time. Returns whether there may be more."""
+    async def delete_old(self, *, days: int) -> bool:
+        """Delete some messages that are older than this many days; returns whether there may be more."""
+        if not days:
+            return False
+        before = now() - timedelta(days=days)
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             people = _people(await connection.fetch(_WITH_OLD, before, MAX_PER_NOTIFY))
             await _change(connection, people, _DELETE_OLD, before)

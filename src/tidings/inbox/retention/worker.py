@@ -1,14 +1,12 @@
 """Keeps inboxes small, and deletes messages that have expired or belong to erased users."""
 
 from collections.abc import Sequence
-from datetime import timedelta
 from typing import Final
 
 from tidings.client.internal.users import UsersClient
 from tidings.inbox.arrivals.store import Arrived
 from tidings.inbox.people import Person
 from tidings.inbox.retention.store import RetentionStore
-from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
 
 EVERY: Final = 100
@@ -26,7 +24,8 @@ class Trimmer:
 
     def note(self, arrived: Sequence[Arrived]) -> None:
         """Remember the inboxes that may be too large."""
-        full = [one.person for one in arrived if one.after > self._most and _is_turn(one)]
+        turns = (one for one in arrived if one.before // EVERY != one.after // EVERY)
+        full = [one.person for one in turns if one.after > self._most]
         if full:
             self._full.update(full)
             self.wakeup.wake()
@@ -35,15 +34,6 @@ class Trimmer:
         """Trim these inboxes. After an error, their next messages cause another attempt."""
         people, self._full = self._full, set()
         await self._store.trim(people, most=self._most)
-
-
-def _is_turn(arrived: Arrived) -> bool:
-    return arrived.before // EVERY != arrived.after // EVERY
-
-
-async def delete_old(store: RetentionStore, *, days: int) -> bool:
-    """Delete some messages that are older than this many days; returns whether there may be more."""
-    return days > 0 and await store.delete_old(before=now() - timedelta(days=days))
 
 
 async def follow_erasures(store: RetentionStore, users: UsersClient) -> bool:

@@ -34,26 +34,20 @@ class GatewayFeed:
 
     def __init__(self) -> None:
         self._lines: list[bytes] = [_ALL]
-        self._woken = asyncio.Event()
-        self._woken.set()
-        self.ended = False
+        self.woken = asyncio.Event()
+        self.woken.set()
 
     def offer(self, line: bytes) -> None:
         """Add a line."""
         if len(self._lines) >= MOST_WAITING:
             self._lines, line = [], _ALL
         self._lines.append(line)
-        self._woken.set()
-
-    def finish(self) -> None:
-        """Send nothing more."""
-        self.ended = True
-        self._woken.set()
+        self.woken.set()
 
     async def take(self) -> bytes:
         """All new lines; an empty one if there are none for some seconds."""
-        await is_set_within(self._woken, HEARTBEAT_SECONDS)
-        self._woken.clear()
+        await is_set_within(self.woken, HEARTBEAT_SECONDS)
+        self.woken.clear()
         lines, self._lines = self._lines, []
         return b"".join(lines) or b"\n"
 
@@ -81,7 +75,7 @@ class InboxChanges:
         """End all responses, so that they do not delay the end of the process."""
         self._stopped = True
         for feed in self._feeds:
-            feed.finish()
+            feed.woken.set()
 
     async def lines(self) -> AsyncGenerator[bytes, None]:
         """The lines for a gateway, until the process stops."""
@@ -89,7 +83,7 @@ class InboxChanges:
         self._feeds.add(feed)
         self.listener.wake()
         try:
-            while not (feed.ended or self._stopped):
+            while not self._stopped:
                 yield await feed.take()
         finally:
             self._feeds.discard(feed)

@@ -166,8 +166,8 @@ async def read_template(
     if_none_match: IfNoneMatch = None,
 ) -> Response[Template]:
     """Returns the source of the newest version, of another version, or of the draft."""
-    found = await catalogue.template(template_id_in(template_id), version=version, draft=draft)
-    return fresh(found, if_none_match)
+    found = await catalogue.source(template_id_in(template_id), version=version, draft=draft)
+    return fresh(found.template, if_none_match)
 
 
 @routes.get(
@@ -181,7 +181,7 @@ async def read_draft(
     template_id: TemplateId, catalogue: Versions, if_none_match: IfNoneMatch = None
 ) -> Response[Template]:
     """Returns the draft. Its `version` is the number that it would get."""
-    return fresh(await catalogue.template(template_id_in(template_id), draft=True), if_none_match)
+    return fresh((await catalogue.source(template_id_in(template_id), draft=True)).template, if_none_match)
 
 
 @routes.get(

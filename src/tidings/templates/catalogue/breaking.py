@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet
+from operator import gt, lt
 from typing import Any, Final
 
 import msgspec
@@ -138,15 +139,14 @@ def _stricter(old: Schema, new: Schema) -> Iterator[str]:
     before, after = _types(old), _types(new)
     if not before <= after:
         yield f"must be {_any_of(after)}; {_any_of(before - after)} was accepted"
-    lost = _lost_values(old, new)
-    if lost is not None:
-        yield f"only accepts certain values; {lost}"
-    for word in LOWER_BOUNDS:
-        if word in new and (word not in old or new[word] > old[word]):
-            yield f"has a higher {word}: {new[word]}"
-    for word in UPPER_BOUNDS:
-        if word in new and (word not in old or new[word] < old[word]):
-            yield f"has a lower {word}: {new[word]}"
+    if "enum" in new and "enum" not in old:
+        yield "only accepts certain values; any value was accepted"
+    elif "enum" in new and (lost := [_json(value) for value in old["enum"] if value not in new["enum"]]):
+        yield f"only accepts certain values; {', '.join(lost)} was accepted"
+    for words, is_stricter, how in ((LOWER_BOUNDS, gt, "higher"), (UPPER_BOUNDS, lt, "lower")):
+        for word in words:
+            if word in new and (word not in old or is_stricter(new[word], old[word])):
+                yield f"has a {how} {word}: {new[word]}"
     for word in EXACT:
         if word in new and new[word] != old.get(word):
             yield f"has another {word}: {_json(new[word])}"
@@ -163,15 +163,6 @@ def _types(schema: Schema) -> AbstractSet[str]:
 def _any_of(types: AbstractSet[str]) -> str:
     named = types - {"integer"} if "number" in types else types
     return "anything" if types == TYPES.keys() else " or ".join(TYPES[one] for one in sorted(named))
-
-
-def _lost_values(old: Schema, new: Schema) -> str | None:
-    if "enum" not in new:
-        return None
-    if "enum" not in old:
-        return "any value was accepted"
-    left = [_json(value) for value in old["enum"] if value not in new["enum"]]
-    return f"{', '.join(left)} was accepted" if left else None
 
 
 def _json(value: object) -> str:

@@ -7,7 +7,7 @@ import structlog
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.decoding import decode
-from tidings.contracts.templates import CompiledTemplate, Template
+from tidings.contracts.templates import CompiledTemplate
 from tidings.kit.cache import Cache
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.rendering import check_schema
@@ -53,12 +53,6 @@ class Catalogue:
         if found is None:
             raise await self._store.absent(template_id, version, draft=draft)
         return found
-
-    async def template(
-        self, template_id: str, *, version: int | None = None, draft: bool = False
-    ) -> Template:
-        """The same as `source`, without the partials."""
-        return (await self.source(template_id, version=version, draft=draft)).template
 
     async def compiled(self, template_id: str, version: int) -> CompiledTemplate:
         """A compiled version, ready to be rendered."""

@@ -38,7 +38,11 @@ class Comparison:
         0 is the draft, or the newest version if there is no draft. Both then use the current partials.
         """
         old = await self.catalogue.source(template_id, version=before)
-        new = await self._source(template_id, after)
+        if after:
+            new = await self.catalogue.source(template_id, version=after)
+        else:
+            draft = await self.store.draft(template_id)
+            new = await self._as_published_now(draft or await self.catalogue.source(template_id))
         fields, breaking = await self.processes.run(_compare, old, new)
         return TemplateDifference(
             id=template_id,
@@ -47,12 +51,6 @@ class Comparison:
             fields=fields,
             breaking=breaking,
         )
-
-    async def _source(self, template_id: str, version: int) -> StoredSource:
-        if version:
-            return await self.catalogue.source(template_id, version=version)
-        draft = await self.store.draft(template_id)
-        return await self._as_published_now(draft or await self.catalogue.source(template_id))
 
     async def _as_published_now(self, source: StoredSource) -> StoredSource:
         """The version with the current partials, and the variables that these require."""

@@ -52,7 +52,6 @@ class Expansion:
 
     def __init__(self, partials: Mapping[str, str]) -> None:
         self._partials = partials
-        self._left = MAX_EXPANDED
         self._steps = 0
         self.used: dict[str, str] = {}
         self.imported: set[str] = set()
@@ -63,11 +62,15 @@ class Expansion:
         Raises:
             ExpansionError: a partial cannot be put in its place, or the result is too long.
         """
-        self._left, self._steps = MAX_EXPANDED, 0
+        self._steps, left, expanded = 0, MAX_EXPANDED, []
         try:
-            return "".join(self._spend(self._pieces(source, ())))
+            for piece in self._pieces(source, ()):
+                if (left := left - len(piece)) < 0:
+                    raise ExpansionError(f"with its partials, it is longer than {MAX_EXPANDED:,} characters")
+                expanded.append(piece)
         except RecursionError:
             raise ExpansionError("its blocks and partials are nested too deeply") from None
+        return "".join(expanded)
 
     def _pieces(self, source: str, trail: tuple[str, ...]) -> Iterator[str]:
         """The expanded source, piece by piece. `trail`: the partials that led here, outermost first."""
@@ -81,13 +84,6 @@ class Expansion:
             layout, nodes = _layout(_parse(source))
             _collect(nodes, overrides)
         yield from self._write(nodes, trail, overrides)
-
-    def _spend(self, pieces: Iterator[str]) -> Iterator[str]:
-        for piece in pieces:
-            self._left -= len(piece)
-            if self._left < 0:
-                raise ExpansionError(f"with its partials, it is longer than {MAX_EXPANDED:,} characters")
-            yield piece
 
     def _step(self) -> None:
         self._steps += 1

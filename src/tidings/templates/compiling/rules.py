@@ -87,7 +87,12 @@ def _unfit(content: TemplateContent) -> Iterator[FieldFault]:
     for locale, channel, source in forms(content.content):
         for field, message in source.faults():
             yield _fault(f"$.content.{locale}.{channel}{field}", f"the {channel} ({locale}) {message}")
-    yield from _lacking_in_default(content.default_locale, by_locale)
+    if (default := content.default_locale) not in by_locale:
+        yield _fault("$.default_locale", f"the default locale {default} has no content")
+        return
+    for channel in sorted(set().union(*by_locale.values()) - by_locale[default]):
+        message = f"the default locale {default} has no {channel}, but other locales have it"
+        yield _fault(f"$.content.{default}", message)
 
 
 def _unfit_channels(content: TemplateContent) -> Iterator[FieldFault]:
@@ -104,16 +109,6 @@ def _unfit_channels(content: TemplateContent) -> Iterator[FieldFault]:
             advice = "Add some, or change `channels` and `fallback`"
             yield _fault(field, f"the template chooses {channel}, but has no content for it. {advice}")
         seen.add(channel)
-
-
-def _lacking_in_default(default: str, by_locale: Mapping[str, set[Channel]]) -> list[FieldFault]:
-    if default not in by_locale:
-        return [_fault("$.default_locale", f"the default locale {default} has no content")]
-    field, lacking = f"$.content.{default}", set().union(*by_locale.values()) - by_locale[default]
-    return [
-        _fault(field, f"the default locale {default} has no {channel}, but other locales have it")
-        for channel in sorted(lacking)
-    ]
 
 
 def _wrong_data(content: TemplateContent) -> list[FieldFault]:

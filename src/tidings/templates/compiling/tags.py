@@ -1,7 +1,6 @@
 """Hides template tags from parsers that do not know them."""
 
 import re
-from collections.abc import Callable
 
 from tidings.rendering.tags import TAGS
 
@@ -29,9 +28,9 @@ class Tokens:
         """The tag that a match of `pattern` stands for."""
         return self._tags[int(token[1])]
 
-    def restore(self, text: str, change: Callable[[str], str] = str) -> str:
-        """The text with the tags restored. `change` is applied to each tag."""
-        return self.pattern.sub(lambda token: change(self.tag(token)), text)
+    def restore(self, text: str) -> str:
+        """The text with the tags restored."""
+        return self.pattern.sub(self.tag, text)
 
     def lost(self, text: str) -> list[str]:
         """The tags whose tokens are missing from the text."""

@@ -52,7 +52,12 @@ class TemplatePublisher:
         compiled = await self._compile(new)
         async with self.publishing.add(new.id, actor=actor, publication=publication_of(new)) as held:
             if held is None:
-                raise errors.template_exists(new.id)
+                raise Conflict(
+                    f"The template {new.id} already exists. To add a version to it, use PUT "
+                    f"/templates/{new.id}. If it is archived, restore it with POST "
+                    f"/templates/{new.id}/restore",
+                    code="template_exists",
+                )
             detail = {"copy_of": copy_of} if copy_of else {}
             added = await (held.save_draft if draft else held.publish)(new, compiled, detail)
         return _advised(added, compiled)
@@ -168,15 +173,13 @@ class TemplatePublisher:
         """Archive the template. Archiving it twice is not an error."""
         async with self.publishing.hold(template_id, actor=actor) as held:
             require_match(if_match, held.current)
-            if not held.archived:
-                await held.archive()
+            await held.set_archived(archived=True)
         await self.leases.run_out(template_id)
 
     async def restore(self, template_id: str, *, actor: str) -> Template:
         """Restore the template from the archive; returns its newest version, otherwise the draft."""
         async with self.publishing.hold(template_id, actor=actor) as held:
-            if held.archived:
-                await held.restore()
+            await held.set_archived(archived=False)
         await self.leases.run_out(template_id)
         return await self._newest_or_draft(template_id)
 
@@ -193,7 +196,11 @@ class TemplatePublisher:
     ) -> AsyncIterator[HeldTemplate]:
         async with self.publishing.hold(template_id, actor=actor, publication=publication) as held:
             if held.archived:
-                raise errors.archived_template(template_id)
+                raise Conflict(
+                    f"The template {template_id} is archived. Restore it with POST "
+                    f"/templates/{template_id}/restore",
+                    code="archived_template",
+                )
             yield held
 
 

@@ -85,15 +85,11 @@ class HeldTemplate:
         await self.connection.execute(_REMOVE, self.id)
         await self._record("template.deleted")
 
-    async def archive(self) -> None:
-        """Archive the template."""
-        await self.connection.execute(_SET_ARCHIVED, self.id, now())
-        await self._record("template.archived")
-
-    async def restore(self) -> None:
-        """Restore the template from the archive."""
-        await self.connection.execute(_SET_ARCHIVED, self.id, None)
-        await self._record("template.restored")
+    async def set_archived(self, *, archived: bool) -> None:
+        """Archive the template, or restore it from the archive, unless it is in that state already."""
+        if archived != self.archived:
+            await self.connection.execute(_SET_ARCHIVED, self.id, now() if archived else None)
+            await self._record("template.archived" if archived else "template.restored")
 
     @property
     def _author(self) -> str:

@@ -15,9 +15,9 @@ from tidings.contracts.users import Users
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
-from tidings.users.audiences.filters.nodes import Node, conditions_in
+from tidings.users.audiences.filters.nodes import Node, conditions_in, member_of
 from tidings.users.audiences.filters.sql import Definition, Parameters, Selection, checks_of, selection_of
-from tidings.users.audiences.store import AUDIENCE, AudienceStore, member_of
+from tidings.users.audiences.store import AUDIENCE, AudienceStore
 from tidings.users.audiences.walk import FIRST, LAST, Span, steps
 from tidings.users.audiences.warnings import warnings_about
 from tidings.users.contacts.store import DETAILS

@@ -61,7 +61,7 @@ _KEYS = "select id, {key} from users where id = any($1::uuid[]) and {has_address
 _DIGEST = """
     encode(sha256((select salt from address_salt) || convert_to(lower({address} collate "C"), 'UTF8')), 'hex')
 """
-_KEYS_OF = "select address, {key} from unnest($1::text[]) as address"
+_KEYS_OF = f"select address, {_DIGEST.format(address='address')} from unnest($1::text[]) as address"  # noqa: S608 - a constant of ours
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -110,12 +110,6 @@ class AudienceSlices:
             await connection.execute(BY_KEY)
             rows = await connection.fetch(statement, ids)
         return Reachable(address_keys={UUID(bytes=user_id.bytes): key for user_id, key in rows})
-
-    async def address_keys(self, query: AddressKeysQuery) -> dict[str, str]:
-        """The key that a user with each of these addresses would have."""
-        statement = _KEYS_OF.format(key=_DIGEST.format(address="address"))
-        rows = await self.database.fetch(statement, query.addresses, limit=KEYS_TIMEOUT)
-        return {row[0]: row[1] for row in rows}
 
     async def reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
         """Count how many of the next users of an audience can get a notification, and why others cannot.
@@ -214,10 +208,10 @@ async def read_reachable(
 
 @routes.post("/address-keys", status_code=200)
 async def read_address_keys(
-    data: JSONBody[AddressKeysQuery], slices: NamedDependency[AudienceSlices]
+    data: JSONBody[AddressKeysQuery], database: NamedDependency[Database]
 ) -> dict[str, str]:
-    """Returns the key of each address. Broadcasts use this."""
-    return await slices.address_keys(data)
+    """Returns the key that a user with each of these addresses would have. Broadcasts use this."""
+    return {row[0]: row[1] for row in await database.fetch(_KEYS_OF, data.addresses, limit=KEYS_TIMEOUT)}
 
 
 def _fate_of(

@@ -14,7 +14,7 @@ from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, NotFound, invalid_field
 from tidings.kit.http.resources import Resource
 from tidings.kit.stores import SqlStore
-from tidings.users.audiences.filters.nodes import Condition, Field, Node, Operator, conditions_in
+from tidings.users.audiences.filters.nodes import Node, audiences_in, conditions_in, member_of
 from tidings.users.audiences.filters.reading import read_filter
 from tidings.users.audiences.filters.references import check_references
 from tidings.users.audiences.filters.sql import Definition, Selection, selection_of
@@ -85,8 +85,8 @@ class AudienceStore(SqlStore):
             if is_new and len(known) >= MAX_AUDIENCES:
                 message = f"There are {MAX_AUDIENCES} audiences, which is the limit. Delete one first"
                 raise Conflict(message, code="too_many_audiences")
-            if not is_new:
-                _refuse_other_kind(audience_id, was_list=known[audience_id] is None, is_list=node is None)
+            if not is_new and (known[audience_id] is None) != (node is None):
+                raise _other_kind(audience_id, was_list=node is not None)
             if node is not None:
                 check_references(audience_id, node, known)
                 await _check_broadcasts(connection, node)
@@ -109,7 +109,7 @@ class AudienceStore(SqlStore):
             users = [
                 row["id"]
                 for row in await connection.fetch(_READ_ALL)
-                if row["id"] != audience_id and audience_id in _named_in(_node(row["filter"]))
+                if row["id"] != audience_id and audience_id in audiences_in(_node(row["filter"]))
             ]
             if users:
                 message = (
@@ -171,15 +171,10 @@ class AudienceStore(SqlStore):
             Unprocessable: the filter names an audience that does not exist.
         """
         async with self._database.connection() as connection:
-            definitions = _read(await _snapshot(connection, _named_in(node)))
+            definitions = _read(await _snapshot(connection, audiences_in(node)))
             await _check_broadcasts(connection, node)
         check_references(None, node, {name: definition.node for name, definition in definitions.items()})
         return definitions
-
-
-def member_of(audience_id: str) -> Condition:
-    """The filter for the users in an audience."""
-    return Condition(path="$", written={}, field=Field.AUDIENCE, operator=Operator.IS, value=[audience_id])
 
 
 async def _snapshot(connection: Connection, names: Collection[str]) -> dict[str, AudienceDefinition]:
@@ -190,7 +185,7 @@ async def _snapshot(connection: Connection, names: Collection[str]) -> dict[str,
         rows = await connection.fetch(_READ_SOME, list(wanted))
         new = {row["id"]: AudienceDefinition(number=row["number"], filter=row["filter"]) for row in rows}
         found |= new
-        wanted = {name for one in _read(new).values() for name in _named_in(one.node)} - found.keys()
+        wanted = {name for one in _read(new).values() for name in audiences_in(one.node)} - found.keys()
     return found
 
 
@@ -200,10 +195,6 @@ async def _check_broadcasts(connection: Connection, node: Node) -> None:
     known = await connection.fetch(_BROADCASTS, list(paths)) if paths else []
     if unknown := paths.keys() - {str(row["broadcast_id"]) for row in known}:
         raise invalid_field(paths[min(unknown)], f"There is no broadcast {min(unknown)}")
-
-
-def _named_in(node: Node | None) -> set[str]:
-    return {name for one in conditions_in(node) for name in one.audiences} if node else set()
 
 
 def _read(snapshot: Mapping[str, AudienceDefinition]) -> dict[str, Definition]:
@@ -223,15 +214,13 @@ def _audience(row: asyncpg.Record) -> Audience:
     return msgspec.convert(dict(row), Audience)
 
 
-def _refuse_other_kind(audience_id: str, *, was_list: bool, is_list: bool) -> None:
-    if was_list == is_list:
-        return
+def _other_kind(audience_id: str, *, was_list: bool) -> Conflict:
     message = (
         f"The audience {audience_id} is a list, so it cannot get a filter. Leave out the `filter`"
         if was_list
         else f"The audience {audience_id} has a filter, so it cannot become a list. Send the `filter` too"
     )
-    raise Conflict(f"{message}, or use another id", code="other_kind_of_audience")
+    return Conflict(f"{message}, or use another id", code="other_kind_of_audience")
 
 
 async def empty_deleted_lists(database: Database) -> bool:

@@ -17,14 +17,15 @@ from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
 from tidings.kit.database import Connection, Database
 from tidings.kit.encryption import Unsealable
-from tidings.kit.errors import Conflict, invalid_field
+from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id
 from tidings.kit.standard_webhooks import new_secret
-from tidings.users.changes.store import note_removed
+from tidings.users.changes import note_removed
 from tidings.users.destinations.rules import CheckedDestination, address_for, kept_reason, shown
 from tidings.users.people.destinations import destination_key
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.store import Forget, lock_user
+from tidings.users.validation import normal_field
 
 BATCH: Final = 500
 MOVED: Final = "moved"
@@ -154,10 +155,7 @@ class DestinationStore:
             rows = await connection.fetch(_SHARED, user_id, destination_id)
             if not rows:
                 return
-            try:
-                address = address_for(rows[0]["provider"], written)
-            except ValueError as error:
-                raise invalid_field("$.address", str(error)) from None
+            address = normal_field("address", written, partial(address_for, rows[0]["provider"]))
             key = await destination_key(connection, address)
             if key == rows[0]["key"]:
                 return

@@ -12,7 +12,7 @@ from litestar.openapi.spec import Example, OpenAPIMediaType, Operation, RequestB
 from litestar.openapi.spec.enums import OpenAPIType
 
 from tidings.contracts.users import ImportEvent
-from tidings.kit.errors import ContentTooLarge, FieldFault, TooSlow, Unprocessable, UnsupportedMediaType
+from tidings.kit.errors import ContentTooLarge, FieldFault, TooSlow, Unprocessable
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.examples import example_of
 from tidings.users import examples
@@ -56,12 +56,6 @@ def upload_of(shown: Mapping[str, str], *, answer: object = None) -> type[Operat
             self.request_body = RequestBody(content=content, description=description, required=True)
 
     return Described
-
-
-def unsupported() -> UnsupportedMediaType:
-    """The error for an upload in another format."""
-    message = f"Send {NDJSON} or {CSV} as Content-Type, or {XLSX} for an .xlsx spreadsheet"
-    return UnsupportedMediaType(message, code="unsupported_media_type")
 
 
 async def answer_to(upload: Chunks, events: AsyncIterator[ImportEvent]) -> DuplexResponse:

@@ -11,7 +11,7 @@ from litestar.params import QueryParameter
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import ImportOutline, SuppressionReason
 from tidings.kit.auth import AuthenticatedRequest, requires
-from tidings.kit.errors import invalid_field
+from tidings.kit.errors import UnsupportedMediaType, invalid_field
 from tidings.kit.fair_queuing import time_sliced
 from tidings.kit.http.callers import check_caller
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
@@ -28,7 +28,6 @@ from tidings.users.imports.answers import (
     answer_to,
     drain,
     refusing,
-    unsupported,
     upload_of,
 )
 from tidings.users.imports.batches import MAX_ROWS, MAX_TABLE_ROWS, Report, Stored, import_rows
@@ -262,6 +261,7 @@ def _lines(
     if media_type == XLSX:
         return time_sliced(workbooks.lines(upload, sheet, report), check_caller)
     if media_type not in {NDJSON, CSV}:
-        raise unsupported()
+        message = f"Send {NDJSON} or {CSV} as Content-Type, or {XLSX} for an .xlsx spreadsheet"
+        raise UnsupportedMediaType(message, code="unsupported_media_type")
     read = csv_lines if media_type == CSV else read_lines
     return time_sliced(read(upload, parameters.get("charset")), check_caller)

@@ -179,19 +179,18 @@ class ImportStore:
         }
         unseen = [one for key, one in by_key.items() if key not in seen]
         seen.update(by_key)
-        async with self._transaction(undone=True) as connection:
-            return sum(is_new for _, is_new in await self._suppressions.add_all(connection, unseen))
+        async with self._transaction() as connection:
+            await connection.execute("savepoint forecast")
+            added = await self._suppressions.add_all(connection, unseen)
+            await connection.execute("rollback to forecast")
+        return sum(is_new for _, is_new in added)
 
     @asynccontextmanager
-    async def _transaction(self, *, undone: bool = False) -> AsyncIterator[Connection]:
+    async def _transaction(self) -> AsyncIterator[Connection]:
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             # A plan from the first batches of a new installation can read all users for each line.
             await connection.execute(f"{BY_KEY}; discard plans")
-            if undone:
-                await connection.execute("savepoint forecast")
             yield connection
-            if undone:
-                await connection.execute("rollback to forecast")
 
     async def _store(
         self, connection: Connection, rows: list[Row], import_id: UUID, *, actor: str, audience: str | None
@@ -235,7 +234,8 @@ class ImportStore:
         naming = naming_columns([by_key[key].person for _, key, _ in own])
         moving = [row["id"] for row in await connection.fetch(_MOVING, *naming)]
         ids = [user_id for *_, user_id in own]
-        rows = await self._move(connection, moving, IMPORT_USERS, ids, *columns)
+        async with self._opt_outs.moving(connection, moving):
+            rows = await connection.fetch(IMPORT_USERS, ids, *columns)
         keys = {external_id: key for external_id, key, _ in own}
         return {keys[row["external_id"]]: row["id"] for row in rows}
 
@@ -270,19 +270,9 @@ class ImportStore:
             if (one.person.email and not rows[user_id]["email"])
             or any(getattr(one.person, name) not in {None, rows[user_id][name]} for name in _OTHER_FIELDS)
         ]
-        await self._move(connection, moving, _UPDATE_KNOWN, list(known), *_columns(list(known.values())))
+        async with self._opt_outs.moving(connection, moving):
+            await connection.execute(_UPDATE_KNOWN, list(known), *_columns(list(known.values())))
         return {owners[user_id]: user_id for user_id in known}
-
-    async def _move(
-        self, connection: Connection, moving: Sequence[UUID], statement: str, *values: object
-    ) -> list[asyncpg.Record]:
-        """Run a statement that changes the addresses of some users, whose opt-outs apply to both."""
-        if moving:
-            await self._opt_outs.take_over(connection, moving)
-        rows = await connection.fetch(statement, *values)
-        if moving:
-            await self._opt_outs.spread(connection, moving)
-        return rows
 
     async def _refuse_at_addresses(
         self, connection: Connection, rejected: Sequence[_Imported]
@@ -370,16 +360,11 @@ def _one_each(rows: Iterable[Row]) -> dict[str, _Imported]:
         if row.person is None or row.faults:
             continue
         key = " ".join(key_of(row.person) or ("line", str(row.line)))
-        earlier = known.get(key)
-        known[key] = (
-            _Imported(row.person, row.consent, row.readings)
-            if earlier is None
-            else _Imported(
-                updated(earlier.person, row.person),
-                earlier.consent | row.consent,
-                {**earlier.readings, **row.readings},
-            )
-        )
+        person, consent, readings = row.person, row.consent, row.readings
+        if earlier := known.get(key):
+            person, consent = updated(earlier.person, person), earlier.consent | consent
+            readings = {**earlier.readings, **readings}
+        known[key] = _Imported(person, consent, readings)
     return known
 
 

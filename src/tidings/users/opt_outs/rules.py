@@ -140,12 +140,8 @@ def digests_of(devices: Iterable[PushToken]) -> set[str]:
     return {sha256(device.token.encode()).hexdigest() for device in devices}
 
 
-def padded_keys(secrets: Sequence[str]) -> list[bytes]:
-    """The inner and the outer padded key for each service secret, one after the other."""
-    return [_padded(secret) for secret in secrets]
-
-
-def _padded(secret: str) -> bytes:
+def padded_keys(secret: str) -> bytes:
+    """The inner and the outer padded key for a service secret, one after the other."""
     # A derived key (RFC 5869), because the secret also signs tokens and links.
     key = HKDF(algorithm=SHA256(), length=32, salt=None, info=b"tidings opt-outs").derive(secret.encode())
     block = key.ljust(BLOCK_BYTES, b"\0")

@@ -1,6 +1,7 @@
 """SQL for opt-outs. Each belongs to a user, an address or a push token."""
 
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
+from contextlib import asynccontextmanager
 from uuid import UUID
 
 from asyncpg import Record
@@ -182,7 +183,7 @@ class OptOuts:
     def __init__(
         self, secrets: Sequence[str], forget: Callable[[Connection, Collection[UUID]], Awaitable[None]]
     ) -> None:
-        self.keys = padded_keys(secrets)
+        self.keys = [padded_keys(secret) for secret in secrets]
         self._forget = forget
 
     async def read(self, connection: Connection, user_id: UUID) -> list[Choice]:
@@ -244,6 +245,15 @@ class OptOuts:
         is_new = await connection.execute(_SPREAD, list(user_ids), self.keys) != "INSERT 0 0"
         if rows := await connection.fetch(_SAME_ADDRESS if is_new else _PAIRED, list(user_ids)):
             await self._forget(connection, [row["id"] for row in rows])
+
+    @asynccontextmanager
+    async def moving(self, connection: Connection, user_ids: Collection[UUID]) -> AsyncIterator[None]:
+        """A block that changes the addresses of these users, whose opt-outs apply to both."""
+        if user_ids:
+            await self.take_over(connection, user_ids)
+        yield
+        if user_ids:
+            await self.spread(connection, user_ids)
 
     async def outlive(self, connection: Connection, user_id: UUID) -> None:
         """Keep only the digests of the addresses as opt-outs. Call this before a user is erased."""

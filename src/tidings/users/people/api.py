@@ -21,7 +21,7 @@ from tidings.users import examples
 from tidings.users.people.rules import shown_to
 from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.phone_numbers import PhoneNumbers, escaped
-from tidings.users.validation import NO_NUL, checked_user, normal_locale
+from tidings.users.validation import NO_NUL, checked_user, normal_field, normal_locale
 
 Store = NamedDependency[UserStore]
 Phones = NamedDependency[PhoneNumbers]
@@ -130,8 +130,8 @@ async def list_users(
     query = PageQuery(
         ids=tuple(ids) if ids else None,
         email=_text("email", email),
-        phone=_phone(phone, phone_numbers),
-        locale=_locale(locale),
+        phone=phone and normal_field("phone", escaped(phone), phone_numbers.normal),
+        locale=locale and normal_field("locale", locale, normal_locale),
         external_id=_text("external_id", external_id),
         created_from=_moment("created_from", created_from),
         created_to=_moment("created_to", created_to),
@@ -276,17 +276,3 @@ def _text(name: str, given: str | None) -> str | None:
     if given and "\0" in given:
         raise invalid_field(f"$.{name}", NO_NUL)
     return given
-
-
-def _phone(given: str | None, phones: PhoneNumbers) -> str | None:
-    try:
-        return given and phones.normal(escaped(given))
-    except ValueError as error:
-        raise invalid_field("$.phone", str(error)) from error
-
-
-def _locale(given: str | None) -> str | None:
-    try:
-        return given and normal_locale(given)
-    except ValueError as error:
-        raise invalid_field("$.locale", str(error)) from error

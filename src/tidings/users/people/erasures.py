@@ -4,7 +4,6 @@ Erasures contain only ids, and grow by one row for each erased user.
 """
 
 from typing import Annotated
-from uuid import UUID
 
 import msgspec
 from litestar.di import NamedDependency
@@ -23,12 +22,6 @@ IN_ORDER = "select pg_advisory_xact_lock(hashtext(current_schema || '.erasures')
 NO_ERASURES = "select pg_advisory_xact_lock_shared(hashtext(current_schema || '.erasures'))"
 ADD_ERASURE = "insert into erasures (user_id, erased_at) values ($1, now())"
 SELECT_ERASURES = "select number, user_id, erased_at from erasures where number > $1 order by number limit $2"
-
-
-async def add_erasure(connection: Connection, user_id: UUID) -> None:
-    """Add an erasure in its own transaction, as the last step before the commit."""
-    await connection.execute(IN_ORDER)
-    await connection.execute(ADD_ERASURE, user_id)
 
 
 async def hold_erasures(connection: Connection) -> None:

@@ -28,7 +28,7 @@ from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.pairs import PAIRED, paired_with, related_to
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
-from tidings.users.people.erasures import IN_ORDER, add_erasure
+from tidings.users.people.erasures import ADD_ERASURE, IN_ORDER
 from tidings.users.people.identities import LOCK, attach_ids, find_ids, find_users, taken_ids
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, merged, outgrows_limit
@@ -294,12 +294,9 @@ class UserStore:
         if "external_id" in changed and await taken_ids(connection, [fields.external_id]):
             raise _taken(fields.external_id)
         is_moving = any(name in changed for name in SINGLE_FIELDS)
-        if is_moving:
-            await self.opt_outs.take_over(connection, [user_id])
-        await connection.execute(UPDATE_USER, user_id, *astuple(fields))
-        await note_set_times(connection, {user_id: times})
-        if is_moving:
-            await self.opt_outs.spread(connection, [user_id])
+        async with self.opt_outs.moving(connection, [user_id] if is_moving else []):
+            await connection.execute(UPDATE_USER, user_id, *astuple(fields))
+            await note_set_times(connection, {user_id: times})
         if changed or also:
             await record(connection, actor, "user.changed", str(user_id), {"fields": [*also, *changed]})
         await self.forget(connection, [user_id])
@@ -330,8 +327,8 @@ class UserStore:
             await self.forget(connection, [*erased, *paired, *chain.from_iterable(heirs.values())])
             await connection.execute(IN_ORDER)  # so that no heir is being erased at the same time
             await connection.executemany(_COPY_MUTES, heirs.items())
-            for one in erased:
-                await add_erasure(connection, one)
+            # These rows belong to the same transaction, as the last step before the commit.
+            await connection.executemany(ADD_ERASURE, [(one,) for one in erased])
         return [one for one in (*paired, *related) if one not in erased]
 
     async def export_user(self, user_id: UUID, *, with_replies: bool = True) -> UserExport:

@@ -102,13 +102,7 @@ def _quiet_hours_faults(new: NewPreferences, held: NewPreferences) -> Iterator[F
 
 def _unknown(key: str, categories: Mapping[str, Category]) -> str:
     kind = "sender" if is_sender_key(key) else "category"
-    alike = {one: known for one, known in categories.items() if is_sender_key(one) == is_sender_key(key)}
-    return f"This {kind} does not exist. Use one of: {_listed(alike)}"
-
-
-def _listed(categories: Mapping[str, Category]) -> str:
-    if not categories:
-        return "none yet"
-    ids = sorted(categories)
+    ids = sorted(one for one in categories if is_sender_key(one) == is_sender_key(key))
     more = len(ids) - NAMED_CATEGORIES
-    return ", ".join(ids[:NAMED_CATEGORIES]) + (f" and {more} more (GET /categories)" if more > 0 else "")
+    listed = ", ".join(ids[:NAMED_CATEGORIES]) + (f" and {more} more (GET /categories)" if more > 0 else "")
+    return f"This {kind} does not exist. Use one of: {listed or 'none yet'}"

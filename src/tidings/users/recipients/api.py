@@ -19,7 +19,7 @@ from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.pause import take_wait
 from tidings.users.phone_numbers import PhoneNumbers
-from tidings.users.recipients.rules import Found, Named, read_recipient
+from tidings.users.recipients.rules import Named, read_recipient
 from tidings.users.recipients.store import LOCKED, NotStored, RecipientStore, Refused
 
 routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
@@ -70,29 +70,19 @@ async def _find(
         found, unchanged = await store.find(named)
     if not dry_run:
         refused = await store.add_destinations(named, found)
-    recipients = [
-        _answer(one, faults or refused.get(one.key, []), found, contacts, placeholders)
-        for one, faults in read
-    ]
+
+    def answer(one: Named, faults: list[FieldFault]) -> FoundRecipient:
+        if faults:
+            errors = [RecipientFault(field=fault.field, message=fault.message) for fault in faults]
+            return FoundRecipient(errors=errors, locked=LOCKED in faults)
+        user_id = found[one.key]
+        return FoundRecipient(
+            user_id=user_id,
+            contact=contacts.get(user_id) if user_id else None,
+            placeholder=user_id in placeholders,
+            **{name: getattr(one.person, name) for name in SINGLE_FIELDS},
+        )
+
+    recipients = [answer(one, faults or refused.get(one.key, [])) for one, faults in read]
     wait = 0 if for_token else take_wait()  # a send would take a late response for an outage
     return FoundRecipients(recipients=recipients, wait_seconds=wait), unchanged
-
-
-def _answer(
-    named: Named,
-    faults: list[FieldFault],
-    found: Found,
-    contacts: Mapping[UUID, Contact],
-    placeholders: set[UUID],
-) -> FoundRecipient:
-    if faults:
-        errors = [RecipientFault(field=fault.field, message=fault.message) for fault in faults]
-        return FoundRecipient(errors=errors, locked=LOCKED in faults)
-    user_id = found[named.key]
-    contact = contacts.get(user_id) if user_id else None
-    return FoundRecipient(
-        user_id=user_id,
-        contact=contact,
-        placeholder=user_id in placeholders,
-        **{name: getattr(named.person, name) for name in SINGLE_FIELDS},
-    )

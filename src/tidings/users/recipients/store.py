@@ -114,9 +114,8 @@ class RecipientStore:
         """The same for tokens of inboxes, with the users who are placeholders."""
         async with self.database.transaction(by_key=True) as connection:
             found, left = await _known(connection, named, for_token=True)
-            found |= (
-                await self._store(connection, [replace(one, for_token=True) for one in left]) if left else {}
-            )
+            if left:
+                found |= await self._store(connection, [replace(one, for_token=True) for one in left])
             return found, await placeholders_among(connection, [one for one in found.values() if one])
 
     async def dry_run(self, named: Sequence[Named]) -> tuple[Found, dict[UUID, Contact], Refused]:
@@ -146,7 +145,10 @@ class RecipientStore:
                 # Users that another transaction has stored meanwhile are found in the next look.
                 found |= await self._settle(connection, left)
                 left = {key: one for key, one in left.items() if key not in found}
-        await _register_missing(connection, self.devices, named, found)
+        # Devices are registered in the transaction that found or stored the users.
+        for user_id, one in await _missing_devices(connection, named, found):
+            if one.device:
+                await self.devices.register(connection, user_id, one.device, actor=one.actor)
         return found
 
     async def _settle(self, connection: Connection, wanted: Mapping[Key, Named]) -> Found:
@@ -227,12 +229,9 @@ class RecipientStore:
         ]:
             raise NotStored(too_large, TOO_MANY_ATTRIBUTES)
         moving = [user_id for user_id, one in differences.items() if one.keys() & SINGLE_FIELDS]
-        if moving:
-            await self.opt_outs.take_over(connection, moving)
         fields = [itemgetter(*FIELDS)(rows[user_id] | one) for user_id, one in differences.items()]
-        await connection.execute(CHANGE, list(differences), *_columns(fields))
-        if moving:
-            await self.opt_outs.spread(connection, moving)
+        async with self.opt_outs.moving(connection, moving):
+            await connection.execute(CHANGE, list(differences), *_columns(fields))
         actions = [
             (wanted[changed[user_id]].actor, _audited("user.changed", user_id, list(one)))
             for user_id, one in differences.items()
@@ -300,15 +299,6 @@ async def _missing_devices(
         [one.person.external_id is not None for _, one in asked],
     )
     return [asked[row["place"] - 1] for row in rows]
-
-
-async def _register_missing(
-    connection: Connection, store: DeviceStore, named: Iterable[Named], found: Found
-) -> None:
-    """Register the devices, in the transaction that found or stored the users."""
-    for user_id, one in await _missing_devices(connection, named, found):
-        if one.device:
-            await store.register(connection, user_id, one.device, actor=one.actor)
 
 
 async def _add_destinations(

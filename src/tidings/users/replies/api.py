@@ -11,13 +11,13 @@ from msgspec import structs
 
 from tidings.contracts.replies import NewReply, Replies, Reply
 from tidings.kit.auth import AuthenticatedRequest, only_services, requires
-from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.replies.store import ReplyStore
+from tidings.users.validation import normal_field
 
 REPLY = Resource("reply", code="unknown_reply")
 EXAMPLE = Reply(
@@ -58,10 +58,7 @@ async def list_replies(
     limit: PageSize = 50,
 ) -> Replies:
     """Lists the replies that you should read, newest first. Test keys see none."""
-    try:
-        wanted = phone_numbers.normal(escaped(phone)) if phone else None
-    except ValueError as error:
-        raise invalid_field("$.phone", str(error)) from error
+    wanted = normal_field("phone", escaped(phone), phone_numbers.normal) if phone else None
     found = await reply_store.page(wanted, before=position_of(cursor), limit=limit + 1)
     page, next_cursor = page_of([] if request.user.sandbox else found, limit)
     return Replies(replies=page, next_cursor=next_cursor)

@@ -1,7 +1,7 @@
 """Decides which entries the suppression list accepts, and how long they last."""
 
 from collections.abc import Callable
-from datetime import datetime, timedelta
+from datetime import timedelta
 from typing import TypeVar
 
 import msgspec
@@ -35,8 +35,15 @@ def checked_suppression(new: NewSuppression, phones: PhoneNumbers) -> NewSuppres
         faults.append(FieldFault(field="$", message=f"Give one of {', '.join(others)} and {last}"))
     if new.reason is SuppressionReason.STOPPED and new.phone is None:
         faults.append(FieldFault(field="$.reason", message="Only a `phone` can have this reason"))
-    refuse([*unstorable(new), *faults, *_expiry_faults(new.expires_at)])
-    return msgspec.structs.replace(fitted, expires_at=new.expires_at or default_expiry(new.reason))
+    if new.expires_at is not None and not now() < new.expires_at < now() + LONGEST:
+        message = (
+            "This time has passed, or is more than 100 years ahead. Leave it out to use the default of the "
+            "reason"
+        )
+        faults.append(FieldFault(field="$.expires_at", message=message))
+    refuse([*unstorable(new), *faults])
+    default_expiry = now() + PRESUMED_DEAD_LIFETIME if new.reason in PRESUMED_DEAD else None
+    return msgspec.structs.replace(fitted, expires_at=new.expires_at or default_expiry)
 
 
 def with_normal_address(named: Addressed, phones: PhoneNumbers) -> Addressed:
@@ -52,17 +59,3 @@ def with_normal_address(named: Addressed, phones: PhoneNumbers) -> Addressed:
 
 def _forms(named: msgspec.Struct, phones: PhoneNumbers) -> dict[str, Callable[[str], str]]:
     return address_forms((kind for kind in ADDRESS_KINDS if kind.name in named.__struct_fields__), phones)
-
-
-def default_expiry(reason: SuppressionReason) -> datetime | None:
-    """The expiry of a new entry; None if it never expires."""
-    return now() + PRESUMED_DEAD_LIFETIME if reason in PRESUMED_DEAD else None
-
-
-def _expiry_faults(expires_at: datetime | None) -> list[FieldFault]:
-    if expires_at is None or now() < expires_at < now() + LONGEST:
-        return []
-    message = (
-        "This time has passed, or is more than 100 years ahead. Leave it out to use the default of the reason"
-    )
-    return [FieldFault(field="$.expires_at", message=message)]

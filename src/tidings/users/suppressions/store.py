@@ -44,28 +44,15 @@ _ADD = """
         end
     returning *
 """
-_ADDS = {
-    kind: _ADD.format(
-        table=kind.suppression_table,
-        address=kind.name,
-        values="$6::text[]",
-        unique=f"{compared(kind, kind.name)}, reason",
-    )
-    for kind in SINGLE_KINDS
-}
-_ADDS[DEVICE] = _ADD.format(
-    table=DEVICE.suppression_table,
-    address="token, token_sha256",
-    values="$6::text[], $7::bytea[]",
-    unique="token_sha256, reason",
-)
 _DESTINATION = next(kind for kind in ADDRESS_KINDS if kind.name == "destination")
-_ADDS[_DESTINATION] = _ADD.format(
-    table=_DESTINATION.suppression_table,
-    address="destination, key",
-    values="$6::text[], $7::text[]",
-    unique="key, reason",
-)
+_ADDS = {
+    kind: _ADD.format(table=kind.suppression_table, address=address, values=values, unique=f"{key}, reason")
+    for kind, address, values, key in (
+        *((kind, kind.name, "$6::text[]", compared(kind, kind.name)) for kind in SINGLE_KINDS),
+        (DEVICE, "token, token_sha256", "$6::text[], $7::bytea[]", "token_sha256"),
+        (_DESTINATION, "destination, key", "$6::text[], $7::text[]", "key"),
+    )
+}
 
 _PAGE = f"select * from {SUPPRESSIONS} where %s order by id desc limit $1"
 _READ = f"select * from {SUPPRESSIONS} where id = $1"
@@ -164,8 +151,19 @@ class SuppressionStore:
         self, wanted: SuppressionFilter, *, before: UUID | None = None, limit: int
     ) -> list[Suppression]:
         """Entries, newest first, from the one that follows `before`."""
-        statement, values = _page(wanted, before, limit)
-        return [_suppression(row) for row in await self._database.fetch(statement, *values)]
+        # The statement contains only the requested conditions, so that each can use its index.
+        asked = {
+            "lower(email) = lower({})": wanted.email,
+            "phone = {}": wanted.phone,
+            "token_sha256 = {}": None if wanted.token is None else _digest(wanted.token),
+            "reason = {}": wanted.reason,
+            "id < {}": before,
+            "(expires_at is null or expires_at > {})": None if wanted.expired else now(),
+        }
+        given = {condition: value for condition, value in asked.items() if value is not None}
+        conditions = [condition.format(f"${number}") for number, condition in enumerate(given, start=2)]
+        rows = await self._database.fetch(_PAGE % " and ".join(["true", *conditions]), limit, *given.values())
+        return [_suppression(row) for row in rows]
 
     async def read(self, suppression_id: UUID) -> Suppression | None:
         """An entry, even if it has expired."""
@@ -201,21 +199,6 @@ class SuppressionStore:
     async def _forget_owners(self, connection: Connection, entries: Sequence[asyncpg.Record]) -> None:
         held = [[row.get(name) for row in entries] for name in ("token_sha256", "key", *SINGLE_FIELDS)]
         await self._forget(connection, [row["id"] for row in await connection.fetch(_USERS_OF, *held)])
-
-
-def _page(wanted: SuppressionFilter, before: UUID | None, limit: int) -> tuple[str, list[object]]:
-    """The statement contains only the requested conditions, so that each can use its index."""
-    asked = {
-        "lower(email) = lower({})": wanted.email,
-        "phone = {}": wanted.phone,
-        "token_sha256 = {}": None if wanted.token is None else _digest(wanted.token),
-        "reason = {}": wanted.reason,
-        "id < {}": before,
-        "(expires_at is null or expires_at > {})": None if wanted.expired else now(),
-    }
-    given = {condition: value for condition, value in asked.items() if value is not None}
-    conditions = [condition.format(f"${number}") for number, condition in enumerate(given, start=2)]
-    return _PAGE % " and ".join(["true", *conditions]), [limit, *given.values()]
 
 
 def _digest(token: str) -> bytes:

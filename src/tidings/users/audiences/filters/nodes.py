@@ -86,3 +86,13 @@ def conditions_in(node: Node) -> Iterator[Condition]:
         case Group(_, parts):
             for part in parts:
                 yield from conditions_in(part)
+
+
+def audiences_in(node: Node | None) -> set[str]:
+    """The audiences that a filter names itself. A list has no filter."""
+    return {name for one in conditions_in(node) for name in one.audiences} if node else set()
+
+
+def member_of(audience_id: str) -> Condition:
+    """The filter for the users in an audience."""
+    return Condition(path="$", written={}, field=Field.AUDIENCE, operator=Operator.IS, value=[audience_id])

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from tidings.kit.errors import FieldFault, invalid_fields
-from tidings.users.audiences.filters.nodes import Node, conditions_in
+from tidings.users.audiences.filters.nodes import Node, audiences_in, conditions_in
 
 MAX_CONDITIONS: Final = 500
 """The number of conditions that a filter can have, including those of the audiences that it names."""
@@ -76,8 +76,7 @@ def _reached(audience: str, known: Mapping[str, Node | None]) -> set[str]:
     reached: set[str] = set()
     waiting = [audience]
     while waiting:
-        node = known.get(waiting.pop())
-        new = {name for one in conditions_in(node) for name in one.audiences} - reached if node else set()
+        new = audiences_in(known.get(waiting.pop())) - reached
         reached |= new
         waiting += new
     return reached

@@ -1,17 +1,21 @@
-"""SQL for the changes that callbacks announce. Each is stored in the transaction that makes it.
+"""The changes that callbacks announce. Each is stored in the transaction that makes it.
 
-A change is listed until a gateway has applied it.
+A change is listed until a gateway has applied it. Only gateways use these paths, and do not forward them.
 """
 
 from typing import Final
 from uuid import UUID
 
 import msgspec
+from litestar.di import NamedDependency
+from litestar.params import JSONBody
 
 from tidings.contracts.changes import AppliedChanges, Changes, DestinationNews
 from tidings.contracts.replies import Reply
 from tidings.contracts.users.destinations import Destination
+from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Connection, Database
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 
 PAGE: Final = 200
@@ -33,8 +37,11 @@ _REMOVALS_APPLIED = """
     ))
 """
 
+routes = Routes("/changes", guards=[requires("users:write"), only_services], include_in_schema=False)
 
-async def pending(database: Database) -> Changes:
+
+@routes.get()
+async def list_changes(database: NamedDependency[Database]) -> Changes:
     """The oldest changes that no gateway has applied yet. Without any, this costs one statement."""
     if not await database.fetchval(_ANY):
         return Changes()
@@ -47,10 +54,12 @@ async def pending(database: Database) -> Changes:
     )
 
 
-async def note_applied(database: Database, applied: AppliedChanges) -> None:
+@routes.post("/applied", status_code=204)
+async def note_applied(data: JSONBody[AppliedChanges], database: NamedDependency[Database]) -> None:
+    """These changes are not listed again."""
     async with database.transaction() as connection:
-        await connection.execute(_REPLIES_APPLIED, applied.replies, applied.deleted_replies)
-        await connection.execute(_REMOVALS_APPLIED, applied.removed_destinations)
+        await connection.execute(_REPLIES_APPLIED, data.replies, data.deleted_replies)
+        await connection.execute(_REMOVALS_APPLIED, data.removed_destinations)
 
 
 async def note_removed(connection: Connection, user_id: UUID, destination: Destination, reason: str) -> None:

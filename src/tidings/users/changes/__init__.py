@@ -1,1 +1,0 @@
-"""Changes in the user service that callbacks announce."""
