@@ -122,7 +122,10 @@ def _filter(text: str) -> dict[str, Any]:
 
 
 def show_list(audiences: Sequence[Audience]) -> None:
-    table([("ID", "NAME", "FILTER"), *((one.id, one.name, _filter_text(one)) for one in audiences)])
+    rows = [
+        (one.id, one.name, "- (a list)" if one.filter is None else _json(one.filter)) for one in audiences
+    ]
+    table([("ID", "NAME", "FILTER"), *rows])
 
 
 def show_audience(preview: FilterPreview) -> None:
@@ -137,10 +140,6 @@ def show_membership(membership: Membership) -> None:
     out(f"{membership.user_id} is {'' if membership.member else 'not '}in the audience")
     for one in membership.conditions:
         out(f"  {'met    ' if one.met else 'not met'}  {one.path}  {_json(one.condition)}")
-
-
-def _filter_text(audience: Audience) -> str:
-    return "- (a list)" if audience.filter is None else _json(audience.filter)
 
 
 def _json(value: object) -> str:

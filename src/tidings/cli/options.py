@@ -93,24 +93,21 @@ def run_async(command: Callable[..., Coroutine[Any, Any, None]]) -> Callable[...
 
 def with_options(options: Sequence[Option]) -> Option:
     """One decorator for several options."""
-    return functools.partial(_add, options)
+    return lambda command: functools.reduce(lambda inner, option: option(inner), reversed(options), command)
 
 
-def wanted_options(
-    command: Callable[..., None], options: Sequence[Option], make: Callable[..., object]
-) -> Callable[..., None]:
-    """Give a command `wanted`, which `make` creates from the values of `options`."""
-    names = [str(one.name) for one in click.command()(_add(options, lambda: None)).params]
+def wanted_options(options: Sequence[Option], make: Callable[..., object]) -> Option:
+    """A decorator that gives a command `wanted`, which `make` creates from the values of `options`."""
 
-    @functools.wraps(command)
-    def with_wanted(**given: object) -> None:
-        asked = {name: given.pop(name) for name in names}
-        command(wanted=make(**asked), **given)
+    def decorate(command: Callable[..., None]) -> Callable[..., None]:
+        names = [str(one.name) for one in click.command()(with_options(options)(lambda: None)).params]
 
-    return _add(options, with_wanted)
+        @functools.wraps(command)
+        def with_wanted(**given: object) -> None:
+            asked = {name: given.pop(name) for name in names}
+            command(wanted=make(**asked), **given)
 
+        decorated: Callable[..., None] = with_options(options)(with_wanted)
+        return decorated
 
-def _add(options: Sequence[Option], command: Callable[..., None]) -> Callable[..., None]:
-    for option in reversed(options):
-        command = option(command)
-    return command
+    return decorate

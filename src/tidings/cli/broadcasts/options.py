@@ -1,6 +1,6 @@
 """Options for the content, audience and time of a broadcast."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any, Final
 
 import click
@@ -16,11 +16,6 @@ from tidings.contracts.broadcasts import (
     OncePer,
 )
 from tidings.contracts.warm_up import MAX_GROWTH, MAX_LIMIT, WarmUp, WarmUpPeriod
-
-
-def broadcast_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Give a command `wanted`, the `NewBroadcast` from its options."""
-    return wanted_options(command, _OPTIONS, _broadcast)
 
 
 def _broadcast(**asked: Any) -> NewBroadcast:  # noqa: ANN401 - click's options
@@ -129,3 +124,5 @@ _OF_BROADCAST: Final = (
     *("audience", "name", "send_at", "send_at_local", "late", "per_second"),
     *("time_zone", "once_per", "confirm_required", "request_id"),
 )
+broadcast_options = wanted_options(_OPTIONS, _broadcast)
+"""Gives a command `wanted`, the `NewBroadcast` from its options."""

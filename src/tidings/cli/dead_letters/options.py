@@ -1,7 +1,7 @@
 """Options that select dead letters, and options that edit one."""
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -30,29 +30,26 @@ def parse_moment(text: str) -> datetime:
         raise CannotContinue(f"{text!r} is not a valid time. Write it as {_MOMENT}") from None
 
 
-def filter_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Give a command `wanted`, the `DeadLetterFilter` from its options."""
-    options = [
-        click.option("--group", metavar="GROUP", help="Id of a group in `dead-letters groups`."),
-        click.option(
-            "--reason",
-            type=EnumChoice(Reason),
-            metavar="REASON",
-            help="Why they failed, such as render_failed.",
-        ),
-        click.option("--channel", type=EnumChoice(Channel), help="Channel they were sent on."),
-        click.option("--template", "template_id", metavar="ID", help="Template they were sent with."),
-        click.option("--provider", metavar="NAME", help="Provider of the last attempt."),
-        user_option("Id or external id of the recipient."),
-        click.option("--since", metavar="TIME", help=f"Recorded at or after {_MOMENT}"),
-        click.option("--until", metavar="TIME", help="Recorded before this time."),
-        click.option(
-            "--replayed/--not-replayed",
-            default=None,
-            help="Only those that have, or have not, been replayed.",
-        ),
-    ]
-    return wanted_options(command, options, _filter)
+_FILTERS = [
+    click.option("--group", metavar="GROUP", help="Id of a group in `dead-letters groups`."),
+    click.option(
+        "--reason",
+        type=EnumChoice(Reason),
+        metavar="REASON",
+        help="Why they failed, such as render_failed.",
+    ),
+    click.option("--channel", type=EnumChoice(Channel), help="Channel they were sent on."),
+    click.option("--template", "template_id", metavar="ID", help="Template they were sent with."),
+    click.option("--provider", metavar="NAME", help="Provider of the last attempt."),
+    user_option("Id or external id of the recipient."),
+    click.option("--since", metavar="TIME", help=f"Recorded at or after {_MOMENT}"),
+    click.option("--until", metavar="TIME", help="Recorded before this time."),
+    click.option(
+        "--replayed/--not-replayed",
+        default=None,
+        help="Only those that have, or have not, been replayed.",
+    ),
+]
 
 
 def _filter(**asked: Any) -> DeadLetterFilter:  # noqa: ANN401 - click's options
@@ -62,6 +59,10 @@ def _filter(**asked: Any) -> DeadLetterFilter:  # noqa: ANN401 - click's options
         return msgspec.convert(asked, DeadLetterFilter)
     except msgspec.ValidationError as error:
         raise CannotContinue(f"Invalid filter: {error}.") from None
+
+
+filter_options = wanted_options(_FILTERS, _filter)
+"""Gives a command `wanted`, the `DeadLetterFilter` from its options."""
 
 
 def patch_of(

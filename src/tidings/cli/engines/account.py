@@ -22,11 +22,6 @@ class ServerAccount:
     uid: int | None = None
     gid: int | None = None
 
-    @property
-    def groups(self) -> list[int] | None:
-        """Supplementary groups; none for another user."""
-        return None if self.uid is None else []
-
     def own(self, path: Path) -> None:
         """Give the account the ownership of a path."""
         if self.uid is not None and self.gid is not None:

@@ -129,5 +129,5 @@ class Postgres:
             env={"PATH": os.defpath, "LC_ALL": "C", "TZ": "UTC"},
             user=account.uid,
             group=account.gid,
-            extra_groups=account.groups,
+            extra_groups=None if account.uid is None else [],  # another user gets no supplementary groups
         )

@@ -76,12 +76,8 @@ class RabbitMQ:
             await self._directory.wait()
 
     async def _spawn(self, *command: str, **extra: str) -> asyncio.subprocess.Process:
-        environment = self._environment() | extra
-        return await spawn(*command, log=self._log, tie=signal.SIGKILL, env=environment, cwd=self._data)
-
-    def _environment(self) -> dict[str, str]:
         folder = str(self._data)
-        return {
+        environment = extra | {
             "PATH": os.environ.get("PATH", os.defpath),
             "HOME": folder,
             "RABBITMQ_NODENAME": self._name,
@@ -96,3 +92,4 @@ class RabbitMQ:
             "RABBITMQ_CONFIG_FILE": f"{folder}/rabbitmq.conf",
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": _ARGUMENTS,
         }
+        return await spawn(*command, log=self._log, tie=signal.SIGKILL, env=environment, cwd=self._data)

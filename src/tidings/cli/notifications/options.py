@@ -1,6 +1,6 @@
 """Options for the content, recipient, channels and time of a notification."""
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from datetime import datetime
 from typing import Any
 
@@ -29,16 +29,6 @@ current_address_option = click.option(
     is_flag=True,
     help="Send to the user's current address, not the one in the request.",
 )
-
-
-def notification_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Give a command `wanted`, the `NewNotification` from its options."""
-    return wanted_options(command, [*field_options(broadcast=False), *_ONCE], _notification)
-
-
-def schedule_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Give a command `wanted`, the `NewSchedule` from its options."""
-    return wanted_options(command, [*_RECURRENCE, *field_options(broadcast=False)], _schedule)
 
 
 def variable_options(purpose: str) -> list[Option]:
@@ -171,19 +161,13 @@ def parse_moment(_context: click.Context, _option: click.Parameter, text: str | 
     return moment
 
 
-def parse_wall(_context: click.Context, _option: click.Parameter, text: str | None) -> datetime | None:
+def parse_wall(_context: click.Context, option: click.Parameter, text: str | None) -> datetime | None:
     """An option's time without a UTC offset."""
     wall = _time(text, WALL)
     if wall is not None and wall.tzinfo is not None:
-        raise click.BadParameter(f"{text!r} has a UTC offset. Write it as {WALL}, or use --send-at.")
+        advice = "and set --time-zone" if option.name == "start_at_local" else "or use --send-at"
+        raise click.BadParameter(f"{text!r} has a UTC offset. Write it as {WALL}, {advice}.")
     return wall
-
-
-def _start(_context: click.Context, _option: click.Parameter, text: str) -> datetime | None:
-    start = _time(text, WALL)
-    if start is not None and start.tzinfo is not None:
-        raise click.BadParameter(f"{text!r} has a UTC offset. Write it as {WALL}, and set --time-zone.")
-    return start
 
 
 def _time(text: str | None, form: str) -> datetime | None:
@@ -314,7 +298,7 @@ _RECURRENCE = [
         "start_at_local",
         required=True,
         metavar="TIME",
-        callback=_start,
+        callback=parse_wall,
         help=f"Earliest time of the first notification, without a UTC offset, such as {WALL}.",
     ),
     click.option(
@@ -324,3 +308,9 @@ _RECURRENCE = [
     ),
     click.option("--name", metavar="TEXT", help="Name of the schedule, for lists."),
 ]
+
+
+notification_options = wanted_options([*field_options(broadcast=False), *_ONCE], _notification)
+"""Gives a command `wanted`, the `NewNotification` from its options."""
+schedule_options = wanted_options([*_RECURRENCE, *field_options(broadcast=False)], _schedule)
+"""Gives a command `wanted`, the `NewSchedule` from its options."""

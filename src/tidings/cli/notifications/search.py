@@ -1,6 +1,5 @@
 """`tidings search` and `cancel`, which select notifications with the same options."""
 
-from collections.abc import Callable
 from typing import Any
 from uuid import UUID
 
@@ -25,13 +24,10 @@ _FILTERS = [
     click.option("--channel", type=CHANNELS, help="Only this channel."),
     click.option("--template", "template_id", metavar="ID", help="Only this template."),
 ]
-
-
-def filter_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Give a command `wanted`, the filters that were given, by their names in the API."""
-    return wanted_options(
-        command, _FILTERS, lambda **asked: {name: one for name, one in asked.items() if one is not None}
-    )
+filter_options = wanted_options(
+    _FILTERS, lambda **asked: {name: one for name, one in asked.items() if one is not None}
+)
+"""Gives a command `wanted`, the filters that were given, by their names in the API."""
 
 
 @click.command()

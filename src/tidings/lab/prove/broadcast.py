@@ -75,4 +75,4 @@ class BroadcastSender:
             if one.notification_id is not None:
                 known = recorded.get(one.notification_id)
                 at = known.accepted_at.timestamp() if known else 0.0
-                self.responses[one.user_id] = AcceptedRequest(one.notification_id, at, 0, taken_before=False)
+                self.responses[one.user_id] = AcceptedRequest(one.notification_id, at)

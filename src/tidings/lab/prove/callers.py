@@ -31,8 +31,8 @@ class AcceptedRequest:
 
     id: UUID
     at: float
-    repeats: int
-    taken_before: bool
+    repeats: int = 0
+    taken_before: bool = False
 
 
 @dataclass(eq=False, repr=False)

@@ -87,9 +87,7 @@ class EventComparison:
     def accepted(self) -> dict[str, AcceptedRequest]:
         """A response for each notification. The repeats of a request count only once."""
         return {
-            str(one.id): first
-            if first.id == one.id
-            else AcceptedRequest(one.id, first.at, 0, taken_before=False)
+            str(one.id): first if first.id == one.id else AcceptedRequest(one.id, first.at)
             for one in self._notifications.values()
             for first in [self._responses[one.request_id]]
         }

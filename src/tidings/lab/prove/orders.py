@@ -89,7 +89,7 @@ class OrderComparison:
     def accepted(self) -> dict[str, AcceptedRequest]:
         """A response for each notification. Only the relay has seen the real ones."""
         return {
-            str(one.id): AcceptedRequest(one.id, one.accepted_at.timestamp(), 0, taken_before=False)
+            str(one.id): AcceptedRequest(one.id, one.accepted_at.timestamp())
             for one in self._recorded.values()
         }
 

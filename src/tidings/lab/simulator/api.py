@@ -71,12 +71,15 @@ async def list_emails(
     bodies: Annotated[bool, QueryParameter(description="false leaves out the bodies, and is quick")] = True,
 ) -> InboxPage:
     """One page of emails."""
-    only = partial(_fits, to=to, provider=provider) if to or provider else None
-    page = emails.page(limit=limit, before=cursor, only=only)
+
+    def fits(stored: ArrivedEmail) -> bool:
+        return (to is None or stored.went_to(to)) and provider in {None, stored.provider}
+
+    page = emails.page(limit=limit, before=cursor, only=fits if to or provider else None)
     reader = read if bodies else summarise
     # Reading a thousand emails takes about a second. SMTP continues in the meantime.
     messages = await asyncio.to_thread(lambda: [reader(key, stored) for key, stored in page.entries])
-    return InboxPage(messages=messages, total=page.total, dropped=page.dropped, next_cursor=page.next_cursor)
+    return InboxPage(messages=messages, **page.counts)
 
 
 @routes.get("/inbox/{email_id:int}", tags=["inbox"], summary="One email with its headers")
@@ -125,7 +128,7 @@ async def list_pushes(
     only = (lambda stored: stored.token == token) if token else None
     page = pushes.page(limit=limit, before=cursor, only=only)
     received = [ReceivedPush(id=key, **msgspec.structs.asdict(stored)) for key, stored in page.entries]
-    return PushPage(pushes=received, total=page.total, dropped=page.dropped, next_cursor=page.next_cursor)
+    return PushPage(pushes=received, **page.counts)
 
 
 @routes.delete("/push", tags=["push"], summary="Delete all push messages")
@@ -186,10 +189,6 @@ async def remove_fault(name: FromPath[str], faults: NamedDependency[Faults]) -> 
 
 def _listed(faults: Faults) -> FaultList:
     return FaultList([FaultReport(fault, fired) for fault, fired in faults.report()])
-
-
-def _fits(stored: ArrivedEmail, *, to: str | None, provider: MailProvider | None) -> bool:
-    return (to is None or stored.went_to(to)) and provider in {None, stored.provider}
 
 
 def _find(emails: Journal[ArrivedEmail], email_id: int) -> ArrivedEmail:

@@ -31,7 +31,7 @@ from tidings.lab.simulator.providers.smtp.server import serve_smtp
 from tidings.lab.simulator.pushes import PushJournal
 from tidings.lab.simulator.settings import SimulatorSettings
 from tidings.lab.simulator.webhooks import api as webhooks
-from tidings.lab.simulator.webhooks.sender import SmsReports, WebhookSender
+from tidings.lab.simulator.webhooks.sender import WebhookSender
 from tidings.lab.simulator.webhooks.storms import Storms
 
 # FCM accepts 4 KiB per message, and the API only a little more. A larger body must be a mistake.
@@ -89,7 +89,7 @@ async def run(settings: SimulatorSettings) -> None:
             PushService(settings.push_url),
             settings,
             ApiResponder(emails, faults, sender.announce),
-            SmsResponder(text_messages, faults, SmsReports(sender)),
+            SmsResponder(text_messages, faults, sender),
             chats,
             rates,
             ChatResponder(chats, rates, faults),

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Annotated, Generic, TypeVar
+from typing import Annotated, Any, Generic, TypeVar
 
 import msgspec
 from litestar.params import QueryParameter
@@ -21,6 +21,11 @@ class JournalPage(msgspec.Struct, Generic[T], frozen=True):
     total: int
     dropped: int
     next_cursor: int | None
+
+    @property
+    def counts(self) -> dict[str, Any]:
+        """The fields that every list of the API has."""
+        return {"total": self.total, "dropped": self.dropped, "next_cursor": self.next_cursor}
 
 
 class Journal(Generic[T]):

@@ -21,7 +21,7 @@ _ENDINGS = {
 }
 
 
-class ExportedText(msgspec.Struct, frozen=True, kw_only=True):
+class ExportedText(msgspec.Struct, frozen=True):
     """The text of an exported template, and its file."""
 
     text: str
@@ -71,44 +71,40 @@ def _pulled(folder: Path) -> Iterator[Export]:
             f"{folder} has no meta.json from `postmark templates pull`. Name single files instead."
         )
     for path in described:
-        files = {"HtmlBody": path.with_name("content.html"), "TextBody": path.with_name("content.txt")}
-        bodies = {
-            name: ExportedText(text=_read(file), path=file) for name, file in files.items() if file.exists()
-        }
-        yield _of_postmark(path, _json(path), bodies)
+        files = {"html": path.with_name("content.html"), "text": path.with_name("content.txt")}
+        forms = {form: ExportedText(_read(file), file) for form, file in files.items() if file.exists()}
+        yield _of_postmark(path, _json(path), forms)
 
 
 def _answered(path: Path) -> Iterator[Export]:
     """Read a response of `GET /v3/templates/{id}` (SendGrid) or `GET /templates/{id}` (Postmark)."""
     answer = _json(path)
     if "HtmlBody" in answer or "TextBody" in answer:
-        bodies = {
-            name: ExportedText(text=answer[name], path=path)
-            for name in ("HtmlBody", "TextBody")
-            if answer.get(name)
-        }
-        yield _of_postmark(path, answer, bodies)
+        forms = _forms(path, html=answer.get("HtmlBody"), text=answer.get("TextBody"))
+        yield _of_postmark(path, answer, forms)
         return
     versions = answer.get("versions", [answer])
     active = next((each for each in versions if each.get("active")), versions[0] if versions else {})
     if "html_content" not in active:
         raise CannotContinue(f"{path} contains no template: it has neither html_content nor HtmlBody.")
-    texts = {"html": active.get("html_content"), "text": active.get("plain_content")}
     yield Export(
         id=id_of(answer.get("name") or path.stem),
-        forms={field: ExportedText(text=text, path=path) for field, text in texts.items() if text},
+        forms=_forms(path, html=active.get("html_content"), text=active.get("plain_content")),
         subject=ExportedText(text=active["subject"], path=path) if active.get("subject") else None,
         dialect="sendgrid",
         sample=_sample(active.get("test_data")),
     )
 
 
-def _of_postmark(path: Path, about: dict[str, Any], bodies: dict[str, ExportedText]) -> Export:
-    fields = {"HtmlBody": "html", "TextBody": "text"}
+def _forms(path: Path, **texts: str | None) -> dict[str, ExportedText]:
+    return {form: ExportedText(text=text, path=path) for form, text in texts.items() if text}
+
+
+def _of_postmark(path: Path, about: dict[str, Any], forms: dict[str, ExportedText]) -> Export:
     layout = about.get("LayoutTemplate")
     return Export(
         id=id_of(about.get("Alias") or about.get("Name") or path.parent.name),
-        forms={fields[name]: source for name, source in bodies.items()},
+        forms=forms,
         subject=ExportedText(text=about["Subject"], path=path) if about.get("Subject") else None,
         dialect="postmark",
         sample=_sample(about.get("TestRenderModel")),

@@ -15,20 +15,15 @@ from tidings.contracts.templates import TemplateContent
 
 
 class Kind(StrEnum):
-    """The reason for pushing something."""
+    """The reason for pushing something, in the words that are printed."""
 
-    NEW = "new"
-    CHANGED = "changed"
-    OUTDATED = "outdated"
+    NEW = "is new"
+    CHANGED = "differs"
+    OUTDATED = "is the same, but was published with other partials"
     """The template's own files are the same, but a partial it was published with has changed."""
 
 
 _STYLES = {"+": "green", "-": "red", "@": "cyan"}
-_KINDS = {
-    Kind.NEW: "is new",
-    Kind.CHANGED: "differs",
-    Kind.OUTDATED: "is the same, but was published with other partials",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,7 +102,7 @@ def _same(name: str, before: dict[str, str], after: dict[str, str]) -> bool:
 
 def show_change(printer: Printer, change: Change) -> None:
     """Print a change with its unified diffs."""
-    printer.print(f"{change.path} {_KINDS[change.kind]}", "bold")
+    printer.print(f"{change.path} {change.kind}", "bold")
     for file in change.files:
         names = (f"{file.path} (server)", f"{file.path} (folder)")
         for line in difflib.unified_diff(_lines(file.before), _lines(file.after), *names, lineterm=""):

@@ -53,13 +53,8 @@ async def list_chats(
     page = await chats.page_with(
         wait_for, LONGEST_WAIT, limit=limit, before=cursor, only=lambda one: fits(one.provider, one.address)
     )
-    return ChatPage(
-        messages=[read_chat(key, stored) for key, stored in page.entries],
-        total=page.total,
-        dropped=page.dropped,
-        throttled=rates.throttled(fits),
-        next_cursor=page.next_cursor,
-    )
+    messages = [read_chat(key, stored) for key, stored in page.entries]
+    return ChatPage(messages=messages, throttled=rates.throttled(fits), **page.counts)
 
 
 @routes.delete(summary="Delete all chat messages")

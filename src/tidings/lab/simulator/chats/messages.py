@@ -88,20 +88,14 @@ class ReceivedChat(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_chat(chat_id: int, stored: ArrivedChat) -> ReceivedChat:
-    paragraphs = stored.display.paragraphs
+    fields = msgspec.structs.asdict(stored) | {"body": stored.body.decode("utf-8", "replace")}
+    display: Display = fields.pop("display")
+    pieces = [piece for paragraph in display.paragraphs for piece in paragraph.pieces]
     return ReceivedChat(
         id=chat_id,
-        received_at=stored.received_at,
-        provider=stored.provider,
-        address=stored.address,
-        text="\n".join(paragraph.text for paragraph in paragraphs),
-        mentions=stored.display.mentions,
-        links=[
-            ChatLink(one.text, one.url) for paragraph in paragraphs for one in paragraph.pieces if one.url
-        ],
-        buttons=stored.display.buttons,
-        message=stored.message,
-        body=stored.body.decode("utf-8", "replace"),
-        headers=stored.headers,
-        discarded=stored.discarded,
+        text="\n".join(paragraph.text for paragraph in display.paragraphs),
+        mentions=display.mentions,
+        links=[ChatLink(piece.text, piece.url) for piece in pieces if piece.url],
+        buttons=display.buttons,
+        **fields,
     )

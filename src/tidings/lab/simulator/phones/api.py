@@ -60,12 +60,7 @@ async def list_sms(
 
     only = fits if number or provider else None
     page = await messages.page_with(wait_for, LONGEST_WAIT, limit=limit, before=cursor, only=only)
-    return SmsPage(
-        messages=[read_sms(key, stored) for key, stored in page.entries],
-        total=page.total,
-        dropped=page.dropped,
-        next_cursor=page.next_cursor,
-    )
+    return SmsPage(messages=[read_sms(key, stored) for key, stored in page.entries], **page.counts)
 
 
 @routes.get("/arrivals", summary="Arrival times of text messages, by notification")

@@ -63,7 +63,7 @@ class ArrivedSms(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     address for its reports, if the request contained one.
     """
 
-    received_at: datetime
+    received_at: datetime = msgspec.field(default_factory=now)
     provider: SmsProvider
     sender: str
     to: str
@@ -109,19 +109,9 @@ class ReceivedSms(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_sms(sms_id: int, stored: ArrivedSms) -> ReceivedSms:
-    arrived = parts_of(stored.text)
-    return ReceivedSms(
-        id=sms_id,
-        received_at=stored.received_at,
-        provider=stored.provider,
-        sender=stored.sender,
-        to=stored.to,
-        text=stored.text,
-        encoding=arrived.encoding,
-        parts=len(arrived.parts),
-        reference=stored.reference,
-        custom=stored.custom,
-    )
+    arrived, fields = parts_of(stored.text), msgspec.structs.asdict(stored)
+    del fields["report_url"]
+    return ReceivedSms(id=sms_id, encoding=arrived.encoding, parts=len(arrived.parts), **fields)
 
 
 def arrivals_of(entries: Iterable[tuple[int, ArrivedSms]]) -> dict[UUID, list[datetime]]:
@@ -156,10 +146,6 @@ class SmsReply(msgspec.Struct, frozen=True, kw_only=True):
     text: str
     reference: str
     answers: ArrivedSms
-
-    @property
-    def provider(self) -> SmsProvider:
-        return self.answers.provider
 
 
 class ReplyJournal(Journal[SmsReply]):

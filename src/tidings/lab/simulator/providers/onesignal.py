@@ -33,7 +33,6 @@ APP_ID = "51301a70-0000-4000-8000-000000000001"
 UNKNOWN_PREFIX = "dead"
 """Subscription ids that begin with this are unknown. All others are subscribed, except for the next one."""
 UNSUBSCRIBED_PREFIX = "0ff0"
-MAX_REMEMBERED = 100_000
 
 
 class OneSignalFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", tag="onesignal"):
@@ -56,9 +55,6 @@ class SentBefore(FIFOCache[str, Reply]):
 
     Beyond 100,000, the oldest are deleted. OneSignal keeps them for 30 days.
     """
-
-    def __init__(self) -> None:
-        super().__init__(MAX_REMEMBERED)
 
 
 @post("/notifications", status_code=200, summary="OneSignal: send a push")

@@ -10,9 +10,7 @@ from tidings.lab.simulator.providers.chat.slack import SlackFault, slack_routes
 from tidings.lab.simulator.providers.chat.teams import TeamsFault, teams_routes
 from tidings.lab.simulator.providers.chat.telegram import TelegramFault, telegram_routes
 from tidings.lab.simulator.providers.chat.webhook import PlainWebhookFault, plain_webhook_routes
-from tidings.lab.simulator.providers.expo.api import expo_routes
-from tidings.lab.simulator.providers.expo.errors import ExpoFault, ExpoReceiptsFault
-from tidings.lab.simulator.providers.expo.receipts import ExpoTickets
+from tidings.lab.simulator.providers.expo import ExpoFault, ExpoReceiptsFault, ExpoTickets, expo_routes
 from tidings.lab.simulator.providers.fcm import devices, oauth
 from tidings.lab.simulator.providers.fcm.api import FcmFault, fcm_routes
 from tidings.lab.simulator.providers.fcm.service_account import ServiceAccount
@@ -22,13 +20,15 @@ from tidings.lab.simulator.providers.postmark.api import PostmarkFault, postmark
 from tidings.lab.simulator.providers.resend.api import IdempotencyKeys, ResendFault, resend_routes
 from tidings.lab.simulator.providers.sendgrid.api import SendGridFault, sendgrid_routes
 from tidings.lab.simulator.providers.ses.api import SesFault, ses_routes
-from tidings.lab.simulator.providers.sms_gateway.api import SmsGatewayFault, sms_gateway_routes
+from tidings.lab.simulator.providers.sms_gateway import SmsGatewayFault, sms_gateway_routes
 from tidings.lab.simulator.providers.smtp import login
 from tidings.lab.simulator.providers.smtp.faults import SmtpFault
 from tidings.lab.simulator.providers.twilio.api import TwilioFault, twilio_routes
 from tidings.lab.simulator.providers.twilio.messages import TwilioMessages
 from tidings.lab.simulator.providers.webpush import subscriptions
 from tidings.lab.simulator.providers.webpush.api import WebPushFault, webpush_routes
+
+MAX_REMEMBERED = 100_000
 
 Fault = (
     SmtpFault
@@ -90,7 +90,7 @@ def provider_memories(account: ServiceAccount) -> list[object]:
         devices.Devices(),
         ExpoTickets(),
         IdempotencyKeys(),
-        SentBefore(),
+        SentBefore(MAX_REMEMBERED),
         subscriptions.Browsers(),
-        TwilioMessages(),
+        TwilioMessages(max_entries=MAX_REMEMBERED),
     ]

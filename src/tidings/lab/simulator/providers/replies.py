@@ -22,8 +22,8 @@ from tidings.lab.simulator.phones.messages import (
 )
 from tidings.lab.simulator.providers.aws.sns import Sns
 from tidings.lab.simulator.providers.aws_sms.webhook import aws_sms_reply
-from tidings.lab.simulator.providers.sms import SmsEvent, SmsResponder
-from tidings.lab.simulator.providers.sms_gateway.webhook import gateway_reply
+from tidings.lab.simulator.providers.sms import SmsResponder
+from tidings.lab.simulator.providers.sms_gateway import gateway_reply
 from tidings.lab.simulator.providers.twilio.webhook import twilio_reply
 
 
@@ -71,17 +71,14 @@ async def reply(
         raise Conflict(message, code="no_number_to_answer")
     sent = SmsReply(sent_at=now(), phone=answered.to, text=data.text, reference=uuid4().hex, answers=answered)
     replies.add(sent)
-    receiver = sms_responder.receive(_event(sent, opt_outs, sns))
+    match answered.provider:
+        case "sms-gateway":
+            event = gateway_reply(sent)
+        case "twilio":
+            event = twilio_reply(sent, opt_outs)
+        case "aws-sms":
+            event = aws_sms_reply(sent, opt_outs, sns)
+    receiver = sms_responder.receive(event)
     return SentReply(
         provider=answered.provider, to=answered.sender, reference=sent.reference, receiver=receiver
     )
-
-
-def _event(reply: SmsReply, opt_outs: OptOuts, sns: Sns) -> SmsEvent:
-    match reply.provider:
-        case "sms-gateway":
-            return gateway_reply(reply)
-        case "twilio":
-            return twilio_reply(reply, opt_outs)
-        case "aws-sms":
-            return aws_sms_reply(reply, opt_outs, sns)

@@ -72,7 +72,7 @@ routes = Routes("/api/webhooks", tags=["webhooks"], security=[{}])
 @routes.get(summary="Receivers of events")
 async def show_receivers(sender: NamedDependency[WebhookSender]) -> ReceiverList:
     """The current receivers."""
-    receivers = [Receiver(target, sender.is_ready(target)) for target in sender.targets]
+    receivers = [Receiver(target, sender.is_ready(target)) for target in sender.targets.values()]
     return ReceiverList(receivers=receivers, waiting=sender.waiting, dropped=sender.dropped)
 
 
@@ -88,7 +88,7 @@ async def replace_receivers(
             message = f"{fault.field}: {fault.message}; a provider has one receiver at most"
             raise Unprocessable(message, code="second_receiver", errors=[fault])
     await sender.replace(data)
-    receivers = [Receiver(target, sender.is_ready(target)) for target in sender.targets]
+    receivers = [Receiver(target, sender.is_ready(target)) for target in sender.targets.values()]
     return ReceiverList(receivers=receivers, waiting=sender.waiting, dropped=sender.dropped)
 
 
@@ -121,12 +121,7 @@ async def list_deliveries(
     """One page of the deliveries. Each attempt counts as one."""
     only = (lambda sent: sent.provider == provider) if provider else None
     page = sender.deliveries.page(limit=limit, before=cursor, only=only)
-    return DeliveryPage(
-        deliveries=[_report(key, sent) for key, sent in page.entries],
-        total=page.total,
-        dropped=page.dropped,
-        next_cursor=page.next_cursor,
-    )
+    return DeliveryPage(deliveries=[_report(key, sent) for key, sent in page.entries], **page.counts)
 
 
 @routes.get("/deliveries/{delivery_id:int}", summary="One delivery with its headers and body")

@@ -30,7 +30,7 @@ from tidings.lab.simulator.providers.resend.webhook import ResendTarget, resend_
 from tidings.lab.simulator.providers.sendgrid.webhook import SendGridKey, SendGridTarget, sendgrid_posting
 from tidings.lab.simulator.providers.ses.webhook import SES_SUBJECT, SesTarget, ses_event
 from tidings.lab.simulator.providers.sms import SmsEvent
-from tidings.lab.simulator.providers.sms_gateway.webhook import SmsGatewayTarget
+from tidings.lab.simulator.providers.sms_gateway import SmsGatewayTarget
 from tidings.lab.simulator.providers.twilio.webhook import TwilioTarget
 
 MAX_WAITING = 20_000
@@ -102,7 +102,8 @@ class WebhookSender:
     def __init__(self, sendgrid_key: SendGridKey, sns: Sns) -> None:
         self._sendgrid_key = sendgrid_key
         self._sns = sns
-        self._targets: dict[EventSource, Target] = {}
+        self.targets: dict[EventSource, Target] = {}
+        """The receiver of each provider's events."""
         self._waiting: asyncio.Queue[Callable[[], Awaitable[object]]] = asyncio.Queue(MAX_WAITING)
         self._session: aiohttp.ClientSession | None = None
         self.events: Journal[Event] = Journal(max_entries=MAX_EVENTS)
@@ -112,17 +113,9 @@ class WebhookSender:
         self.dropped = 0
 
     @property
-    def targets(self) -> list[Target]:
-        return list(self._targets.values())
-
-    @property
     def waiting(self) -> int:
         """The number of messages whose events have not been sent yet."""
         return self._waiting.qsize()
-
-    def target(self, provider: EventSource) -> Target | None:
-        """The receiver of a provider's events."""
-        return self._targets.get(provider)
 
     def is_ready(self, target: Target) -> bool:
         """Whether events can be sent to this receiver. SNS waits for a confirmation first."""
@@ -130,7 +123,7 @@ class WebhookSender:
 
     async def replace(self, targets: Sequence[Target]) -> None:
         """Replace all receivers. For SNS, this sends the request for a confirmation."""
-        self._targets = {provider_of(target): target for target in targets}
+        self.targets = {provider_of(target): target for target in targets}
         for target in targets:
             if isinstance(target, SnsTarget):
                 posting = self._sns.subscribe(target.topic_arn)
@@ -139,7 +132,7 @@ class WebhookSender:
     def announce(self, stored: ArrivedEmail) -> None:
         """Report the events of an email, if its provider has a receiver."""
         provider = stored.provider
-        if provider == "smtp" or provider not in self._targets:
+        if provider == "smtp" or provider not in self.targets:
             return
         events = events_of(provider, stored)
         for event in events:
@@ -176,7 +169,7 @@ class WebhookSender:
         """
 
         async def post(attempt: int) -> EventDelivery | None:
-            target = self._targets.get(provider)
+            target = self.targets.get(provider)
             posting = self._posting(target, events) if target else None
             if target is None or posting is None:
                 return None
@@ -185,7 +178,7 @@ class WebhookSender:
             )
             return await self.post(provider, target.url, posting, sent, attempt=attempt)
 
-        return await self.repeat(post) and provider in self._targets
+        return await self.repeat(post) and provider in self.targets
 
     async def repeat(self, post: Callable[[int], Awaitable[EventDelivery | None]]) -> bool:
         """Call `post` with the number of the attempt, until its request is accepted or was the last one.
@@ -259,32 +252,25 @@ class WebhookSender:
             case _:
                 return None
 
-
-class SmsReports:
-    """Sends events of text messages through the queue of emails, in the order in which each got them."""
-
-    def __init__(self, sender: WebhookSender) -> None:
-        self._sender = sender
-
     def receiver(self, event: SmsEvent) -> str | None:
         """The address to which an event goes, if there is one, without the token in its query."""
-        prepared = event.prepare(self._sender.target(event.provider))
+        prepared = event.prepare(self.targets.get(event.provider))
         return prepared[0].partition("?")[0] if prepared else None
 
     async def report(self, events: Sequence[SmsEvent]) -> None:
-        """Send these events in order, each until it is accepted or its attempts are used up."""
+        """Send events of text messages in order, each until it is accepted or its attempts are used up."""
         for event in events:
-            await self._sender.repeat(partial(self._post, event, str(uuid4())))
+            await self.repeat(partial(self._post_sms, event, str(uuid4())))
 
     def report_later(self, events: Sequence[SmsEvent]) -> None:
-        """Do the same in the background."""
+        """Do the same in the background, through the queue of emails."""
         if events:
-            self._sender.enqueue(partial(self.report, events), events=len(events))
+            self.enqueue(partial(self.report, events), events=len(events))
 
-    async def _post(self, event: SmsEvent, event_id: str, attempt: int) -> EventDelivery | None:
-        prepared = event.prepare(self._sender.target(event.provider))
+    async def _post_sms(self, event: SmsEvent, event_id: str, attempt: int) -> EventDelivery | None:
+        prepared = event.prepare(self.targets.get(event.provider))
         if prepared is None:
             return None
         url, posting = prepared
         sent = (SentEvent(event_id, event.kind, event.phone, event.reference),)
-        return await self._sender.post(event.provider, url, posting, sent, attempt=attempt)
+        return await self.post(event.provider, url, posting, sent, attempt=attempt)

@@ -56,7 +56,7 @@ class Storms:
         """
         if self._task is not None and not self._task.done():
             raise Conflict("A storm is under way; see GET /api/webhooks/storm", code="storm_under_way")
-        target = self._sender.target(order.provider)
+        target = self._sender.targets.get(order.provider)
         if target is None or not self._sender.is_ready(target):
             message = f"{order.provider} has no receiver, or one that has not confirmed: PUT /api/webhooks"
             raise Conflict(message, code="no_receiver")

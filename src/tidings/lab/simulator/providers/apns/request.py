@@ -6,11 +6,10 @@ https://developer.apple.com/documentation/usernotifications/handling-notificatio
 import os
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import jwt
 import msgspec
@@ -19,6 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from tidings.kit.ids import now, uuid_of
 from tidings.kit.settings import SettingsError
+from tidings.lab.simulator.pushes import ArrivedPush
 
 MAX_PAYLOAD_BYTES = 4096
 MAX_COLLAPSE_BYTES = 64
@@ -73,16 +73,6 @@ class ApnsRejection(Exception):
         return msgspec.json.encode({"reason": self.reason, "timestamp": int(now().timestamp() * 1000)})
 
 
-@dataclass(frozen=True, slots=True)
-class ApnsPush:
-    """A valid request."""
-
-    token: str
-    apns_id: str | None
-    headers: Mapping[str, str]
-    payload: dict[str, Any]
-
-
 def device_of(path: str) -> str:
     """The device token in a request's path.
 
@@ -97,8 +87,8 @@ def device_of(path: str) -> str:
     return found[1]
 
 
-def check(headers: Mapping[str, str], body: bytes, key: ec.EllipticCurvePublicKey) -> ApnsPush:
-    """Check a request.
+def check(headers: Mapping[str, str], body: bytes, key: ec.EllipticCurvePublicKey) -> ArrivedPush:
+    """The push in a valid request.
 
     Raises:
         ApnsRejection: the request is invalid, with Apple's reason.
@@ -115,7 +105,8 @@ def check(headers: Mapping[str, str], body: bytes, key: ec.EllipticCurvePublicKe
         if token.startswith(prefix):
             raise ApnsRejection(status, reason)
     sent = {name: value for name, value in headers.items() if name.startswith("apns-")}
-    return ApnsPush(token, headers.get("apns-id"), sent, payload)
+    name, message = headers.get("apns-id") or str(uuid4()).upper(), {"headers": sent, "payload": payload}
+    return ArrivedPush(provider="apns", project=sent["apns-topic"], token=token, name=name, message=message)
 
 
 def _check_provider(authorization: str, key: ec.EllipticCurvePublicKey) -> None:
@@ -181,15 +172,11 @@ def open_signing_key(path: Path) -> ec.EllipticCurvePublicKey:
             file.write(pem)
     try:
         key = serialization.load_pem_private_key(path.read_bytes(), password=None)
-    except ValueError as error:
-        raise _foreign(path) from error
+    except ValueError:
+        key = None
     if not isinstance(key, ec.EllipticCurvePrivateKey):
-        raise _foreign(path)
+        raise SettingsError(
+            f"{path} is not a signing key from the simulator. Name another file in "
+            "TIDINGS_SIMULATOR_APNS_KEY_FILE, or move this one away and a new one is made."
+        )
     return key.public_key()
-
-
-def _foreign(path: Path) -> SettingsError:
-    return SettingsError(
-        f"{path} is not a signing key from the simulator. Name another file in "
-        "TIDINGS_SIMULATOR_APNS_KEY_FILE, or move this one away and a new one is made."
-    )

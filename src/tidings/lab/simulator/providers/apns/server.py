@@ -102,20 +102,12 @@ async def _answer(
         push = check(headers, body, key)
     except ApnsRejection as refused:
         return _refusal(refused, headers.get("apns-id"))
-    apns_id = push.apns_id or str(uuid4()).upper()
-    stored = ArrivedPush(
-        provider="apns",
-        project=push.headers["apns-topic"],
-        token=push.token,
-        name=apns_id,
-        message={"headers": dict(push.headers), "payload": push.payload},
-    )
-    pushes.add(stored)
+    pushes.add(push)
     if fault is not None and fault.drop_response:
         return ConnectionEnd.ABORT
     if fault is not None and fault.goaway == "processed":
         return ConnectionEnd.GOAWAY_PROCESSED
-    return ApnsAnswer(200, {"apns-id": apns_id}, farewell=fault is not None and fault.goaway == "graceful")
+    return ApnsAnswer(200, {"apns-id": push.name}, farewell=fault is not None and fault.goaway == "graceful")
 
 
 def _refusal(refused: ApnsRejection, apns_id: str | None) -> ApnsAnswer:

@@ -1,15 +1,20 @@
 """AWS End User Messaging: one address for all operations, which a header selects.
 
+The requests and exceptions have the limits of the service model.
 https://docs.aws.amazon.com/pinpoint/latest/apireference_smsvoicev2/Welcome.html
+https://docs.aws.amazon.com/pinpoint/latest/apireference_smsvoicev2/API_SendTextMessage.html
+https://docs.aws.amazon.com/pinpoint/latest/apireference_smsvoicev2/API_SendTextMessage.html#API_SendTextMessage_Errors
 """
 
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Any, Final
+from typing import Annotated, Any, Final, Literal, TypeVar
 from uuid import uuid4
 
+import msgspec
 from litestar import Request, Response, post
 from litestar.di import NamedDependency
+from msgspec import Meta
 
 from tidings.kit.ids import now
 from tidings.lab.simulator.faults import SmsFault
@@ -17,14 +22,97 @@ from tidings.lab.simulator.phones.messages import OWN_NUMBER, ArrivedSms, OptOut
 from tidings.lab.simulator.phones.parts import parts_of
 from tidings.lab.simulator.providers.aws.sigv4 import NotSigned, signed_body
 from tidings.lab.simulator.providers.aws.sns import Sns
-from tidings.lab.simulator.providers.aws_sms import request
-from tidings.lab.simulator.providers.aws_sms.request import AwsSmsError, SendTextMessage, aws_sms_error, read
 from tidings.lab.simulator.providers.aws_sms.webhook import OPT_OUT_LIST, PRICE_OF_PART, aws_sms_events
 from tidings.lab.simulator.providers.http import ApiError, json_reply, provider_api, wait_header
+from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 from tidings.lab.simulator.providers.sms import SmsResponder
 
+T = TypeVar("T")
+
+PhoneNumber = Annotated[str, Meta(max_length=20, pattern=r"^\+?[1-9][0-9]{1,18}$")]
+Identity = Annotated[str, Meta(max_length=256, pattern=r"^[A-Za-z0-9_:/+-]+$")]
+ContextKey = Annotated[str, Meta(max_length=100, pattern=r"^\S+$")]
+ContextValue = Annotated[str, Meta(max_length=800, pattern=r"^(?!\s)[\s\S]+(?<!\s)$")]
+
+
+_MESSAGES: Final = {
+    "AccessDeniedException": "The request was denied because you don't have sufficient permissions.",
+    "ConflictException": "Your request has conflicting operations.",
+    "InternalServerException": "The API encountered an unexpected error and couldn't complete the request.",
+    "ResourceNotFoundException": "A requested resource couldn't be found.",
+    "ServiceQuotaExceededException": "The request would cause a service quota to be exceeded.",
+    "ThrottlingException": "An error that occurred because too many requests were sent.",
+    "ValidationException": "A validation exception for a field.",
+}
+AwsSmsError: Any = Literal[tuple(_MESSAGES)]
+
+
+class SendTextMessage(msgspec.Struct, frozen=True, rename="pascal"):
+    """A text message. Without a configuration set, it has no events."""
+
+    destination_phone_number: PhoneNumber
+    origination_identity: Identity | None = None
+    message_body: Annotated[str, Meta(max_length=1600, pattern=r"^(?!\s*$)[\s\S]+$")] | None = None
+    message_type: Literal["TRANSACTIONAL", "PROMOTIONAL"] | None = None
+    configuration_set_name: Identity | None = None
+    max_price: (
+        Annotated[str, Meta(min_length=2, max_length=8, pattern=r"^[0-9]{0,2}\.[0-9]{1,5}$")] | None
+    ) = None
+    time_to_live: Annotated[int, Meta(ge=5, le=259_200)] | None = None
+    context: Annotated[dict[ContextKey, ContextValue], Meta(max_length=5)] = {}
+    dry_run: bool = False
+
+
+class OptedOutNumber(msgspec.Struct, frozen=True, rename="pascal"):
+    """A number on an opt-out list."""
+
+    opt_out_list_name: Identity
+    opted_out_number: PhoneNumber
+
+
+class OptedOutNumbers(msgspec.Struct, frozen=True, rename="pascal"):
+    """A search in an opt-out list. Without numbers, it returns all of them."""
+
+    opt_out_list_name: Identity
+    opted_out_numbers: list[PhoneNumber] = []
+
+
+class NoParameters(msgspec.Struct, frozen=True):
+    """A request whose parameters the simulator ignores."""
+
+
+def read(body: bytes, kind: type[T]) -> T:
+    """The parameters of a request.
+
+    Raises:
+        ApiError: a parameter is missing or not valid.
+    """
+    try:
+        return read_json(body, kind)
+    except UnreadableBody as error:
+        raise aws_sms_error("SerializationException", "Could not parse the request body") from error
+    except MisshapenBody as error:
+        field = {"Name": error.path, "Message": error.words}
+        reason = "FIELD_VALIDATION_FAILED"
+        raise aws_sms_error("ValidationException", error.words, Reason=reason, Fields=[field]) from error
+
+
+def aws_sms_error(
+    name: str,
+    message: str | None = None,
+    *,
+    status: int | None = None,
+    headers: Mapping[str, str] | None = None,
+    **more: object,
+) -> ApiError:
+    """An exception by its name. `more` are its other fields, such as `Reason`."""
+    body = {"__type": name, "Message": message or _MESSAGES.get(name, ""), **more}
+    usual = 500 if name == "InternalServerException" else 400
+    return ApiError(json_reply(status or usual, body, {"x-amzn-RequestId": str(uuid4()), **(headers or {})}))
+
+
 _TARGET: Final = "PinpointSMSVoiceV2."
-_BY_STATUS: Final[dict[int, AwsSmsError]] = {
+_BY_STATUS: Final = {
     403: "AccessDeniedException",
     404: "ResourceNotFoundException",
     429: "ThrottlingException",
@@ -88,7 +176,6 @@ async def operate(
     asked = read(body, SendTextMessage)
     _check(asked, opt_outs)
     sms = ArrivedSms(
-        received_at=now(),
         provider="aws-sms",
         sender=asked.origination_identity or OWN_NUMBER,
         to=asked.destination_phone_number,
@@ -126,7 +213,7 @@ def _check(asked: SendTextMessage, opt_outs: OptOuts) -> None:
 
 
 def _fault_error(fault: AwsSmsFault, status: int) -> ApiError:
-    usual: AwsSmsError = "ValidationException" if status < 500 else "InternalServerException"  # noqa: PLR2004 - server errors
+    usual = "ValidationException" if status < 500 else "InternalServerException"  # noqa: PLR2004 - server errors
     name = fault.error or _BY_STATUS.get(status, usual)
     more = {"Reason": fault.reason} if fault.reason else {}
     return aws_sms_error(name, status=status, headers=wait_header(fault.retry_after), **more)
@@ -146,17 +233,17 @@ def answer(operation: str, body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
         ApiError: the simulator does not know the operation, or a parameter is not valid.
     """
     if operation in _DESCRIPTIONS:
-        request.read(body, request.NoParameters)
+        read(body, NoParameters)
         return _DESCRIPTIONS[operation]
     blocked = opt_outs.blocked("aws-sms", OPT_OUT_LIST)
     match operation:
         case "DescribeOptedOutNumbers":
-            search = request.read(body, request.OptedOutNumbers)
+            search = read(body, OptedOutNumbers)
             _check_list(search.opt_out_list_name)
             phones = search.opted_out_numbers or blocked
             return {**_LIST, "OptedOutNumbers": [_entry(blocked, phone) for phone in phones]}
         case "PutOptedOutNumber" | "DeleteOptedOutNumber":
-            asked = request.read(body, request.OptedOutNumber)
+            asked = read(body, OptedOutNumber)
             _check_list(asked.opt_out_list_name)
             if operation == "PutOptedOutNumber":
                 blocked.setdefault(asked.opted_out_number, now())
@@ -164,7 +251,7 @@ def answer(operation: str, body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
             if operation == "DeleteOptedOutNumber":
                 del blocked[asked.opted_out_number]
             return {**_LIST, **entry}
-    raise request.aws_sms_error("UnknownOperationException", f"The simulator does not imitate {operation}")
+    raise aws_sms_error("UnknownOperationException", f"The simulator does not imitate {operation}")
 
 
 def _check_list(name: str) -> None:
@@ -173,7 +260,7 @@ def _check_list(name: str) -> None:
 
 
 def _not_found(kind: str, name: str) -> Exception:
-    return request.aws_sms_error("ResourceNotFoundException", ResourceType=kind, ResourceId=name)
+    return aws_sms_error("ResourceNotFoundException", ResourceType=kind, ResourceId=name)
 
 
 def _entry(blocked: Mapping[str, datetime], phone: str) -> dict[str, Any]:

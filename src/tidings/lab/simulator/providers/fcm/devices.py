@@ -25,19 +25,8 @@ class Devices:
     """
 
     def __init__(self) -> None:
-        self._gone: set[str] = set()
-
-    def issue(self) -> str:
-        """Create a token in FCM's format: an instance id, a colon, and a long secret."""
-        return f"{secrets.token_urlsafe(16)}:APA91b{secrets.token_urlsafe(100)}"
-
-    def register(self, token: str) -> None:
-        """Register `token` again."""
-        self._gone.discard(token)
-
-    def unregister(self, token: str) -> None:
-        """Unregister a token, as if the app was removed: FCM then responds to sends with UNREGISTERED."""
-        self._gone.add(token)
+        self.unregistered: set[str] = set()
+        """The tokens of apps that were removed."""
 
     def check(self, token: str) -> None:
         """Reject a token in the same way as FCM.
@@ -45,7 +34,7 @@ class Devices:
         Raises:
             ApiError: 404 UNREGISTERED, or 400 INVALID_ARGUMENT if the text cannot be a token.
         """
-        if token in self._gone or token.startswith(UNREGISTERED_PREFIX):
+        if token in self.unregistered or token.startswith(UNREGISTERED_PREFIX):
             raise fcm_error(404)
         if not _TOKEN.fullmatch(token):
             raise fcm_error(400, "The registration token is not a valid FCM registration token")
@@ -66,12 +55,13 @@ async def register_token(
     devices: NamedDependency[Devices], data: JSONBody[DeviceToken | None] = None
 ) -> DeviceToken:
     """Register a token. Tokens with the right format need no registration; see `Devices`."""
-    token = data.token if data and data.token else devices.issue()
-    devices.register(token)
+    # FCM's format: an instance id, a colon, and a long secret.
+    token = (data and data.token) or f"{secrets.token_urlsafe(16)}:APA91b{secrets.token_urlsafe(100)}"
+    devices.unregistered.discard(token)
     return DeviceToken(token)
 
 
 @routes.delete("/{token:str}", summary="Unregister a token")
 async def unregister_token(devices: NamedDependency[Devices], token: FromPath[str]) -> None:
     """Unregister a token. FCM then responds to sends with UNREGISTERED."""
-    devices.unregister(token)
+    devices.unregistered.add(token)

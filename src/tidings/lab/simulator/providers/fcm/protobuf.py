@@ -22,14 +22,17 @@ def snake_case(name: str) -> str:
     return _CAPITAL.sub(r"_\1", name).lower()
 
 
-def string(path: str, value: object) -> Iterator[FieldViolation]:
-    if not isinstance(value, str):
-        yield _invalid(path, "TYPE_STRING", value)
+def _of_type(python_type: type, kind: str) -> Check:
+    def check(path: str, value: object) -> Iterator[FieldViolation]:
+        if not isinstance(value, python_type):
+            yield _invalid(path, kind, value)
+
+    return check
 
 
-def boolean(path: str, value: object) -> Iterator[FieldViolation]:
-    if not isinstance(value, bool):
-        yield _invalid(path, "TYPE_BOOL", value)
+string = _of_type(str, "TYPE_STRING")
+boolean = _of_type(bool, "TYPE_BOOL")
+struct = _of_type(dict, "type.googleapis.com/google.protobuf.Struct")
 
 
 def integer(path: str, value: object) -> Iterator[FieldViolation]:
@@ -55,11 +58,6 @@ def timestamp(path: str, value: object) -> Iterator[FieldViolation]:
     if not isinstance(value, str) or not _TIMESTAMP.fullmatch(value):
         text = "Illegal timestamp format; timestamps must end with 'Z' or have a valid timezone offset."
         yield _illegal(path, "type.googleapis.com/google.protobuf.Timestamp", text)
-
-
-def struct(path: str, value: object) -> Iterator[FieldViolation]:
-    if not isinstance(value, dict):
-        yield _invalid(path, "type.googleapis.com/google.protobuf.Struct", value)
 
 
 def strings(path: str, value: object) -> Iterator[FieldViolation]:

@@ -110,10 +110,7 @@ def _email(asked: SendGridRequest, personalization: Personalization, message_id:
         text=by_type.get("text/plain"),
         html=by_type.get("text/html"),
         headers=list((asked.headers | personalization.headers).items()),
-        files=[
-            MailFile(file.filename, file.type, requests.read_base64(file.content), _content_id(file))
-            for file in asked.attachments
-        ],
+        files=[_file(file) for file in asked.attachments],
     )
     return ArrivedEmail(
         provider="sendgrid",
@@ -130,8 +127,9 @@ def _mailbox(person: Person) -> requests.Mailbox:
     return requests.Mailbox(person.email, person.name)
 
 
-def _content_id(file: SendGridAttachment) -> str | None:
-    return file.content_id if file.disposition == "inline" else None
+def _file(file: SendGridAttachment) -> MailFile:
+    content_id = file.content_id if file.disposition == "inline" else None
+    return MailFile(file.filename, file.type, requests.read_base64(file.content), content_id)
 
 
 def _refused(status: int, *violations: SendGridViolation) -> ApiError:

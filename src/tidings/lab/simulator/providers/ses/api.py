@@ -13,6 +13,7 @@ from email.utils import getaddresses
 from typing import Any, Literal
 from uuid import uuid4
 
+import msgspec
 from litestar import Request, Response, get, post
 from litestar.di import NamedDependency
 
@@ -29,7 +30,6 @@ from tidings.lab.simulator.providers.http import (
     wait_header,
 )
 from tidings.lab.simulator.providers.mime import Mail, MailFile, compose
-from tidings.lab.simulator.providers.ses.request import Raw, SesContent, SesRequest, Simple
 
 MAX_BYTES = 40 * 1024 * 1024
 MAX_BODY_BYTES = MAX_BYTES // 3 * 4 + 1024 * 1024
@@ -44,7 +44,6 @@ _ERRORS = {
     "AccountSuspendedException": "Sending is disabled for this account.",
     "BadRequestException": "The input you provided is invalid.",
     "IncompleteSignature": "The request signature does not conform to AWS standards.",
-    "InternalServiceErrorException": "The request processing has failed because of an unknown error.",
     "LimitExceededException": "Daily message quota exceeded.",
     "MailFromDomainNotVerifiedException": "The MAIL FROM domain is not verified.",
     "MessageRejected": "Email address is not verified.",
@@ -52,8 +51,9 @@ _ERRORS = {
     "NotFoundException": "The resource you attempted to access doesn't exist.",
     "RequestExpired": "The request is more than 15 minutes old.",
     "SendingPausedException": "Email sending is disabled for your account.",
-    "ServiceUnavailableException": "The request has failed due to a temporary failure of the server.",
     "TooManyRequestsException": "Maximum sending rate exceeded.",
+    "InternalServiceErrorException": "The request processing has failed because of an unknown error.",
+    "ServiceUnavailableException": "The request has failed due to a temporary failure of the server.",
 }
 _BY_STATUS = {
     401: "UnrecognizedClientException",
@@ -67,28 +67,89 @@ _BY_STATUS = {
 
 # https://docs.aws.amazon.com/ses/latest/APIReference-V2/API_SendEmail.html#API_SendEmail_Errors
 # and, for those of every service, https://docs.aws.amazon.com/ses/latest/APIReference-V2/CommonErrors.html
-SesError = Literal[
-    "AccessDeniedException",
-    "AccountSuspendedException",
-    "BadRequestException",
-    "IncompleteSignature",
-    "LimitExceededException",
-    "MailFromDomainNotVerifiedException",
-    "MessageRejected",
-    "NotAuthorized",
-    "NotFoundException",
-    "RequestExpired",
-    "SendingPausedException",
-    "TooManyRequestsException",
-    "InternalServiceErrorException",
-    "ServiceUnavailableException",
-]
+SesError: Any = Literal[tuple(_ERRORS)]
 
 
 class SesFault(CodedFault, frozen=True, kw_only=True, tag_field="provider", tag="ses"):
     """A fault of SES. If a status has several errors, `error` is the name of the exception."""
 
     error: SesError | None = None
+
+
+class Text(msgspec.Struct, frozen=True):
+    """A text and its character set. The simulator always reads it as Unicode."""
+
+    data: str = msgspec.field(name="Data")
+    charset: str = msgspec.field(name="Charset", default="UTF-8")
+
+
+class Body(msgspec.Struct, frozen=True, rename="pascal"):
+    """The two bodies."""
+
+    text: Text | None = None
+    html: Text | None = None
+
+
+class SesHeader(msgspec.Struct, frozen=True, rename="pascal"):
+    """A header, or a tag."""
+
+    name: str
+    value: str
+
+
+class SesAttachment(msgspec.Struct, frozen=True, rename="pascal"):
+    """A file, in base64."""
+
+    file_name: str
+    raw_content: str
+    content_type: str = "application/octet-stream"
+    content_id: str | None = None
+    content_disposition: str = "ATTACHMENT"
+
+
+class Simple(msgspec.Struct, frozen=True, rename="pascal"):
+    """An email in parts."""
+
+    subject: Text
+    body: Body
+    headers: list[SesHeader] = []
+    attachments: list[SesAttachment] = []
+
+
+class Raw(msgspec.Struct, frozen=True, rename="pascal"):
+    """A whole message, in base64."""
+
+    data: str
+
+
+class SesContent(msgspec.Struct, frozen=True, rename="pascal"):
+    """The content of an email, in one of three forms."""
+
+    simple: Simple | None = None
+    raw: Raw | None = None
+
+
+class SesDestination(msgspec.Struct, frozen=True, rename="pascal"):
+    """The recipients."""
+
+    to_addresses: list[str] = []
+    cc_addresses: list[str] = []
+    bcc_addresses: list[str] = []
+
+    @property
+    def recipients(self) -> list[str]:
+        return [*self.to_addresses, *self.cc_addresses, *self.bcc_addresses]
+
+
+class SesRequest(msgspec.Struct, frozen=True, rename="pascal"):
+    """The body of SendEmail, with the fields that the simulator reads."""
+
+    from_email_address: str | None = None
+    destination: SesDestination = SesDestination()
+    reply_to_addresses: list[str] = []
+    content: SesContent | None = None
+    email_tags: list[SesHeader] = []
+    configuration_set_name: str | None = None
 
 
 @post("/outbound-emails", status_code=200, operation_id="sendWithSes", summary="SES: send an email")

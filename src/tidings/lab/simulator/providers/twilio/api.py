@@ -7,6 +7,7 @@ import re
 from base64 import b64decode
 from collections.abc import Iterator, Mapping
 from typing import Annotated, Any, Final
+from uuid import uuid4
 
 import msgspec
 from litestar import Request, Response, get, post
@@ -27,13 +28,12 @@ from tidings.lab.simulator.providers.http import (
     wait_header,
 )
 from tidings.lab.simulator.providers.sms import SmsEvent, SmsResponder
-from tidings.lab.simulator.providers.twilio.errors import CODES, magic_error, status_of, twilio_error
+from tidings.lab.simulator.providers.twilio.errors import STATUSES, magic_error, twilio_error
 from tidings.lab.simulator.providers.twilio.messages import (
     ACCOUNT_SID,
     VERSION,
     TwilioMessage,
     TwilioMessages,
-    new_sid,
     page_of,
 )
 from tidings.lab.simulator.providers.twilio.webhook import signed, status_fields, statuses_after
@@ -68,11 +68,11 @@ class TwilioFault(SmsFault, frozen=True, kw_only=True, tag_field="provider", tag
     @property
     def refusal(self) -> int | None:
         """The status with which the message is rejected."""
-        return status_of(self.code) if self.code and self.status is None else self.status
+        return STATUSES[self.code] if self.code and self.status is None else self.status
 
     def __post_init__(self) -> None:
-        if self.code is not None and self.code not in CODES:
-            raise ValueError(f"`code` must be one of {', '.join(map(str, CODES))}")
+        if self.code is not None and self.code not in STATUSES:
+            raise ValueError(f"`code` must be one of {', '.join(map(str, STATUSES))}")
         super().__post_init__()
 
 
@@ -97,7 +97,7 @@ async def create(
     if is_blocked and not service:
         raise twilio_error(21610)
     message = TwilioMessage(
-        sid=new_sid(),
+        sid=f"SM{uuid4().hex}",  # 34 characters, like Twilio's ids
         to=asked.to,
         sender=asked.sender or OWN_NUMBER,
         body=asked.body,

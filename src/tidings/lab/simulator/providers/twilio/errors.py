@@ -37,7 +37,8 @@ _ERRORS: Final[dict[int, tuple[int, str]]] = {
     21624: (400, "Invalid validity period value"),
     21635: (400, "'To' number cannot be a landline"),
 }
-CODES: Final = tuple(_ERRORS)
+STATUSES: Final = {code: status for code, (status, _) in _ERRORS.items()}
+"""The HTTP status of each error."""
 
 _MAGIC_RECIPIENTS: Final = {
     "+15005550001": 21211,
@@ -58,11 +59,6 @@ DELIVERY_ERRORS: Final[dict[SmsOutcome, tuple[int, str]]] = {
     "expired": (30036, "Validity Period Expired"),
 }
 """Errors after the message was accepted."""
-
-
-def status_of(code: int) -> int:
-    """The HTTP status of an error."""
-    return _ERRORS[code][0]
 
 
 def magic_error(to: str, sender: str) -> int | None:

@@ -9,7 +9,6 @@ from datetime import datetime
 from email.utils import format_datetime
 from typing import Any, Final
 from urllib.parse import urlencode
-from uuid import uuid4
 
 import msgspec
 
@@ -20,7 +19,6 @@ from tidings.lab.simulator.providers.twilio.errors import twilio_error
 VERSION: Final = "2010-04-01"
 ACCOUNT_SID: Final = "AC51301a70000000000000000000000001"
 """The only account."""
-MAX_REMEMBERED: Final = 100_000
 
 _MAX_PAGE: Final = 1000
 _STATE: Final = {"PageSize": "50", "Page": "0", "PageToken": ""}
@@ -73,14 +71,6 @@ class TwilioMessage(msgspec.Struct, kw_only=True):
 
 class TwilioMessages(Journal[TwilioMessage]):
     """The newest messages."""
-
-    def __init__(self) -> None:
-        super().__init__(max_entries=MAX_REMEMBERED)
-
-
-def new_sid() -> str:
-    """An id of 34 characters, as Twilio's are."""
-    return f"SM{uuid4().hex}"
 
 
 def page_of(messages: TwilioMessages, query: Mapping[str, str]) -> dict[str, Any]:

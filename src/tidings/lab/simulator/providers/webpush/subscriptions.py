@@ -75,11 +75,6 @@ class Browsers(FIFOCache[str, Browser | None]):
         self[name] = browser
         return name, browser
 
-    def end(self, name: str) -> None:
-        """End a subscription, as if the user turned notifications off: pushes to it get a 410 from now on."""
-        if name in self:
-            self[name] = None
-
 
 routes = Routes("/api/webpush/subscriptions", tags=["webpush"], security=[{}])
 """Replaces a browser, for tests and pages: subscribes and unsubscribes."""
@@ -101,4 +96,5 @@ async def subscribe(
 @routes.delete("/{name:str}", summary="Unsubscribe")
 async def unsubscribe(name: FromPath[str], subscriptions: NamedDependency[Browsers]) -> None:
     """End a subscription. Pushes to its endpoint get a 410 from now on."""
-    subscriptions.end(name)
+    if name in subscriptions:  # as if the user turned notifications off
+        subscriptions[name] = None

@@ -1,7 +1,13 @@
-"""The gateway's API: one address that takes a form or JSON, and reports most errors with status 200."""
+"""An SMS gateway without a standard, as many companies and countries have their own.
+
+Its API is one address that takes a form or JSON, and reports most errors with status 200. Its events have the
+format of the request that sent the message.
+"""
 
 import re
+from collections.abc import Mapping
 from typing import Annotated, Any
+from urllib.parse import urlencode
 from uuid import uuid4
 
 import msgspec
@@ -9,11 +15,10 @@ from litestar import Request, Response, post
 from litestar.di import NamedDependency
 from msgspec import Meta
 
-from tidings.kit.ids import now
 from tidings.lab.simulator.faults import SmsFault
-from tidings.lab.simulator.phones.messages import OWN_NUMBER, ArrivedSms, outcome_of
+from tidings.lab.simulator.phones.messages import OWN_NUMBER, ArrivedSms, SmsOutcome, SmsReply, outcome_of
 from tidings.lab.simulator.phones.parts import parts_of
-from tidings.lab.simulator.providers.events import EventPosting, EventTarget
+from tidings.lab.simulator.providers.events import EventPosting, EventTarget, json_posting
 from tidings.lab.simulator.providers.http import (
     API_KEY,
     ApiError,
@@ -25,9 +30,16 @@ from tidings.lab.simulator.providers.http import (
 )
 from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 from tidings.lab.simulator.providers.sms import SmsEvent, SmsResponder
-from tidings.lab.simulator.providers.sms_gateway.webhook import gateway_posting, report_fields
 
 LONGEST = 1600
+_AGENT = "Tidings simulator"
+_ERRORS: dict[SmsOutcome, str] = {
+    "unreachable": "The phone is switched off",
+    "unknown": "The number is not in use",
+    "landline": "The number is a landline",
+    "blocked": "The operator blocked the message",
+    "expired": "The message expired",
+}
 _NUMBER = re.compile(r"\+?[1-9][0-9]{6,14}")
 _URL = re.compile(r"https?://[^/\s]\S*")
 
@@ -70,7 +82,6 @@ async def send(
     as_form = request.content_type[0] != "application/json"
     asked = await _read(request, as_form=as_form)
     sms = ArrivedSms(
-        received_at=now(),
         provider="sms-gateway",
         sender=asked.sender or OWN_NUMBER,
         to=asked.to,
@@ -81,11 +92,12 @@ async def send(
     )
 
     outcome = outcome_of(asked.to)
+    result = {"status": "failed" if outcome in _ERRORS else "delivered", "error": _ERRORS.get(outcome, "")}
 
     def report(target: EventTarget | None) -> tuple[str, EventPosting] | None:
         url = sms.report_url or (target.url if target else None)
-        fields = {"id": asked.id, "message_id": sms.reference, "to": asked.to, **report_fields(outcome)}
-        return (url, gateway_posting(fields, as_form=as_form)) if url else None
+        fields = {"id": asked.id, "message_id": sms.reference, "to": asked.to, **result}
+        return (url, _posting(fields, as_form=as_form)) if url else None
 
     event = SmsEvent(
         provider="sms-gateway", kind=outcome, phone=sms.to, reference=sms.reference, prepare=report
@@ -144,3 +156,31 @@ def _refusal(status: int, text: str) -> ApiError:
 
 
 sms_gateway_routes = provider_api("/sms", [send], _refusal)
+
+
+class SmsGatewayTarget(EventTarget, frozen=True, kw_only=True, tag="sms-gateway"):
+    """The gateway's delivery reports, unless a request names another address, and replies from phones."""
+
+
+def _posting(fields: Mapping[str, str], *, as_form: bool) -> EventPosting:
+    if not as_form:
+        return json_posting(fields, agent=_AGENT)
+    headers = {"Content-Type": "application/x-www-form-urlencoded", "User-Agent": _AGENT}
+    return EventPosting(urlencode(fields).encode(), headers)
+
+
+def gateway_reply(reply: SmsReply) -> SmsEvent:
+    """A message from a phone. The gateway ignores keywords, so STOP blocks nothing.
+
+    Without a receiver, the message goes to the address for reports about the message that it answers.
+    """
+    phone, reference = reply.phone, reply.reference
+    fields = {"message_id": reference, "from": phone, "to": reply.answers.sender, "text": reply.text}
+
+    def prepare(target: EventTarget | None) -> tuple[str, EventPosting] | None:
+        url = target.url if target else reply.answers.report_url
+        return (url, _posting(fields, as_form=False)) if url else None
+
+    return SmsEvent(
+        provider="sms-gateway", kind="received", phone=phone, reference=reference, prepare=prepare
+    )

@@ -1,1 +1,0 @@
-"""Expo's push service."""

@@ -1,1 +1,0 @@
-"""An SMS gateway without a standard, as many companies and countries have their own."""
