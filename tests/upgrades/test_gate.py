@@ -108,6 +108,8 @@ async def test_new_features_wait_for_the_last_old_process(settings, users, proce
             ("GET", "users/ada/mutes", None),
         ):
             assert await outcome(gateway, *request) is True, request
+        for method, path in (("GET", "users/grace/preferences"), ("DELETE", "users/grace")):
+            assert await outcome(gateway, method, path, None) == (404, "unknown_user"), path
         items = [body | {"request_id": f"item-{at}"} for at, (_, _, body) in enumerate(NEW_FEATURES[:2])]
         items.append(NEWS | {"to": "ada@example.com", "request_id": "plain"})
         batch = (await gateway.post("/v1/notifications/batch", json={"notifications": items})).json()

@@ -1,4 +1,4 @@
-"""Checks the release of the SMTP intake, which has no Redis and so leaves no report for the upgrade gate."""
+"""Checks the release of the SMTP intake, which may have no Redis for the upgrade gate's reports."""
 
 from contextlib import suppress
 from dataclasses import dataclass

@@ -25,7 +25,7 @@ from tidings.kit.auth import Principal, ServiceTokens, authenticated
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.http.callers import until_caller_leaves
-from tidings.kit.ids import may_be_ours
+from tidings.kit.ids import in_one_form
 
 LIMIT = aiohttp.ClientTimeout(total=None, sock_connect=2, sock_read=10)
 """An import may take minutes, but never ten seconds without any data."""
@@ -45,17 +45,18 @@ INBOX = "inbox"
 """The service that answers below `/users/{id}/inbox`, and below `/inbox` for people in your application."""
 _INBOX_OF_USER = re.compile(r"/v1/users/(?!external/inbox/?$)([^/]+)(/inbox(?:/.*)?)")
 """In `/v1/users/external/inbox`, the last part is an `external_id`."""
-_USER = re.compile(r"/v1/users/([^/]+)")
+_NEW_FOR_OWN_IDS = re.compile(r"/v1/users/(?:external/[^/]+|([^/]+)(?:/export|/contact|/tokens.*)?)/?")
+"""The paths in which release 0.1 does not find a user by an own id."""
 
 
-def _may_lack_own_id(path: str, response: ASGIResponse) -> bool:
-    """Whether "no such user" may only mean that an earlier user service knows no own ids in this path.
-
-    It knows them in some paths, so the gateway asks it before it refuses.
-    """
-    named = _USER.match(path)
-    is_missing = response.status_code in {HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED}
-    return is_missing and named is not None and not may_be_ours(unquote(named[1]))
+async def _lacks_own_id(path: str, status: int, user_ids: UserIds) -> bool:
+    """Whether an error only means that an earlier user service knows no own ids in this path."""
+    asked = _NEW_FOR_OWN_IDS.fullmatch(path)
+    if asked is None or asked[1] is None:
+        return asked is not None and status == HTTPStatus.METHOD_NOT_ALLOWED
+    name = unquote(asked[1])
+    user_id = await user_ids.find(name) if status == HTTPStatus.NOT_FOUND else None
+    return user_id is not None and user_id != in_one_form(name)
 
 
 async def _with_our_id(path: str, user_ids: UserIds) -> str:
@@ -110,7 +111,7 @@ def _route(name: str) -> HTTPRouteHandler:
         path = await _with_our_id(request.scope["raw_path"].decode("ascii"), user_ids)
         call = forwarder.forward(request, _policy(request, path.removeprefix("/v1"), tokens))
         response = await (until_caller_leaves(call) if _IMPORT.fullmatch(path) else call)
-        if upgrade_gate.is_closed and _may_lack_own_id(path, response):
+        if upgrade_gate.is_closed and await _lacks_own_id(path, response.status_code, user_ids):
             upgrade_gate.require("own ids in this path")
         if request.method == "DELETE":
             await cancel_fallback(unquote(path), response.status_code, request.user, search_store, canceller)
