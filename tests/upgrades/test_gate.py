@@ -17,6 +17,10 @@ from support.serving import service_process
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 from tidings.intake.settings import IntakeSettings
+from tidings.kit.cache import open_redis
+from tidings.kit.diagnosis.releases import UpgradeGate
+from tidings.kit.diagnosis.reports import ProcessReport, process_reports
+from tidings.kit.ids import now
 from tidings.users.settings import UsersSettings
 from upgrades.third_format import NEWS, call
 
@@ -138,6 +142,23 @@ async def test_gate_opens_without_redis(settings, users, valkey, process_of_then
         await eventually(is_closed)
         valkey.stop()
         await eventually(partial(is_open, gateway))
+
+
+async def test_gate_stays_closed_while_redis_hangs_once(valkey):
+    """A single read without a response is not an outage."""
+    async with open_redis(valkey.url, seconds=PATIENCE) as redis:
+        earlier = ProcessReport(service="users", process="host:1", at=now())
+        await process_reports(redis).put(earlier.name, earlier, seconds=3_600)
+    async with open_redis(valkey.url) as redis:
+        gate = UpgradeGate(redis)
+
+        async def is_closed():
+            await gate.look()
+            return gate.is_closed
+
+        await eventually(is_closed)
+        with valkey.hanging():
+            assert await is_closed()
 
 
 async def test_confidential_key_waits_for_the_intake(settings, process_of_then):

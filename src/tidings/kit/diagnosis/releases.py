@@ -14,6 +14,8 @@ from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis_servers import UNREACHABLE
 
 LOOK_SECONDS: Final = 2.0
+OUTAGE_LOOKS: Final = 3
+"""So many failed looks in a row are an outage. After fewer, the gate stays as it is."""
 
 log = structlog.get_logger(__name__)
 
@@ -23,6 +25,7 @@ class UpgradeGate:
 
     def __init__(self, redis: Redis | None) -> None:
         self._redis = redis
+        self._failed_looks = 0
         self.is_closed = False
 
     def require(self, feature: str) -> None:
@@ -34,7 +37,11 @@ class UpgradeGate:
         """Read the reports. Without Redis the gate is open, so that an outage refuses nothing."""
         try:
             reports = await process_reports(self._redis).read() if self._redis else []
+            self._failed_looks = 0
         except UNREACHABLE:
+            self._failed_looks += 1
+            if self._failed_looks < OUTAGE_LOOKS:
+                return
             reports = []
         earlier = [one.name for one in reports if one.is_of_earlier_release]
         if bool(earlier) != self.is_closed:
