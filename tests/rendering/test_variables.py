@@ -142,6 +142,7 @@ def test_patterns_that_take_long_to_read_are_refused() -> None:
     schema = {"properties": patterns}
     (fault,) = check_schema(schema)
     assert fault.message.startswith("its patterns take too long to read")
+    assert fault.message.endswith("not in a pattern")
 
 
 def test_values_that_fit_a_recursive_schema_in_many_ways() -> None:

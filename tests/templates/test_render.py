@@ -198,6 +198,7 @@ async def test_rendering_returns_warnings_and_sizes(
     marketing = (await templates.post(path, json={"version": 1, "variables": {"extra": 1}})).json()
     codes = {warning["code"] for warning in marketing["warnings"]}
     assert codes == {"missing_unsubscribe_link", "unused_variable"}
+    assert any("{{ unsubscribe_url }}" in warning["message"] for warning in marketing["warnings"])
     assert marketing["bytes"]["email"] >= len("s<p>Buy</p>Buy")
     assert (await templates.post(path, json={})).json()["warnings"] == []
 

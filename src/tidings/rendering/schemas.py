@@ -58,10 +58,7 @@ def _exceeded_limits(load: SchemaLoad, *, slow: bool) -> Iterator[str]:
     if load.most > MAX_LOAD:
         yield f"the schema checks a value more than {MAX_LOAD:,} times. Refer to each definition less often"
     if slow:
-        yield "its patterns take too long to read. Limit the length of a value with maxLength, not in a "
-
-
-"pattern"
+        yield "its patterns take too long to read. Limit a length with maxLength, not in a pattern"
 
 
 @lru_cache(maxsize=KEPT_SCHEMAS)

@@ -56,7 +56,7 @@ def _forms(
                 field=path_to(locale, channel, field),
                 message=(
                     f"the {field} ({locale}) has no unsubscribe link, but recipients can turn "
-                    f"its category off. Link to {{ unsubscribe_url }} or {{ preferences_url }}"
+                    "its category off. Link to {{ unsubscribe_url }} or {{ preferences_url }}"
                 ),
             )
 
