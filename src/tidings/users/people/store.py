@@ -325,10 +325,10 @@ class UserStore:
                     await connection.execute(statement, one)
                 await record(connection, actor, "user.erased", str(one))
             await self.forget(connection, [*erased, *paired, *chain.from_iterable(heirs.values())])
-            await connection.execute(IN_ORDER)  # so that no heir is being erased at the same time
+            # The lock keeps the numbers of erasures in order, and no heir is being erased at the same time.
+            await connection.execute(IN_ORDER)
             await connection.executemany(_COPY_MUTES, heirs.items())
-            # These rows belong to the same transaction, as the last step before the commit.
-            await connection.executemany(ADD_ERASURE, [(one,) for one in erased])
+            await connection.executemany(ADD_ERASURE, [(one,) for one in erased])  # last before the commit
         return [one for one in (*paired, *related) if one not in erased]
 
     async def export_user(self, user_id: UUID, *, with_replies: bool = True) -> UserExport:
