@@ -77,7 +77,7 @@ class RabbitMQ:
 
     async def _spawn(self, *command: str, **extra: str) -> asyncio.subprocess.Process:
         folder = str(self._data)
-        environment = extra | {
+        env = {
             "PATH": os.environ.get("PATH", os.defpath),
             "HOME": folder,
             "RABBITMQ_NODENAME": self._name,
@@ -92,4 +92,4 @@ class RabbitMQ:
             "RABBITMQ_CONFIG_FILE": f"{folder}/rabbitmq.conf",
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": _ARGUMENTS,
         }
-        return await spawn(*command, log=self._log, tie=signal.SIGKILL, env=environment, cwd=self._data)
+        return await spawn(*command, log=self._log, tie=signal.SIGKILL, env=env | extra, cwd=self._data)
