@@ -109,7 +109,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         is_personal = outbound.unsubscribe_url or parts.unsubscribe_headers or inert.email != content.email
         # The sandbox sends nothing, and would report the events of the notification again for each copy.
         goes_apart = is_personal and not outbound.message.sandbox and not is_magic(outbound.target)
-        # Workers of the previous release can neither continue such copies nor read their bounces.
+        # Workers of release 0.1 can neither continue such copies nor read their bounces.
         goes_apart = goes_apart and not self.upgrade_gate.is_closed
         copies: dict[str, OutboundEmail | Failed] = {}
         apart = []

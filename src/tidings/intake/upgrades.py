@@ -1,4 +1,4 @@
-"""Requests in the form of the previous release, whose gateways run beside new ones during an upgrade."""
+"""Requests in the form of release 0.1, whose gateways run beside new ones during an upgrade."""
 
 import re
 from collections.abc import Mapping
@@ -50,7 +50,7 @@ def _without_encoded_names(email: EmailOptions) -> EmailOptions:
 
 
 def earlier_form(email: EmailOptions, with_crlf: Mapping[int, bytes]) -> EmailOptions:
-    """The options without those that the previous release rejects, or did not send.
+    """The options without those that release 0.1 rejects, or did not send.
 
     That release sends text files with the line ends of SMTP. `with_crlf` contains these by their position.
     """

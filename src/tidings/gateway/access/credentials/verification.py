@@ -75,7 +75,7 @@ class KeyChecks:
 
     async def behind_token(self, digest: bytes | None, key_id: str) -> Holder | None:
         """The key behind a token: by the digest of its secret, or without one by its id."""
-        # Tokens of the previous release do not say which secret they were made with. Others may be sealed
+        # Tokens of builds before 1.0 may not say which secret they were made with. Others may be sealed
         # with a service secret that was replaced.
         return await (self.holder(UUID(key_id)) if digest is None else self.holder_of_secret(digest))
 
@@ -135,5 +135,5 @@ class LivingTokens:
                 "The API key behind this access token was revoked or rotated, or has expired",
                 code="invalid_token",
             )
-        # Tokens that an earlier release has issued can lack the senders.
+        # Tokens of builds before 1.0 can lack the senders.
         return msgspec.structs.replace(principal_of(claims), senders=holder.senders)

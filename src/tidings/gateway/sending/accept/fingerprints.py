@@ -55,10 +55,10 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
     """
     request = request.with_content_channel()
     if request.channel is None and not request.channels:
-        # Clients of earlier releases wrote `email` where later ones leave the channel out.
+        # Clients before 1.0 wrote `email` where later ones leave the channel out.
         request = msgspec.structs.replace(request, channel=_DEFAULTS.channel)
     if request.send_at == NEVER_HELD:
-        # Relays of earlier releases send the same row without it.
+        # Relays before 1.0 send the same row without it.
         request = msgspec.structs.replace(request, send_at=None)
     if request.email is not None:
         request = msgspec.structs.replace(request, email=digests or with_digests(request.email))
@@ -78,7 +78,7 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
 
 
 def fingerprint_as_written(body: bytes, key: str) -> bytes | None:
-    """The fingerprint that earlier releases gave a plain request: they kept the extensions of its locale."""
+    """The fingerprint that builds before 1.0 gave a plain request: they kept the extensions of its locale."""
     try:
         return fingerprint_of(msgspec.json.decode(body, type=NewNotification), key)
     except (ValueError, RecursionError):

@@ -20,7 +20,7 @@ _SLICE = 256 * 1024
 
 
 class ToFollowers(PlainNotification):  # type: ignore[misc, valid-type] # it is a class
-    """A request that had `"to": {"followers": true}`, which earlier releases reject."""
+    """A request that had `"to": {"followers": true}`, which release 0.1 rejects."""
 
 
 async def decode_files(requests: list[Any]) -> None:

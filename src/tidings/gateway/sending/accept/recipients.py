@@ -192,7 +192,7 @@ class RecipientFinder:
     async def _erased_ids(self, names: Iterable[str]) -> set[str]:
         """Those of these external ids that are also the `id` of an erased user. The `id` still wins."""
         if asked := list(filter(may_be_ours, names)):
-            # The previous release rejects `names`, but accepts own ids in lists, so the gate must not refuse.
+            # Release 0.1 rejects `names`, but accepts own ids in lists, so the gate must not refuse.
             with suppress(RemoteProblem):
                 found = await self._users.participants(ParticipantQuery(names=asked))
                 return set(asked) - found.named.keys()

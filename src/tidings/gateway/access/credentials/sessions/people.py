@@ -26,7 +26,7 @@ class PeopleStore(SqlStore):
     async def known(self, identity: Identity) -> Person:
         """The person with this issuer and subject, stored at their first sign-in.
 
-        Earlier releases stored people's data under their names. It belongs to the first person who signs in
+        Builds before 1.0 stored people's data under their names. It belongs to the first person who signs in
         with that name. Others with the same name are shown with their subject.
         """
         async with self._database.transaction() as connection:

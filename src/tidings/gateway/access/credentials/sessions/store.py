@@ -74,7 +74,7 @@ _INSERT = """
 insert into sessions (id, digest, person, owner, role, api_key_id, secret_digest, started_at, ends_at)
 values ($1, $2, $3, $4, $5, $6, $7, $8, $9)
 """
-# The previous release stored people's data under their names.
+# Builds before 1.0 stored people's data under their names.
 _HOLDER = """
 select id, person, coalesce(owner, api_key_id::text, person) as owner, api_key_id,
     secret_digest as secret, role, ends_at
