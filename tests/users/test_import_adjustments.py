@@ -163,6 +163,49 @@ async def test_replaced_addresses_are_counted(users, add_user):
     assert (await tried_and_imported(users, content))["adjustments"] == {"changed_addresses": 1}
 
 
+@pytest.mark.parametrize("has_notice", [True, False])
+async def test_opt_out_at_a_former_address(users, add_user, has_notice):
+    """The warning names the user, who is only opted out by a line with their id."""
+    name, old, new = uuid4().hex, fresh_address(), fresh_address()
+    user_id = await add_user(external_id=name, email=old)
+    await users.patch(f"/users/{user_id}", json={"email": new})
+    if has_notice:
+        await add_user(email=old)
+    result = await tried_and_imported(users, f"email,unsubscribed\n{old.upper()},yes")
+    assert (result["adjustments"], result["created"]) == ({"missed_opt_outs": 1}, int(not has_notice))
+    assert name in str(result["warnings"])
+    assert not (await stored(users, new))["opt_outs"]
+
+    assert not (await imported(users, f"email,unsubscribed\n{old},no")).get("adjustments")
+    assert not (await imported(users, f"external_id,unsubscribed\n{name},yes")).get("adjustments")
+    assert (await stored(users, new))["opt_outs"]
+
+
+async def test_opt_out_at_an_address_that_the_user_has_again(users, add_user):
+    """The opt-out reaches the user, so there is no warning."""
+    address = fresh_address()
+    user_id = await add_user(external_id=uuid4().hex, email=address)
+    for email in (fresh_address(), address):
+        await users.patch(f"/users/{user_id}", json={"email": email})
+    assert not (await imported(users, f"email,unsubscribed\n{address},yes")).get("adjustments")
+
+
+async def test_replaced_details_of_an_account_are_counted(users, add_user):
+    """Only a line without an id counts, if it replaces a detail of a user who has one."""
+    name, (ada, bea, guest, named) = uuid4().hex, [fresh_address() for _ in range(4)]
+    await add_user(external_id=f"{name}-1", email=ada, name="Ada King", time_zone="Europe/London")
+    await add_user(external_id=f"{name}-2", email=bea, name="Bea King")
+    await add_user(external_id=f"{name}-3", email=named, name="Cy")
+    await add_user(email=guest, name="Di")
+    content = (
+        f"external_id,email,first name,last name,time_zone\n,{ada},A,K,Asia/Tokyo\n,{bea},Bea,,Asia/Tokyo\n"
+        f"{name}-3,{named},C,K,\n,{guest},D,K,"
+    )
+    result = await tried_and_imported(users, content)
+    assert result["adjustments"] == {"changed_details": 1}
+    assert f"the name and the time zone of the user '{name}-1'" in str(result["warnings"])
+
+
 @pytest.mark.parametrize("phone", ["", "+44 20 7946 0000"])
 async def test_line_without_id_or_address_is_counted(users, phone):
     """Each import stores such a user again, and a warning says so."""

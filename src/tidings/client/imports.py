@@ -26,6 +26,7 @@ _ADJUSTED: Mapping[str, tuple[str, str]] = {
     Adjustment.MERGED_LINES: ("line", "merged"),
     Adjustment.CONFLICTING_LINES: ("line", "with a second address for one id"),
     Adjustment.CHANGED_ADDRESSES: ("contact detail", "replaced"),
+    Adjustment.CHANGED_DETAILS: ("line", "with another name, locale or time zone for an account"),
     Adjustment.SKIPPED_LINES: ("line", "above the header"),
     Adjustment.JOINED_LINES: ("line", "read as part of a quoted cell"),
     Adjustment.UNIDENTIFIED_LINES: ("line", "without an id or an address"),
@@ -37,6 +38,7 @@ _ADJUSTED: Mapping[str, tuple[str, str]] = {
     Adjustment.DROPPED_PHONES: ("phone number", "left out"),
     Adjustment.EMPTY_CHOICES: ("consent cell", "without a value"),
     Adjustment.UNREAD_OPT_OUTS: ("possible opt-out", "not stored"),
+    Adjustment.MISSED_OPT_OUTS: ("opt-out", "at a former address of an account"),
     Adjustment.KEPT_OPT_OUTS: ("opt-out", "kept from rejected lines"),
     Adjustment.EXPIRING_SUPPRESSIONS: ("suppression", "with the default expiry"),
 }

@@ -22,6 +22,7 @@ class Adjustment(StrEnum):
     MERGED_LINES = "merged_lines"
     CONFLICTING_LINES = "conflicting_lines"
     CHANGED_ADDRESSES = "changed_addresses"
+    CHANGED_DETAILS = "changed_details"
     SKIPPED_LINES = "skipped_lines"
     JOINED_LINES = "joined_lines"
     UNIDENTIFIED_LINES = "unidentified_lines"
@@ -33,6 +34,7 @@ class Adjustment(StrEnum):
     DROPPED_PHONES = "dropped_phones"
     EMPTY_CHOICES = "empty_choices"
     UNREAD_OPT_OUTS = "unread_opt_outs"
+    MISSED_OPT_OUTS = "missed_opt_outs"
     KEPT_OPT_OUTS = "kept_opt_outs"
     EXPIRING_SUPPRESSIONS = "expiring_suppressions"
 

@@ -30,6 +30,7 @@ from tidings.users.addresses import (
 )
 from tidings.users.audiences.members import add_members, lock_list
 from tidings.users.audiences.store import AUDIENCE
+from tidings.users.imports.accounts import missed_opt_outs, replaced_details
 from tidings.users.imports.batches import Stored, note
 from tidings.users.imports.consent import Consent
 from tidings.users.imports.formats import Row
@@ -323,6 +324,7 @@ async def _compared(
     users = {row["id"]: dict(row) for row in await connection.fetch(_STORED, ids.values())} if ids else {}
     stored = {line: users[user_id] for line, user_id in ids.items() if user_id in users}
     notes = [one for line, person in people.items() for one in overlaps.notes(line, person, stored.get(line))]
+    notes += [*await missed_opt_outs(connection, rows), *await replaced_details(connection, people, ids)]
     fitted = {row.line: row for row in rows}
     for line, user in stored.items():
         if outgrows_limit(user["attributes"], changed := user["attributes"] | people[line].attributes):

@@ -24,4 +24,8 @@ create index users_by_phone on users (phone text_pattern_ops, created_at desc, i
 create index users_by_end_of_phone on users (reverse(phone) text_pattern_ops)
     where erased_at is null and phone is not null;
 
+-- Without `fastupdate`, a look-up does not have to read a list of recent changes.
+create index users_by_former_address on users using gin (former_addresses) with (fastupdate = off)
+    where former_addresses is not null;
+
 create index opt_outs_by_author on opt_outs (said_by) where said_by is not null;
