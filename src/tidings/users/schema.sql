@@ -352,6 +352,8 @@ CREATE INDEX users_by_beginning_of_name ON users (search_form(name) text_pattern
 CREATE INDEX users_by_email ON users (lower(email), created_at DESC, id DESC) WHERE (erased_at IS NULL);
 CREATE INDEX users_by_end_of_phone ON users (reverse(phone) text_pattern_ops)
     WHERE ((erased_at IS NULL) AND (phone IS NOT NULL));
+CREATE INDEX users_by_former_address ON users USING gin (former_addresses) WITH (fastupdate=off)
+    WHERE (former_addresses IS NOT NULL);
 CREATE INDEX users_by_fourth_name ON users ("substring"(search_form(name), '^\S+\s+\S+\s+\S+\s+(\S.*)$')
         text_pattern_ops)
     WHERE ((erased_at IS NULL) AND ("substring"(search_form(name), '^\S+\s+\S+\s+\S+\s+(\S.*)$') IS NOT
