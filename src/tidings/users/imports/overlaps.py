@@ -1,9 +1,9 @@
-"""Notices lines that mean the same user as an earlier line, or that replace a stored address.
+"""Notices lines that mean the same user as an earlier line, replace stored details, or miss a user.
 
 For a dry run, this also counts the users that an import would create.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 from uuid import UUID
 
@@ -11,8 +11,32 @@ from msgspec.structs import replace
 
 from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
+from tidings.kit.database import Connection
+from tidings.kit.session_plans import BY_KEY
 from tidings.users.imports.batches import note
+from tidings.users.imports.formats import Row
 from tidings.users.recipients.rules import key_of
+
+# `limit` keeps the other conditions out of the look-up, so that only the index of former addresses fits.
+_FORMER_OWNERS = """
+    select line, string_agg(quote_literal(external_id), ' or ' order by external_id)
+    from unnest($1::int[], $2::text[], $3::text[]) as given (line, email, phone), lateral (
+        select * from users where former_addresses && array[lower(given.email), given.phone] limit 10
+    ) as users
+    where external_id is not null and (lower(users.email) = lower(given.email)) is not true
+        and (given.email is not null or users.phone is distinct from given.phone)
+    group by line order by line
+"""
+_REPLACED = """
+    select line, external_id, concat_ws(' and the ',
+        case when users.name <> merged_name(given.name, given.attributes, users.name, users.attributes)
+            then 'name' end,
+        case when users.locale <> given.locale then 'locale' end,
+        case when users.time_zone <> given.time_zone then 'time zone' end)
+    from unnest($1::int[], $2::uuid[], $3::text[], $4::text[], $5::text[], $6::jsonb[])
+        as given (line, id, name, locale, time_zone, attributes) join users using (id)
+    where external_id is not null order by line
+"""
 
 
 class _Earlier(NamedTuple):
@@ -63,6 +87,32 @@ def _merged(earlier: _Earlier, this: _Earlier, path: str) -> ImportFault:
         "opt-outs of both lines apply"
     )
     return note(Adjustment.MERGED_LINES, this.line, message, path)
+
+
+async def missed_opt_outs(connection: Connection, rows: Sequence[Row]) -> list[ImportFault]:
+    """Warnings for opt-outs at a former address. They do not follow the user: addresses change hands."""
+    refusing = {row.line: row.person for row in rows if row.person and row.consent.refused}
+    given = [(line, one.email, one.phone) for line, one in refusing.items() if one.external_id is None]
+    if not given:
+        return []
+    await connection.execute("set local enable_bitmapscan = on")  # the only way to read a GIN index
+    found = await connection.fetch(_FORMER_OWNERS, *zip(*given, strict=True))
+    await connection.execute(BY_KEY)
+    text = "This opt-out does not reach the user {}, who had this address earlier. If it is the same person, "
+    text += "import the opt-out with that external_id and without the address"
+    return [note(Adjustment.MISSED_OPT_OUTS, line, text.format(who), "$.external_id") for line, who in found]
+
+
+async def replaced_details(
+    connection: Connection, people: Mapping[int, NewUser], ids: Mapping[int, UUID]
+) -> list[ImportFault]:
+    """Warnings for lines without an external id that change a user who has one. The keys are lines."""
+    known = {line: people[line] for line in ids if people[line].external_id is None}
+    given = [(at, ids[at], one.name, one.locale, one.time_zone, one.attributes) for at, one in known.items()]
+    found = await connection.fetch(_REPLACED, *zip(*given, strict=True)) if given else []
+    text = "This line replaces the {} of the user {!r}. To keep stored details, ignore their columns"
+    texts = {line: text.format(details, who) for line, who, details in found if details}
+    return [note(Adjustment.CHANGED_DETAILS, line, one, "$.external_id") for line, one in texts.items()]
 
 
 class ImportForecast:

@@ -30,11 +30,10 @@ from tidings.users.addresses import (
 )
 from tidings.users.audiences.members import add_members, lock_list
 from tidings.users.audiences.store import AUDIENCE
-from tidings.users.imports.accounts import missed_opt_outs, replaced_details
 from tidings.users.imports.batches import Stored, note
 from tidings.users.imports.consent import Consent
 from tidings.users.imports.formats import Row
-from tidings.users.imports.overlaps import ImportForecast, Overlaps
+from tidings.users.imports.overlaps import ImportForecast, Overlaps, missed_opt_outs, replaced_details
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.identities import LOCK, attach_ids, find_ids
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
