@@ -21,7 +21,6 @@ from tidings.contracts.users import Category, Contact, ExternalId
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.outages import needing
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
-from tidings.gateway.sending.accept.reading import ToFollowers
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
 from tidings.kit.batching import Batcher
@@ -56,14 +55,9 @@ class RecipientFinder:
 
     def __init__(self, users: UsersClient, gate: UpgradeGate) -> None:
         self._users = users
-        self._gate = gate
+        self.gate = gate
         self._actors = Batcher(self._find_actors, max_size=AT_ONCE, isolating=True)
         self._owners: Batcher[str, UUID | None] = Batcher(self._find_owners, max_size=MOST_IN_LIST)
-
-    def check_release(self, request: NewNotification) -> None:
-        """Raise `Unavailable` if the request names its recipients in a way that a running process rejects."""
-        if self._gate.is_closed and (request.written_at or isinstance(request, ToFollowers)):
-            self._gate.require("`written_at`" if request.written_at else '`"to": {"followers": true}`')
 
     async def find(
         self, request: NewNotification, caller: Principal, *, dry_run: bool = False
@@ -186,7 +180,7 @@ class RecipientFinder:
         wanted = WantedRecipient(to=Recipient(external_id=name), actor=caller.owner)
         found = await self._users.recipients.find(wanted, dry_run=dry_run)
         if found.user_id:
-            self._gate.require("own ids in place of ours")
+            self.gate.require("own ids in place of ours")
         return id_text(found.user_id) if found.user_id and not await self._erased_ids([name]) else None
 
     async def _erased_ids(self, names: Iterable[str]) -> set[str]:

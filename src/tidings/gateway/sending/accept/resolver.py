@@ -24,6 +24,7 @@ from tidings.gateway.sending.accept.email_options import Enclosed, enclosed, onl
 from tidings.gateway.sending.accept.fan_out import FanOut
 from tidings.gateway.sending.accept.ids import new_ids
 from tidings.gateway.sending.accept.inline_content import check_content, content_for
+from tidings.gateway.sending.accept.reading import ToFollowers
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.senders import SenderChecks
@@ -123,7 +124,8 @@ class RequestResolver:
             Forbidden: the caller may not store the recipient, or not use the sender.
             Unavailable: only the user service or the template service can answer, and it is not responding.
         """
-        self.recipients.check_release(request)
+        if self.recipients.gate.is_closed and (request.written_at or isinstance(request, ToFollowers)):
+            self.recipients.gate.require("`written_at`" if request.written_at else "`followers` in `to`")
         request, version = request.with_content_channel(), None
         if request.channel is None and request.template_id is not None:
             request, version = await self._with_template_channels(request, request.template_id)
