@@ -181,6 +181,27 @@ async def test_opt_out_at_a_former_address(users, add_user, has_notice):
     assert (await stored(users, new))["opt_outs"]
 
 
+async def test_new_user_at_a_former_address(users, add_user):
+    """The warning names the account whose subscription the line may be."""
+    name, old = uuid4().hex, fresh_address()
+    await users.patch(
+        f"/users/{await add_user(external_id=name, email=old)}", json={"email": fresh_address()}
+    )
+    result = await tried_and_imported(users, f"email\n{old}\n{fresh_address()}")
+    assert (result["adjustments"], result["created"]) == ({"former_addresses": 1}, 2)
+    assert name in str(result["warnings"])
+
+
+async def test_accounts_take_over_imported_subscribers(users):
+    """In the order of the guide, an account keeps its own name, and the opt-out of its address."""
+    name, address = uuid4().hex, fresh_address()
+    await imported(users, f"email,name,unsubscribed\n{address},asdf,yes")
+    result = await imported(users, f"external_id,email,name,unsubscribed\n{name},{address},Ada,no")
+    user = await stored(users, address)
+    assert (result["created"], user["external_id"], user["name"]) == (0, name, "Ada")
+    assert user["opt_outs"]
+
+
 async def test_opt_out_at_an_address_that_the_user_has_again(users, add_user):
     """The opt-out reaches the user, so there is no warning."""
     address = fresh_address()

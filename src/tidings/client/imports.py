@@ -27,6 +27,7 @@ _ADJUSTED: Mapping[str, tuple[str, str]] = {
     Adjustment.CONFLICTING_LINES: ("line", "with a second address for one id"),
     Adjustment.CHANGED_ADDRESSES: ("contact detail", "replaced"),
     Adjustment.CHANGED_DETAILS: ("line", "with another name, locale or time zone for an account"),
+    Adjustment.FORMER_ADDRESSES: ("new user", "at a former address of an account"),
     Adjustment.SKIPPED_LINES: ("line", "above the header"),
     Adjustment.JOINED_LINES: ("line", "read as part of a quoted cell"),
     Adjustment.UNIDENTIFIED_LINES: ("line", "without an id or an address"),

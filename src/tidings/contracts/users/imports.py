@@ -23,6 +23,7 @@ class Adjustment(StrEnum):
     CONFLICTING_LINES = "conflicting_lines"
     CHANGED_ADDRESSES = "changed_addresses"
     CHANGED_DETAILS = "changed_details"
+    FORMER_ADDRESSES = "former_addresses"
     SKIPPED_LINES = "skipped_lines"
     JOINED_LINES = "joined_lines"
     UNIDENTIFIED_LINES = "unidentified_lines"

@@ -18,6 +18,7 @@ from tidings.users.imports.formats import Row
 from tidings.users.recipients.rules import key_of
 
 # `limit` keeps the other conditions out of the look-up, so that only the index of former addresses fits.
+# While that index is being built after an upgrade, each line would read the whole table, so none is checked.
 _FORMER_OWNERS = """
     select line, string_agg(quote_literal(external_id), ' or ' order by external_id)
     from unnest($1::int[], $2::text[], $3::text[]) as given (line, email, phone), lateral (
@@ -25,8 +26,17 @@ _FORMER_OWNERS = """
     ) as users
     where external_id is not null and (lower(users.email) = lower(given.email)) is not true
         and (given.email is not null or users.phone is distinct from given.phone)
+        and (select indisvalid from pg_index where indexrelid = to_regclass('users_by_former_address'))
     group by line order by line
 """
+_MISSED = (
+    "This opt-out does not reach the user {}, who had this address earlier. If it is the same person, "
+    "import the opt-out with that external_id and without the address"
+)
+_SECOND_USER = (
+    "This line adds a user with a former address of the user {}, whose opt-outs do not apply to it. If it "
+    "is the same person, name that external_id instead of the address, and erase the added user"
+)
 _REPLACED = """
     select line, external_id, concat_ws(' and the ',
         case when users.name <> merged_name(given.name, given.attributes, users.name, users.attributes)
@@ -89,18 +99,24 @@ def _merged(earlier: _Earlier, this: _Earlier, path: str) -> ImportFault:
     return note(Adjustment.MERGED_LINES, this.line, message, path)
 
 
-async def missed_opt_outs(connection: Connection, rows: Sequence[Row]) -> list[ImportFault]:
-    """Warnings for opt-outs at a former address. They do not follow the user: addresses change hands."""
-    refusing = {row.line: row.person for row in rows if row.person and row.consent.refused}
-    given = [(line, one.email, one.phone) for line, one in refusing.items() if one.external_id is None]
+async def at_former_addresses(
+    connection: Connection, rows: Sequence[Row], ids: Mapping[int, UUID]
+) -> list[ImportFault]:
+    """Warnings for opt-outs and new users at a user's former address, which may have changed hands."""
+    refusing = {row.line for row in rows if row.consent.refused}
+    people = {row.line: row.person for row in rows if row.person and row.person.external_id is None}
+    given = [(at, one.email, one.phone) for at, one in people.items() if at in refusing or at not in ids]
     if not given:
         return []
     await connection.execute("set local enable_bitmapscan = on")  # the only way to read a GIN index
     found = await connection.fetch(_FORMER_OWNERS, *zip(*given, strict=True))
     await connection.execute(BY_KEY)
-    text = "This opt-out does not reach the user {}, who had this address earlier. If it is the same person, "
-    text += "import the opt-out with that external_id and without the address"
-    return [note(Adjustment.MISSED_OPT_OUTS, line, text.format(who), "$.external_id") for line, who in found]
+    return [
+        note(Adjustment.MISSED_OPT_OUTS, line, _MISSED.format(who), "$.external_id")
+        if line in refusing
+        else note(Adjustment.FORMER_ADDRESSES, line, _SECOND_USER.format(who), "$.external_id")
+        for line, who in found
+    ]
 
 
 async def replaced_details(

@@ -33,7 +33,7 @@ from tidings.users.audiences.store import AUDIENCE
 from tidings.users.imports.batches import Stored, note
 from tidings.users.imports.consent import Consent
 from tidings.users.imports.formats import Row
-from tidings.users.imports.overlaps import ImportForecast, Overlaps, missed_opt_outs, replaced_details
+from tidings.users.imports.overlaps import ImportForecast, Overlaps, at_former_addresses, replaced_details
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.identities import LOCK, attach_ids, find_ids
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
@@ -323,7 +323,8 @@ async def _compared(
     users = {row["id"]: dict(row) for row in await connection.fetch(_STORED, ids.values())} if ids else {}
     stored = {line: users[user_id] for line, user_id in ids.items() if user_id in users}
     notes = [one for line, person in people.items() for one in overlaps.notes(line, person, stored.get(line))]
-    notes += [*await missed_opt_outs(connection, rows), *await replaced_details(connection, people, ids)]
+    notes += await at_former_addresses(connection, rows, ids)
+    notes += await replaced_details(connection, people, ids)
     fitted = {row.line: row for row in rows}
     for line, user in stored.items():
         if outgrows_limit(user["attributes"], changed := user["attributes"] | people[line].attributes):
