@@ -114,11 +114,11 @@ dist: $(READY)
 
 # If this file is newer than the lock file, there is nothing to install.
 # `make up` keeps the tools that `make test` has installed.
-$(READY): uv.lock pyproject.toml
+$(READY): uv.lock pyproject.toml clients/python/version.py
 	@scripts/setup.sh --no-dev --group up --inexact
 	@touch $@
 
-$(READY_TO_TEST): uv.lock pyproject.toml
+$(READY_TO_TEST): uv.lock pyproject.toml clients/python/version.py
 	@scripts/setup.sh
 	@touch $(READY) $(READY_FOR_DOCS) $@
 
