@@ -168,7 +168,7 @@ class Pipeline(Generic[Content, Target]):
                 first=first,
                 before=before,
                 when_ambiguous=prepared.when_ambiguous,
-                check=partial(self.preparation.recheck, prepared, outbound.message),
+                check=partial(self.preparation.recheck, prepared, outbound.message, key),
                 checked_at=read_at,
             )
             doubt = before.provider if before and not before.in_batch else None
