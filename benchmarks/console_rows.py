@@ -50,7 +50,7 @@ async def add_content(stack: Stack) -> None:
         async def are_finished() -> bool:
             return all([one.finished_at async for one in tidings.broadcasts.find()])
 
-        await eventually(are_finished, within=120)
+        await eventually(are_finished)
 
 
 async def fill(engines: Engines, rows: int) -> None:

@@ -22,7 +22,6 @@ STRING = r"\"(?:\\.|[^\"\\])*+\""
 METHODS = SCANS | {"match", "fullmatch"}
 
 
-@pytest.mark.timeout(1_800)  # seconds; it computes for minutes
 def test_patterns_take_linear_time():
     """Whatever text a service receives, no regular expression's time grows faster than the text."""
     slow = {

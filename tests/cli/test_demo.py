@@ -9,8 +9,8 @@ import httpx
 import pytest
 
 from support.commands import run_command, run_process
-from support.servers import PATIENCE
 from support.stack import Stack
+from support.timeouts import TIMEOUT
 
 pytestmark = [pytest.mark.journey, pytest.mark.long]  # the demo takes minutes
 
@@ -69,7 +69,7 @@ async def test_links_of_the_demo(stack: Stack, plays: list[dict[str, Any]]) -> N
         "question notification": "has turned off marketing",
     }
     async with httpx.AsyncClient(
-        base_url=stack.ready["console"]["url"], follow_redirects=True, timeout=PATIENCE
+        base_url=stack.ready["console"]["url"], follow_redirects=True, timeout=TIMEOUT
     ) as browser:
         await browser.post("/sign-in", data={"key": stack.ready["api_key"]})
         pages = dict(zip(links, await asyncio.gather(*map(browser.get, links.values())), strict=True))

@@ -129,7 +129,7 @@ async def test_gateway_killed_during_a_replay(operator: Operator) -> None:
     async def over() -> bool:
         return bool((await operator.read("job", job["id"]))["state"] == "completed")
 
-    await eventually(over, within=60)
+    await eventually(over)
     replays = await operator.replays()
     assert Counter(one["status"] for one in replays) == {"sent": 24}
     assert Counter(one["replay_of"] for one in replays) == Counter(ids)

@@ -15,6 +15,7 @@ from support.commands import folder_for_homes, output_of, start_command
 from support.polling import eventually
 from support.postgres import PostgresNode
 from support.servers import ValkeyNode
+from support.timeouts import LONG_TIMEOUT
 from support.valkeys import running_valkeys
 from tidings.cli.errors import CannotContinue
 from tidings.kit.cache import open_redis
@@ -23,8 +24,6 @@ from tidings.lab.prove.isolation import own_keys
 
 pytestmark = pytest.mark.journey
 
-RUN_SECONDS = 500.0
-"""The limit for a hanging run. A run takes a minute, or five on a very busy machine."""
 FEW = ("--notifications", "120", "--rate", "40")
 ON_DATABASE = ("--broker", "database")
 CHANNELS = ["chat", "email", "inbox", "push", "sms"]
@@ -44,7 +43,7 @@ async def prove(folder: Path, *arguments: str) -> tuple[int, str]:
     seed = str(secrets.randbelow(1_000_000))
     process = await start_command(folder, "prove", "--seed", seed, *files, *arguments)
     try:
-        async with asyncio.timeout(RUN_SECONDS):
+        async with asyncio.timeout(LONG_TIMEOUT):
             return await process.wait(), output_of(folder)
     finally:
         if process.returncode is None:

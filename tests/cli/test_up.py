@@ -20,8 +20,6 @@ from support.stack import QUICK_RETRIES, Stack
 
 pytestmark = pytest.mark.journey
 
-BACK_SECONDS = 60.0
-GONE_SECONDS = 60.0
 SMTP_OFFSET = 26
 """Offset of the simulator's SMTP port from the first port."""
 FIVE = {"gateway", "users", "templates", "email", "push"}
@@ -63,7 +61,7 @@ async def test_ready_file(stack: Stack) -> None:
     assert ready["simulator"]["smtp"] == f"127.0.0.1:{stack.port_base + 26}"
     assert ready["intake"]["smtp"] == f"127.0.0.1:{stack.port_base + 27}"
     assert all(psutil.pid_exists(entry["pid"]) for entry in ready["services"].values())
-    await eventually(lambda: _all_up(stack), within=BACK_SECONDS)
+    await eventually(lambda: _all_up(stack))
     assert stack.ready_file.stat().st_mode & 0o777 == 0o600
     assert json.loads((stack.home / "ready.json").read_text()) == ready
 
@@ -154,8 +152,8 @@ async def test_killed_backing_service(stack: Stack, engine: str) -> None:
     assert killed is not None
     killed.kill()
     # Until then, the old process may still respond.
-    await eventually(lambda: _engine(stack, engine) not in {killed, None}, within=BACK_SECONDS)
-    await eventually(lambda: _all_up(stack), within=BACK_SECONDS)
+    await eventually(lambda: _engine(stack, engine) not in {killed, None})
+    await eventually(lambda: _all_up(stack))
     assert (await stack.wait_settled(before))["status"] == "sent"
 
 
@@ -190,8 +188,8 @@ def _engine(stack: Stack, name: str) -> psutil.Process | None:
 
 
 async def _is_back(stack: Stack, service: str, killed: int) -> None:
-    await eventually(lambda: stack.service_pid(service) != killed, within=BACK_SECONDS)
-    await eventually(lambda: stack.is_up(service), within=BACK_SECONDS)
+    await eventually(lambda: stack.service_pid(service) != killed)
+    await eventually(lambda: stack.is_up(service))
 
 
 async def _all_up(stack: Stack) -> bool:
@@ -220,7 +218,7 @@ async def test_restarts_keep_data(stack: Stack, tmp_path: Path) -> None:
     env = {**QUICK_RETRIES, "TIDINGS_EMAIL_PROVIDERS_FILE": str(one_of_two_down(tmp_path, stack.port_base))}
     last = await Stack.start(home, port_base=stack.port_base, env=env)
     try:
-        await eventually(lambda: not any(map(goes_on, processes)), within=GONE_SECONDS)
+        await eventually(lambda: not any(map(goes_on, processes)))
         assert (await last.notification(sent["id"]))["status"] == "sent"
         assert "email starts anyway: away: " in last.output
         assert "console starts anyway" not in last.output

@@ -19,6 +19,7 @@ from docs.shell import examples, languages, run, shows
 from support.polling import eventually
 from support.programs import require_program
 from support.stack import Stack
+from support.timeouts import TIMEOUT
 from tidings.cli.app import app
 from tidings.kit.ids import now
 from typescript.package import install
@@ -28,7 +29,6 @@ TOURS = [ROOT / "README.md", DOCS / "tutorial.md"]
 """Pages whose commands run in order. Their output is compared with the output on the page."""
 
 GUIDES = [page for page in sorted(DOCS.rglob("*.md")) if page not in TOURS]
-SECONDS = 60
 EXPORT = "export TIDINGS_URL="
 HEADERS = "AUTH="
 
@@ -168,7 +168,7 @@ def _python(program: str, folder: Path) -> str:
         cwd=folder,
         capture_output=True,
         text=True,
-        timeout=SECONDS,
+        timeout=TIMEOUT,
         check=False,
     )
     assert done.returncode == 0, done.stderr

@@ -14,6 +14,7 @@ from support.flows import in_flow
 from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.batches import NewBatch
 from tidings.contracts.codes import Channel
@@ -149,7 +150,7 @@ async def test_timeout(session: aiohttp.ClientSession, remote: Remote) -> None:
     """The timeout applies to the whole call."""
     remote.replies(Reply(seconds=60))
     http = ServiceHttp(session, remote.url, lambda: "", seconds=0.3)
-    async with asyncio.timeout(30):
+    async with asyncio.timeout(TIMEOUT):
         with pytest.raises(RemoteUnavailable, match=r"is not responding: .*[Tt]ime"):
             await http.call("GET", "/things")
 

@@ -6,10 +6,11 @@ import pytest
 from playwright.async_api import Browser, BrowserContext, Page, StorageState, expect
 
 from console.callback_receiver import Receiver, callback_receiver
-from support.browsers import SECONDS, assert_accessible, open_browser
+from support.browsers import assert_accessible, open_browser
 from support.openid_provider import CLIENT, OpenIdProviderProcess, openid_provider
 from support.ports import free_port
 from support.stack import Stack, default_stack
+from support.timeouts import TIMEOUT
 
 SELDOM = {
     "test_access",
@@ -125,7 +126,7 @@ _RAW_NAMES = """() => {
 async def open_context(stack: Stack, browser: Browser, **options: object) -> BrowserContext:
     """A new browser on the console."""
     context = await browser.new_context(base_url=stack.ready["console"]["url"], **options)
-    context.set_default_timeout(SECONDS * 1_000)
+    context.set_default_timeout(TIMEOUT * 1_000)
     return context
 
 

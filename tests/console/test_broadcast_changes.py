@@ -253,7 +253,7 @@ async def test_list_shows_the_results_of_a_small_broadcast(stack, plain_page):
         async def sent():
             return (await tidings.statistics.results(broadcast_id=broadcast.id)).counts.sent
 
-        await eventually(sent, within=60)
+        await eventually(sent)
     count = """
     insert into gateway.result_changes (hour, sandbox, channel, template_id, broadcast_id, status, change)
     select date_trunc('hour', $3::timestamptz, 'UTC'), false, 'email', '', unnest($1::uuid[]), 'sent', $2

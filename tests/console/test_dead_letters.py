@@ -4,8 +4,9 @@ import httpx
 import pytest
 from playwright.async_api import expect
 
-from console.conftest import SECONDS, tab_to
+from console.conftest import tab_to
 from support.polling import eventually
+from support.timeouts import TIMEOUT
 from tidings.client.sdk import Tidings
 from tidings.console.dead_letters.causes import causes_of
 from tidings.contracts.codes import Channel, Reason
@@ -293,7 +294,7 @@ async def test_without_scripts(stack, tidings, die, plain_page):
     await expect(shown.get_by_text("Cups: 2")).to_be_visible()
     await page.get_by_role("button", name="Save and replay").click()
     assert len((await tidings.dead_letters.read(letter.id)).replays) == 1
-    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=SECONDS) as client:
+    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=TIMEOUT) as client:
         await client.post("/sign-in", data={"key": stack.ready["test_api_key"]})
         assert (await client.get(f"/dead-letters/{letter.id}")).status_code == 404
 

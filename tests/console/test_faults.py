@@ -8,7 +8,6 @@ from playwright.async_api import expect
 
 from console.conftest import open_context, sign_in, start_session
 from support.polling import eventually
-from support.stack import READY_SECONDS
 from tidings.client.sdk import Tidings
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.scopes import Role
@@ -26,8 +25,8 @@ async def without(service, stack):
         yield
     finally:
         os.kill(stack.pid, signal.SIGCONT)
-        await eventually(lambda: stack.service_pid(service) != killed, within=READY_SECONDS)
-        await eventually(lambda: stack.is_up(service), within=READY_SECONDS)
+        await eventually(lambda: stack.service_pid(service) != killed)
+        await eventually(lambda: stack.is_up(service))
 
 
 async def end_sessions_of(context, stack):

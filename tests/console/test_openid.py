@@ -6,7 +6,7 @@ import httpx
 import pytest
 
 from console.conftest import open_context
-from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from tidings.client.sdk import Tidings
 from tidings.console.sessions.provider import challenge_of
 
@@ -46,7 +46,7 @@ async def test_return_link_stays_on_the_console(stack, provider):
         ("/%252f/elsewhere.example", "/"),
         ("/people%3Fname%3D50%2525", "/people?name=50%25"),
     ):
-        async with httpx.AsyncClient(base_url=url, timeout=PATIENCE) as client:
+        async with httpx.AsyncClient(base_url=url, timeout=TIMEOUT) as client:
             to_provider = await client.get(f"/sign-in/openid?next={where}")
             back = await client.post(to_provider.headers["location"], data={"sub": "joan"})
             answer = await client.get(back.headers["location"])

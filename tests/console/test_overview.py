@@ -11,7 +11,8 @@ import pytest
 from msgspec.structs import replace
 from playwright.async_api import expect
 
-from console.conftest import SECONDS, open_context, start_session
+from console.conftest import open_context, start_session
+from support.timeouts import TIMEOUT
 from tidings.client.sdk import Tidings
 from tidings.console.layout.measures import is_alarming
 from tidings.console.layout.pages import Pages
@@ -42,7 +43,6 @@ from tidings.kit.wall_clock import zone_named
 BERLIN = zone_named("Europe/Berlin")
 NOON = datetime(2026, 3, 30, 10, 30, tzinfo=UTC)
 HOUR = timedelta(hours=1)
-PATIENCE = SECONDS * 1_000
 
 
 async def send(stack, key="api_key"):
@@ -64,7 +64,7 @@ async def test_chart_links_to_notifications(stack, page, check):
     counted = page.get_by_role("link", name=re.compile(r"Sent [\d,]+"))
     before = int((await counted.inner_text()).split()[-1].replace(",", ""))
     sent = await send(stack)
-    await expect(counted).to_contain_text(f"{before + 1:,}", timeout=PATIENCE)
+    await expect(counted).to_contain_text(f"{before + 1:,}")
     await expect(page.locator(".figures")).to_contain_text(
         re.compile(r"Sent\s*\d.*or failed\s*\d.*Waiting now\s*\d", re.DOTALL)
     )
@@ -94,7 +94,7 @@ async def test_overview_of_a_new_installation(stack, browser):
     assert re.fullmatch(r"curl .*\}'", await page.evaluate("window.copied"), re.DOTALL)
     await send(stack, "test_api_key")
     begun = page.get_by_role("heading", name="1 notification in the last 24 hours")
-    await expect(begun).to_be_visible(timeout=PATIENCE)
+    await expect(begun).to_be_visible()
     await context.close()
 
 
@@ -102,7 +102,7 @@ async def test_overview_without_all_permissions(stack):
     """A key that can only read notifications sees the chart, and that the installation is not checked."""
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         key = await tidings.api_keys.create(NewApiKey(name="bars", scopes=["notifications:read"]))
-    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=SECONDS) as client:
+    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=TIMEOUT) as client:
         await client.post("/sign-in", data={"key": key.key})
         page = await client.get("/")
     assert (page.status_code, "Nothing needs attention" in page.text, "/providers" in page.text) == (

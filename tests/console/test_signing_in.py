@@ -3,8 +3,8 @@
 import httpx
 import pytest
 
-from console.conftest import SECONDS, open_context, sign_in
-from support.servers import PATIENCE
+from console.conftest import open_context, sign_in
+from support.timeouts import TIMEOUT
 from tidings.client.sdk import Tidings
 
 
@@ -27,7 +27,7 @@ async def test_signing_in_opens_the_requested_page(stack, browser):
 
 async def test_sign_in_page_shows_how_to_get_a_key(stack):
     """The command that prints a key is marked as code."""
-    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=PATIENCE) as client:
+    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=TIMEOUT) as client:
         assert "<code>make up</code> prints one" in (await client.get("/sign-in")).text
 
 
@@ -50,7 +50,7 @@ async def test_forms_of_other_sites_are_refused(stack):
     """A form that comes from another site changes nothing, and no button here would send it again."""
     url = stack.ready["console"]["url"]
     async with httpx.AsyncClient(
-        base_url=url, headers={"Origin": "https://elsewhere.example"}, timeout=PATIENCE
+        base_url=url, headers={"Origin": "https://elsewhere.example"}, timeout=TIMEOUT
     ) as client:
         for path in ("/sign-in", "/sign-out", "/access/01990c3e-0000-7000-8000-000000000000/revoke"):
             answer = await client.post(path, data={"key": stack.ready["api_key"]})
@@ -60,7 +60,7 @@ async def test_forms_of_other_sites_are_refused(stack):
 
 async def test_signing_out_of_an_expired_session(stack):
     """A person whose session has already ended can still sign out."""
-    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=PATIENCE) as client:
+    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=TIMEOUT) as client:
         await client.post("/sign-in", data={"key": stack.ready["api_key"]})
         async with Tidings(stack.gateway, client.cookies["tidings_session"]) as tidings:
             await tidings.sessions.end()
@@ -71,7 +71,7 @@ async def test_signing_out_of_an_expired_session(stack):
 async def test_invalid_input_never_causes_a_server_error(stack):
     """Invalid times, numbers and ids in addresses and hidden fields never cause a 500."""
     wrong = {"stopped": "x", "before": "y", "version": "9" * 999, "count": "x", "owner": "z", "since": "x"}
-    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=SECONDS) as client:
+    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=TIMEOUT) as client:
         client.cookies.set("time_zone", "Asia/Tokyo")
         await client.post("/sign-in", data={"key": stack.ready["api_key"]})
         for path in (
@@ -96,7 +96,7 @@ async def test_forged_sign_in_link_stays_on_the_console(stack):
         "/%09/elsewhere.example": "/",
         "/people/a%2Fb?name=50%25&next=//x": "/people/a%2Fb?name=50%25&next=//x",
     }
-    async with httpx.AsyncClient(base_url=url, timeout=PATIENCE) as client:
+    async with httpx.AsyncClient(base_url=url, timeout=TIMEOUT) as client:
         for where, there in leads.items():
             answer = await client.post("/sign-in", data={"key": stack.ready["api_key"], "next": where})
             assert (answer.status_code, answer.headers["location"]) == (303, there)
@@ -107,7 +107,7 @@ async def test_large_forms_need_a_session(stack):
     large, many = b"name=%41" + b"%C3%A4" * 400_000, b"a=&" * 300_000
     headers = {"Content-Type": "application/x-www-form-urlencoded"}
     async with httpx.AsyncClient(
-        base_url=stack.ready["console"]["url"], headers=headers, timeout=SECONDS
+        base_url=stack.ready["console"]["url"], headers=headers, timeout=TIMEOUT
     ) as client:
         client.cookies.set("tidings_session", "tdg_session_made_up")
         for path, form in (("/sign-in", large), ("/access/new", large), ("/sign-in", many)):

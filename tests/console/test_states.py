@@ -64,7 +64,7 @@ async def test_rejected_recipient_has_bounced_on_every_page(stack, plain_page):
             found[:] = [one async for one in search]
             return found
 
-        await eventually(failed, within=60)
+        await eventually(failed)
     await stack.faults()
     for path in (
         f"/notifications?user_id={user.id}&status=bounced",

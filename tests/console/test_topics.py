@@ -68,7 +68,7 @@ async def test_digest_and_its_events(tidings, name, ada, page, check):
     async def digested():
         return [one async for one in tidings.notifications.find(topic=topic, digested=True)]
 
-    await eventually(digested, within=60)
+    await eventually(digested)
     for state, rows in (("suppressed", 0), ("lost", 0), ("digested", 2)):
         await page.goto(f"/notifications?topic={name}/&status={state}")
         await expect(page.get_by_role("cell", name="Digested")).to_have_count(rows)

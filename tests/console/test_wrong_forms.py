@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 import tidings.console
-from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from tidings.console.app import PAGES
 
 PATHS = sorted({path for route in PAGES if "POST" in route.http_methods for path in route.paths})
@@ -25,7 +25,7 @@ HALF_A_CHARACTER = '{"a": "\\ud800"}'
 async def console(stack):
     """The console, signed in with all permissions."""
     url = stack.ready["console"]["url"]
-    async with httpx.AsyncClient(base_url=url, headers={"Origin": url}, timeout=PATIENCE) as client:
+    async with httpx.AsyncClient(base_url=url, headers={"Origin": url}, timeout=TIMEOUT) as client:
         await client.post("/sign-in", data={"key": stack.ready["api_key"]})
         yield client
 
@@ -34,7 +34,7 @@ async def console(stack):
 async def own(stack):
     """New records for the parameters of paths."""
     name, key = f"bad-{uuid4().hex}", {"Authorization": f"Bearer {stack.ready['api_key']}"}
-    async with httpx.AsyncClient(base_url=stack.gateway, headers=key, timeout=PATIENCE) as api:
+    async with httpx.AsyncClient(base_url=stack.gateway, headers=key, timeout=TIMEOUT) as api:
         content = {"en": {"email": {"subject": "Hi", "text": "Hi"}}}
         await api.post("/v1/templates", json={"id": name, "content": content})
         await api.put(f"/v1/audiences/{name}", json={"name": name})

@@ -11,8 +11,8 @@ from delivery.handler import open_handler
 from delivery.outside import misbehave, publish
 from support.polling import eventually
 from support.ports import free_port
-from support.servers import PATIENCE
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Channel, ErrorOwner, Priority, Reason
 from tidings.contracts.providers import BreakerState, ChannelStates, LanePlace
 from tidings.delivery.outcome import ProviderAccepted, Refused
@@ -103,7 +103,7 @@ async def test_workers_share_provider_states(settings, simulator, service_token,
         for port in ports:
             process = service_process("email", msgspec.structs.replace(settings, port=port))
             await stack.enter_async_context(process)
-        clients = [httpx.AsyncClient(base_url=f"http://127.0.0.1:{p}", timeout=PATIENCE) for p in ports]
+        clients = [httpx.AsyncClient(base_url=f"http://127.0.0.1:{p}", timeout=TIMEOUT) for p in ports]
         first, second = [await stack.enter_async_context(one) for one in clients]
 
         async def read(http):

@@ -14,8 +14,8 @@ from simulator.running import Simulator
 from support.polling import eventually
 from support.ports import free_port
 from support.reports import Reports
-from support.servers import PATIENCE
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Status
 from tidings.delivery.ledger_script import LEASE_SECONDS
 from tidings.email.app import open_app
@@ -63,7 +63,7 @@ async def test_stopping_worker_returns_waiting_messages(
     cut_off = msgspec.structs.replace(settings, port=free_port(), smtp_port=free_port())
     async with (
         service_process("email", cut_off) as worker,
-        httpx.AsyncClient(base_url=f"http://127.0.0.1:{cut_off.port}", timeout=PATIENCE) as http,
+        httpx.AsyncClient(base_url=f"http://127.0.0.1:{cut_off.port}", timeout=TIMEOUT) as http,
     ):
         await publish(broker, *messages)
 

@@ -10,8 +10,8 @@ from delivery.outside import misbehave, publish
 from simulator.running import Simulator
 from support.polling import eventually
 from support.ports import free_port
-from support.servers import PATIENCE
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import Broker
 
@@ -25,7 +25,7 @@ async def test_health_warns_of_paused_provider(
     alone = msgspec.structs.replace(settings, port=free_port())
     async with (
         service_process("email", alone),
-        httpx.AsyncClient(base_url=f"http://127.0.0.1:{alone.port}", timeout=PATIENCE) as http,
+        httpx.AsyncClient(base_url=f"http://127.0.0.1:{alone.port}", timeout=TIMEOUT) as http,
     ):
 
         async def well() -> bool:

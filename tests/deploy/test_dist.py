@@ -16,7 +16,7 @@ from support.npm import NODE
 from support.polling import eventually
 from support.ports import free_port_base
 from support.programs import require_program
-from support.stack import PATIENT, READY_SECONDS, Stack
+from support.stack import PATIENT, Stack
 
 pytestmark = pytest.mark.long
 
@@ -92,7 +92,7 @@ async def test_packages_work_together(dist):
             )
         stack = Stack(process, home, base, http_client())
         try:
-            await eventually(stack._is_ready, within=READY_SECONDS)
+            await eventually(stack._is_ready)
             stack.ready = stack.read_ready()
             env = {"TIDINGS_URL": stack.gateway, "TIDINGS_API_KEY": stack.ready["api_key"]}
             env["TIDINGS_PATIENCE"] = "60"

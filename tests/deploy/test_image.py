@@ -19,13 +19,13 @@ from support.own_network import in_own_network
 from support.polling import eventually
 from support.rabbitmq import RabbitNode
 from support.skips import needs_root
+from support.timeouts import TIMEOUT
 from tidings.cli.engines.postgres import Postgres
 
 ROOT = Path(__file__).parents[2]
 OWNER = 10001
 LARGEST = 200_000_000
 """Bytes that Tidings and its dependencies may have, on top of Python's image."""
-START_SECONDS = 60
 
 pytestmark = [pytest.mark.long, needs_root]
 
@@ -89,7 +89,9 @@ async def _send_through(composed: Composed, folder: Path) -> None:
 
 async def _send(key: str) -> None:
     headers = {"Authorization": f"Bearer {key}"}
-    async with httpx.AsyncClient(base_url="http://127.0.0.1:8000/v1", headers=headers, timeout=30) as gateway:
+    async with httpx.AsyncClient(
+        base_url="http://127.0.0.1:8000/v1", headers=headers, timeout=TIMEOUT
+    ) as gateway:
         made = await gateway.post("/users", json={"email": "ada@example.com", "name": "Ada"})
         user = made.raise_for_status().json()["id"]
         token = {"provider": "fcm", "token": "a-device:" + "x" * 140}
@@ -122,16 +124,16 @@ async def _engines(folder: Path) -> AsyncIterator[None]:
     valkey, rabbit = ValkeyServer(port=6379), RabbitNode(port=5672, login="tidings")
     server = await postgres.start()
     try:
-        valkey.start(timeout=START_SECONDS)
+        valkey.start(timeout=TIMEOUT)
         rabbit.start()
-        await eventually(postgres.answers, within=START_SECONDS)
+        await eventually(postgres.answers)
         connection = await asyncpg.connect(postgres.admin_url)
         await connection.execute("create database tidings")
         await connection.close()
         yield
     finally:
         rabbit.remove()
-        valkey.stop(timeout=START_SECONDS)
+        valkey.stop(timeout=TIMEOUT)
         server.send_signal(postgres.stop_signal)
         await server.wait()
         shutil.rmtree(folder / "postgres", ignore_errors=True)

@@ -18,7 +18,6 @@ from support.polling import eventually
 from support.ports import free_port
 from tidings.contracts.codes import Channel
 
-PATIENT = 120.0
 WORKERS = ("users", "templates", "email", "push", "console")
 
 
@@ -101,22 +100,22 @@ async def test_split_under_load(installation: Installation) -> None:
     callers = Callers(installation)
     await misbehave(installation.simulator, {"hang": True, "match": "slow@example.com"})
     await callers.send_to("slow@example.com")
-    await eventually(partial(fault_fired, installation.simulator), within=PATIENT)
+    await eventually(partial(fault_fired, installation.simulator))
     async with asyncio.TaskGroup() as tasks:
         for _ in range(4):
             tasks.create_task(callers.send())
-        await eventually(lambda: len(callers.accepted) >= 50, within=PATIENT)
+        await eventually(lambda: len(callers.accepted) >= 50)
         assert await installation.stop("all") == 0
         await misbehave(installation.simulator)
         before = len(callers.accepted)
         await installation.start("gateway", *WORKERS)
-        await eventually(lambda: len(callers.accepted) >= before + 50, within=PATIENT)
+        await eventually(lambda: len(callers.accepted) >= before + 50)
         callers.stop()
 
     async def all_arrived() -> bool:
         return set(callers.accepted) <= set(await arrived(installation))
 
-    await eventually(all_arrived, within=PATIENT)
+    await eventually(all_arrived)
     counts = await arrived(installation)
     assert [one for one in callers.accepted if counts[one] != 1] == []
     lines = [json.loads(line) for line in (installation.folder / "all.log").read_text().splitlines()]
@@ -166,7 +165,7 @@ async def test_outbox_without_its_database(installation: Installation) -> None:
         is_shown = 'tidings_outbox_usable{table="tidings_outbox"} 0.0' in metrics
         return is_shown and {("outbox", "ok"), ("outbox table", "error")} <= found
 
-    await eventually(is_seen, within=PATIENT)
+    await eventually(is_seen)
     assert await installation.stop("all") == 0
 
 
@@ -201,5 +200,5 @@ async def test_port_in_use(installation: Installation) -> None:
 async def failed_start(installation: Installation, **settings: str) -> tuple[int, str]:
     """The exit code of `tidings run all` and its output, once the process has ended without a signal."""
     process = await installation.spawn("all", **settings)
-    await eventually(process.ended, within=PATIENT)
+    await eventually(process.ended)
     return await installation.stop("all"), (installation.folder / "all.log").read_text()

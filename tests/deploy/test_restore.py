@@ -24,12 +24,9 @@ BEFORE, AFTER = 200, 40
 """How many notifications are accepted before the backup begins and after it has ended, at least."""
 QUEUED = 90
 """How many pushes wait in the broker when the backup begins, at least."""
-PATIENT = 300.0
-"""Seconds that a busy machine may take for what an idle one does in a few."""
 
 pytestmark = [
     pytest.mark.long,
-    pytest.mark.timeout(1800),
 ]
 
 
@@ -105,12 +102,12 @@ async def test_nothing_is_lost_by_a_restore(folder: Path, simulator: Simulator) 
         assert made.count(" created") == 8
         callers = Callers(old.http, await new_user(old.http))
         sending = [asyncio.create_task(callers.send()) for _ in range(4)]
-        await eventually(lambda: len(callers.accepted) >= BEFORE, within=PATIENT)
-        await eventually(partial(pushes_are_queued, old.http), within=PATIENT)
+        await eventually(lambda: len(callers.accepted) >= BEFORE)
+        await eventually(partial(pushes_are_queued, old.http))
         known = list(callers.accepted)
         await old.run(BACKUP)
         late = len(callers.accepted)
-        await eventually(lambda: len(callers.accepted) >= late + AFTER, within=PATIENT)
+        await eventually(lambda: len(callers.accepted) >= late + AFTER)
         await old.kill()
         ends = await asyncio.gather(*sending, return_exceptions=True)
         assert {isinstance(end, httpx.TransportError) for end in ends} == {True}, ends
@@ -144,7 +141,7 @@ async def test_nothing_is_lost_by_a_restore(folder: Path, simulator: Simulator) 
             states.update(one.json()["status"] for one in now)
             return set(states) <= {"sent", "delivered"}
 
-        await eventually(all_settled, within=PATIENT)
+        await eventually(all_settled)
         print(f"{len(known)} before the backup, {len(requests)} in all, {due} due again: {dict(states)}")  # noqa: T201 - the proof is to be seen, with `pytest -s`
         assert len(everything) == len(requests)
 

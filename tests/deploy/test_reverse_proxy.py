@@ -15,6 +15,7 @@ from kit.slow_process import running
 from support.polling import eventually
 from support.ports import free_port
 from support.programs import require_program
+from support.timeouts import TIMEOUT
 
 MANUAL = Path(__file__).parents[2] / "docs" / "reference" / "tls.md"
 PATHS = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
@@ -59,7 +60,7 @@ async def test_rolling_restart_behind_nginx(tmp_path):
         stack.enter_context(nginx(tmp_path, servers))
         processes = {port: await start(stack, port) for port in ports}
         headers = {"Host": "notify.example.com"}
-        client = httpx.AsyncClient(base_url=f"http://127.0.0.1:{front}", headers=headers, timeout=30)
+        client = httpx.AsyncClient(base_url=f"http://127.0.0.1:{front}", headers=headers, timeout=TIMEOUT)
         await stack.enter_async_context(client)
         await eventually(lambda: is_answered(client))
         callers = [asyncio.create_task(call(client)) for _ in range(CALLERS)]

@@ -15,10 +15,10 @@ import pytest
 from support.ports import free_port
 from support.programs import require_program
 from support.servers import SERVICE_SECRET
+from support.timeouts import TIMEOUT
 
 ROOT = Path(__file__).parents[2]
 RESTART = Path(__file__).with_name("restart.py")
-PATIENCE = 45
 PACKAGES = ("PIP_", "UV_", "SSL_CERT_DIR")
 """How variables begin that say where this machine gets its packages."""
 
@@ -111,14 +111,14 @@ def test_a_release_goes_live_or_is_taken_back(ssh_config, release, server):
     home, config, port = server
     ready = f"http://127.0.0.1:{port}/health/ready"
 
-    def deploy(wheel, patience=PATIENCE, awaited=""):
+    def deploy(wheel, patience=TIMEOUT, awaited=""):
         options = ["--home", home, "--config", config, "--services", "users", "--patience", str(patience)]
         restart = f"{sys.executable} {RESTART} {home} {config} {{}} {awaited}"
         command = [ROOT / "deploy/server/deploy", "-F", ssh_config, "server", wheel, *options]
         return subprocess.run([*command, "--restart", restart], capture_output=True, text=True, check=False)
 
     def is_ready():
-        return httpx.get(ready).status_code == 200
+        return httpx.get(ready, timeout=TIMEOUT).status_code == 200
 
     done = deploy(release)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -8,9 +8,7 @@ from pathlib import Path
 
 from docs.markdown import Block, blocks
 from support.npm import NODE
-
-SECONDS = 120
-"""Time limit for all blocks of a page together, in seconds."""
+from support.timeouts import TIMEOUT
 
 SHOWS_OUTPUT = {"http", "json", "text"}
 RUNTIMES = {"python": (sys.executable, ".py"), "ts": (NODE, ".mts")}
@@ -65,7 +63,7 @@ def run(
     script = folder / "script.sh"
     script.write_text("set -euo pipefail\n" + before + "".join(steps))
     done = subprocess.run(
-        ["bash", str(script)], cwd=folder, capture_output=True, text=True, timeout=SECONDS, check=False
+        ["bash", str(script)], cwd=folder, capture_output=True, text=True, timeout=TIMEOUT, check=False
     )
     assert done.returncode == 0, f"{page.name}: exit code {done.returncode} in the last of\n{done.stderr}"
     return [output.read_text("utf-8") for output in outputs]

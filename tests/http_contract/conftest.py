@@ -15,6 +15,7 @@ from support.ports import free_port
 from support.senders import email_senders
 from support.servers import PATIENCE, SERVICE_SECRET, provision
 from support.serving import serving
+from support.timeouts import TIMEOUT
 from support.world import open_world
 from tidings.contracts.codes import Reason
 from tidings.contracts.scopes import RECIPIENT_SCOPE
@@ -256,7 +257,7 @@ async def let_some_reply(world):
     """Store replies from a phone, as the SMS service does."""
     headers = {"Authorization": f"Bearer {ServiceTokens('sms', SERVICE_SECRET).sign('users')}"}
     known = {"at": now().isoformat(), "provider": "main", "phone": "+447400123456", "text": "Hello"}
-    async with httpx.AsyncClient(base_url=world.users.url, headers=headers, timeout=PATIENCE) as http:
+    async with httpx.AsyncClient(base_url=world.users.url, headers=headers, timeout=TIMEOUT) as http:
         for number in range(TIMES):
             reply = {"event_id": str(number), **known}
             (await http.post("/reply-changes/received", json=reply)).raise_for_status()
@@ -265,4 +266,4 @@ async def let_some_reply(world):
 def client_of(gateway_url):
     """A client with all scopes."""
     headers = {"Authorization": f"Bearer {API_KEY}"}
-    return httpx.AsyncClient(base_url=gateway_url, headers=headers, timeout=PATIENCE)
+    return httpx.AsyncClient(base_url=gateway_url, headers=headers, timeout=TIMEOUT)

@@ -19,7 +19,7 @@ from http_contract.descriptions import examples_of, operations_in, parts_of
 from http_contract.hostile import hostile_bodies, hostile_queries
 from http_contract.stocking import TIMES
 from support.programs import require_program
-from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from tidings.contracts.scopes import RECIPIENT_SCOPE
 from tidings.gateway.notifications.callbacks.examples import NEW as CALLED_BACK
 
@@ -140,7 +140,7 @@ async def test_commands_work_as_they_are_copied(gateway_url, apis, stock, page, 
     """All commands on the gateway's pages without placeholders succeed with an API key."""
     require_program("curl")
     assert apis  # templates exist after the first start
-    async with httpx.AsyncClient(base_url=gateway_url, timeout=PATIENCE) as http:
+    async with httpx.AsyncClient(base_url=gateway_url, timeout=TIMEOUT) as http:
         commands = commands_on((await http.get(page)).text)
     known = {"TIDINGS_URL": gateway_url, "TIDINGS_API_KEY": API_KEY}
     whole = [one for one in commands if set(re.findall(r"\$([A-Z_]+)", one)) <= known.keys()]

@@ -13,6 +13,7 @@ from support.ports import free_port
 from support.reports import Reports, collecting
 from support.servers import ASKED_AGAIN, PATIENCE, SERVICE_SECRET, FreshToken, provision
 from support.serving import serving
+from support.timeouts import TIMEOUT
 from support.world import World, open_world
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.inbox import RenderedInbox
@@ -60,7 +61,7 @@ class Inboxes:
             tokens = ServiceTokens("gateway", SERVICE_SECRET)
             return tokens.sign("inbox", [RECIPIENT_SCOPE], on_behalf_of=str(user_id), sandbox=sandbox)
 
-        return httpx.AsyncClient(base_url=self.url, auth=FreshToken(sign), timeout=PATIENCE)
+        return httpx.AsyncClient(base_url=self.url, auth=FreshToken(sign), timeout=TIMEOUT)
 
     def as_service(self, *scopes) -> httpx.AsyncClient:
         """A client with the token that the gateway signs for an API key with these scopes."""
@@ -68,7 +69,7 @@ class Inboxes:
         def sign():
             return ServiceTokens("gateway", SERVICE_SECRET).sign("inbox", scopes, on_behalf_of="key")
 
-        return httpx.AsyncClient(base_url=self.url, auth=FreshToken(sign), timeout=PATIENCE)
+        return httpx.AsyncClient(base_url=self.url, auth=FreshToken(sign), timeout=TIMEOUT)
 
 
 def a_message(user_id, title, *, category="orders", body="", **fields):
@@ -155,7 +156,7 @@ class Installation:
     def browser(self, token) -> httpx.AsyncClient:
         """A client that has nothing but this token."""
         headers = {"Authorization": f"Bearer {token}", "Origin": "https://shop.example"}
-        return httpx.AsyncClient(base_url=self.url, headers=headers, timeout=PATIENCE)
+        return httpx.AsyncClient(base_url=self.url, headers=headers, timeout=TIMEOUT)
 
     async def notify(self, recipient, title, **fields) -> str:
         """Send a message to the inbox of a user with this external id. Returns the notification's id."""
@@ -212,7 +213,7 @@ async def installation(world, settings, gateway_settings):
         open_app(gateway_settings) as app,
         serving(app, gateway_settings.port) as url,
         httpx.AsyncClient(
-            base_url=url, headers={"Authorization": f"Bearer {API_KEY}"}, timeout=PATIENCE
+            base_url=url, headers={"Authorization": f"Bearer {API_KEY}"}, timeout=TIMEOUT
         ) as api,
     ):
         yield Installation(world, url, api)

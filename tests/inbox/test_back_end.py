@@ -7,7 +7,7 @@ import httpx
 
 from inbox.conftest import API_KEY, TEST_API_KEY
 from support.polling import eventually
-from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from tidings.kit.ids import now
 
 
@@ -132,7 +132,7 @@ async def test_export_contains_what_still_waits(installation):
 async def test_description_of_the_inbox(installation):
     """The API page lists the paths for people and for back ends, and none for other services."""
     # The first request makes four services build their descriptions, one after the other in this process.
-    async with httpx.AsyncClient(base_url=installation.url, timeout=4 * PATIENCE) as client:
+    async with httpx.AsyncClient(base_url=installation.url, timeout=TIMEOUT) as client:
         assert 'href="schema/inbox"' in (await client.get("/schema")).text
         document = (await client.get("/schema/inbox/openapi.json")).json()
     assert {path.split("/")[2] for path in document["paths"]} == {"inbox", "users"}

@@ -10,7 +10,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from inbox.conftest import TEST_API_KEY
 from support.polling import eventually
-from support.servers import PATIENCE, SERVICE_SECRET, open_schema
+from support.servers import SERVICE_SECRET, open_schema
+from support.timeouts import TIMEOUT
 from tidings.kit.encryption import unseal
 
 OWN_ROUTES = (
@@ -87,7 +88,7 @@ async def test_credentials_that_open_no_inbox(installation):
         "an access token": ({"Authorization": f"Bearer {access}"}, "invalid_token"),
         "a forged token": ({"Authorization": f"Bearer {forged}"}, "invalid_token"),
     }
-    async with httpx.AsyncClient(base_url=installation.url, timeout=PATIENCE) as stranger:
+    async with httpx.AsyncClient(base_url=installation.url, timeout=TIMEOUT) as stranger:
         for method, path in OWN_ROUTES:
             for name, (headers, code) in refused.items():
                 answer = await stranger.request(method, path, headers=headers, json={})
@@ -258,7 +259,7 @@ async def test_key_can_only_grant_its_own_permissions(installation, scope):
 
 async def test_preflight_request(installation):
     """Browsers can send the token from any website, and preflight requests need no token."""
-    async with httpx.AsyncClient(base_url=installation.url, timeout=PATIENCE) as browser:
+    async with httpx.AsyncClient(base_url=installation.url, timeout=TIMEOUT) as browser:
         answer = await browser.options("/v1/inbox/mark", headers={"Origin": "https://shop.example"})
     assert answer.status_code == httpx.codes.NO_CONTENT
     assert answer.headers["access-control-allow-origin"] == "*"

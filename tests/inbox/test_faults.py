@@ -13,6 +13,7 @@ from support.polling import eventually
 from support.ports import free_port
 from support.servers import open_schema
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 
 FILL = """
 with owner as (insert into inboxes values ($1, false, $2))
@@ -43,7 +44,7 @@ async def test_gateway_restarts_under_streams(installation, gateway_settings, st
 
     limits = httpx.Limits(max_connections=None)
     url = f"http://127.0.0.1:{settings.port}"
-    async with httpx.AsyncClient(base_url=url, timeout=120, limits=limits) as browser:
+    async with httpx.AsyncClient(base_url=url, timeout=TIMEOUT, limits=limits) as browser:
         async with service_process("gateway", settings) as gateway, asyncio.TaskGroup() as group:
             for token in tokens * 20:
                 group.create_task(follow(browser, token, "end"))

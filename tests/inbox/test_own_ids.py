@@ -10,8 +10,8 @@ import pytest
 from inbox.conftest import API_KEY
 from inbox.test_back_end import arrived
 from support.ports import free_port
-from support.servers import PATIENCE
 from support.serving import serving
+from support.timeouts import TIMEOUT
 from tidings.gateway.app import open_app
 
 
@@ -58,7 +58,7 @@ async def test_inbox_without_user_service(installation, gateway_settings):
     async with (
         open_app(settings, background=False) as app,
         serving(app, free_port()) as url,
-        httpx.AsyncClient(base_url=url, headers=headers, timeout=PATIENCE) as api,
+        httpx.AsyncClient(base_url=url, headers=headers, timeout=TIMEOUT) as api,
     ):
         assert (await api.get(f"/v1/users/{user_id}/inbox/counts")).json()["unread"] == 1
         answer = await api.get(f"/v1/users/{name}/inbox/counts")

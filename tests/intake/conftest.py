@@ -14,6 +14,7 @@ import pytest
 
 from client.remote import Remote, RemoteServer, Reply, running_server
 from support.ports import free_port
+from support.timeouts import TIMEOUT
 from tidings.intake.app import open_app
 from tidings.intake.settings import IntakeSettings
 
@@ -69,7 +70,7 @@ class Intake:
         """Do something with a connection, in a thread. The gateway gives the `replies` after the login."""
 
         def work() -> T:
-            with smtplib.SMTP("127.0.0.1", self.port, timeout=30) as smtp:
+            with smtplib.SMTP("127.0.0.1", self.port, timeout=TIMEOUT) as smtp:
                 if login:
                     smtp.login("any name", KEY)
                 return talk(smtp)

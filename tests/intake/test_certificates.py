@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from support.ports import free_port
+from support.timeouts import TIMEOUT
 from tidings.intake.app import open_app
 from tidings.intake.settings import IntakeSettings
 from tidings.kit.ids import now
@@ -48,7 +49,9 @@ def served(port, *, implicit, tls):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, tls
     options = {"context": context} if implicit else {}
-    with (smtplib.SMTP_SSL if implicit else smtplib.SMTP)("127.0.0.1", port, timeout=30, **options) as smtp:
+    with (smtplib.SMTP_SSL if implicit else smtplib.SMTP)(
+        "127.0.0.1", port, timeout=TIMEOUT, **options
+    ) as smtp:
         if not implicit:
             smtp.starttls(context=context)
         return x509.load_der_x509_certificate(smtp.sock.getpeercert(binary_form=True)).serial_number

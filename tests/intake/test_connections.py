@@ -16,6 +16,7 @@ from client.remote import Reply, problem
 from intake.conftest import KEY, LIMITS, NO_SENDERS, Intake, OpenIntake, accepted, new_email, trusting
 from support.certificates import Certificates
 from support.polling import eventually
+from support.timeouts import TIMEOUT
 from tidings.kit.settings import SettingsError
 
 
@@ -94,13 +95,13 @@ async def test_tls(open_intake: OpenIntake, certificates: Certificates, tmp_path
         intake.remote.replies(LIMITS)
 
         def starttls() -> int:
-            with smtplib.SMTP("localhost", intake.port, timeout=30) as smtp:
+            with smtplib.SMTP("localhost", intake.port, timeout=TIMEOUT) as smtp:
                 smtp.starttls(context=context)
                 assert smtp.docmd("STARTTLS")[0] == 503
                 return smtp.login("any name", KEY)[0]
 
         def implicit() -> int:
-            with smtplib.SMTP_SSL("localhost", intake.tls_port, timeout=30, context=context) as smtp:
+            with smtplib.SMTP_SSL("localhost", intake.tls_port, timeout=TIMEOUT, context=context) as smtp:
                 assert smtp.docmd("STARTTLS")[0] == 503
                 return smtp.login("any name", KEY)[0]
 

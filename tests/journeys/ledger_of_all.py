@@ -80,13 +80,12 @@ async def counted(
     ids: Sequence[str],
     *,
     arrivals: Callable[[Stack], Awaitable[Arrivals]] = emails,
-    within: float = 300.0,
 ) -> Counts:
     """Count the outcomes of notifications after all have finished."""
     # Wait for the newest first, which usually finishes last. Checking all of them constantly would slow down
     # the workers.
-    await world.wait_settled(ids[-1], within=within)
-    await eventually(partial(_all_settled, world, ids), within=within)
+    await world.wait_settled(ids[-1])
+    await eventually(partial(_all_settled, world, ids))
     slots = asyncio.Semaphore(CALLERS)
 
     async def one(notification_id: str) -> tuple[str, int]:

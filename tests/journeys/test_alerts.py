@@ -23,6 +23,7 @@ from support.prometheus import RULES, Prometheus, watching
 from support.rabbitmq import RabbitNode
 from support.servers import ValkeyNode, create_database
 from support.stack import QUICK_RETRIES, Stack
+from support.timeouts import LONG_TIMEOUT
 from tidings.outbox.table import table_sql
 
 pytestmark = [pytest.mark.journey, pytest.mark.rabbitmq, pytest.mark.long]
@@ -34,13 +35,10 @@ MANY = 15
 LATE_SECONDS = 35
 """A critical notification is late after 30 s."""
 BOARD = RULES.with_name("dashboard.json")
-PATIENCE = 120.0
 GONE = "grace@example.com"
 ANNOYED = "alan@example.com"
 STRICT = "linus@example.com"
 BLOCK_LISTED = "smtp; 550 5.7.1 Your network is on our block list"
-OUTAGE_SECONDS = 400.0
-"""The limit for the alert about the database, which needs failures over some time."""
 AN_HOUR_LATER = """
 update gateway.notifications set accepted_at = accepted_at - interval '1 hour' where status = 'queued';
 update gateway.callback_endpoints set failing_since = failing_since - interval '1 hour';
@@ -74,7 +72,7 @@ class Watched:
             return fired.issuperset(names)
 
         try:
-            await eventually(all_of_them, within=PATIENCE)
+            await eventually(all_of_them)
         except AssertionError:
             raise AssertionError(f"silent: {sorted(set(names) - fired)}") from None
 
@@ -185,7 +183,7 @@ async def test_every_alert_fires(watched: Watched) -> None:
         assert (await stack.post_notification()).status_code == 503
         return "TidingsAcceptingFails" in {one["alertname"] for one in await watched.prometheus.fired()}
 
-    await eventually(pages, within=OUTAGE_SECONDS)
+    await eventually(pages, within=LONG_TIMEOUT)
     watched.postgres.start()
     await watched.fires(*{rule["alert"] for rule in rules() if "alert" in rule})
 
@@ -218,7 +216,7 @@ async def lose_redis(watched: Watched) -> None:
         await accept_many(watched.stack, 5)  # these have to outnumber all earlier requests
         return "TidingsRedisDown" in {one["alertname"] for one in await watched.prometheus.fired()}
 
-    await eventually(is_missed, within=PATIENCE)
+    await eventually(is_missed)
     await asyncio.to_thread(watched.cache.start)
 
 

@@ -13,6 +13,7 @@ import pytest
 
 from support.polling import eventually
 from support.stack import Stack
+from support.timeouts import LONG_TIMEOUT
 
 pytestmark = pytest.mark.journey
 
@@ -30,7 +31,6 @@ TIMES = [
     ("broker.message", "available_at"),
 ]
 """The times that an outage makes older."""
-FINISHED = 900.0
 
 
 class Broadcasts:
@@ -82,7 +82,7 @@ class Broadcasts:
             reached = all(found["progress"][name] >= number for name, number in least.items())
             return reached and found["status"] == status
 
-        await eventually(is_there, within=FINISHED)
+        await eventually(is_there, within=LONG_TIMEOUT)
         return found
 
     async def emails(self) -> Counter[str]:

@@ -12,6 +12,7 @@ from django.core.mail import EmailMessage
 
 from clients.django_site import in_django, set_up_site, waiting_emails
 from support.stack import Stack
+from support.timeouts import TIMEOUT
 from tidings_client import Refused, Tidings
 from tidings_client.django import EmailBackend, OutboxEmailBackend
 from tidings_client.django.outbox import send_waiting
@@ -104,7 +105,7 @@ async def test_copies_arrive_as_through_the_intake(site: Site, backend, caplog) 
         await database.close()
 
     def submit() -> None:
-        with smtplib.SMTP(stack.ready["intake"]["smtp"], timeout=60) as smtp:
+        with smtplib.SMTP(stack.ready["intake"]["smtp"], timeout=TIMEOUT) as smtp:
             smtp.login("any", site.key)
             smtp.sendmail("shop@example.com", [ada, cc, bcc], message.message().as_bytes())
 
@@ -120,7 +121,7 @@ async def test_confidential_key_hides_emails_over_smtp(site: Site) -> None:
     (ada,) = addresses("ada")
 
     def submit() -> None:
-        with smtplib.SMTP(site.stack.ready["intake"]["smtp"], timeout=60) as smtp:
+        with smtplib.SMTP(site.stack.ready["intake"]["smtp"], timeout=TIMEOUT) as smtp:
             smtp.login("any", site.key)
             smtp.sendmail("git@example.com", ada, b"X-Tidings-Confidential: false\r\n\r\n/reset/b7c1f0")
 

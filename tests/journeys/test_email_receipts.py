@@ -27,7 +27,6 @@ from tidings.kit.ids import now
 
 pytestmark = pytest.mark.journey
 
-STORM_SECONDS = 90
 SENT: list[Step] = [("accepted", None), ("queued", None), ("sent", None)]
 LIVES: dict[str, list[Step]] = {
     "delivered": [("delivered", None)],
@@ -151,7 +150,7 @@ async def test_many_repeated_events(world: EmailWorld) -> None:
     async def over() -> bool:
         return not (await world.stack.http.get(url)).json()["running"]
 
-    await eventually(over, within=STORM_SECONDS)
+    await eventually(over)
     report = (await world.stack.http.get(url)).json()
     steps: Counter[tuple[str, Step]] = Counter()
     for notification_id, life in ids.items():

@@ -7,7 +7,7 @@ import pytest
 from journeys.callers import calling
 from journeys.ledger_of_all import counted
 from support.polling import eventually
-from support.stack import READY_SECONDS, Stack
+from support.stack import Stack
 
 pytestmark = [pytest.mark.journey, pytest.mark.long]
 
@@ -21,12 +21,12 @@ async def test_outage_for_a_minute(real_world: Stack, engine: str, request: pyte
     """Callers only notice an outage of PostgreSQL, as a 503. All accepted notifications arrive."""
     node = request.getfixturevalue(engine)
     async with calling(real_world, CALLERS) as calls:
-        await eventually(lambda: len(calls.taken) >= BEFORE, within=READY_SECONDS)
+        await eventually(lambda: len(calls.taken) >= BEFORE)
         await asyncio.to_thread(node.stop)
         await calls.sit_out(GONE_SECONDS)
         await asyncio.to_thread(node.start)
         enough = len(calls.taken) + BEFORE
-        await eventually(lambda: len(calls.taken) >= enough, within=READY_SECONDS)
+        await eventually(lambda: len(calls.taken) >= enough)
     assert calls.refusals.keys() == ({503} if engine == "postgres_node" else set())
     counts = await counted(real_world, calls.taken)
     assert counts.settled == {"sent": len(calls.taken)}

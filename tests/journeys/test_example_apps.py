@@ -20,6 +20,7 @@ from support.digests import close_digest
 from support.polling import eventually
 from support.ports import free_port
 from support.stack import Stack
+from support.timeouts import TIMEOUT
 
 pytestmark = pytest.mark.journey
 
@@ -40,7 +41,7 @@ async def running(name: str, folder: Path, stack: Stack) -> AsyncIterator[httpx.
     port = free_port()
     process = await _start(folder, stack, [word.format(port=port) for word in COMMANDS[name]])
     try:
-        async with httpx.AsyncClient(base_url=f"http://127.0.0.1:{port}", timeout=60) as http:
+        async with httpx.AsyncClient(base_url=f"http://127.0.0.1:{port}", timeout=TIMEOUT) as http:
             await eventually(lambda: _answers(process, http))
             yield http
     finally:
@@ -99,7 +100,7 @@ async def _discuss(http: httpx.AsyncClient, stack: Stack, folder: Path, address:
     async def told(author: httpx.AsyncClient, text: str) -> int:
         return (await author.post(f"{path}/comments", json={"text": text})).json()["told"]
 
-    async with httpx.AsyncClient(base_url=http.base_url, timeout=60) as bo:
+    async with httpx.AsyncClient(base_url=http.base_url, timeout=TIMEOUT) as bo:
         await bo.post("/signup", json={"email": f"bo-{address}", "name": "Bo"})
         assert [await told(http, "Does it drip?"), await told(bo, "No."), await told(bo, "Never.")] == [
             0,

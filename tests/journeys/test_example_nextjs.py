@@ -13,11 +13,12 @@ from playwright.async_api import Page, expect
 
 from docs.markdown import ROOT
 from journeys.test_example_apps import email_to
-from support.browsers import SECONDS, open_browser
+from support.browsers import open_browser
 from support.npm import NEXT, NODE, OPTIONS, install, run
 from support.polling import eventually
 from support.ports import free_port
 from support.stack import Stack, default_stack
+from support.timeouts import TIMEOUT
 
 pytestmark = [pytest.mark.journey, pytest.mark.long]
 
@@ -55,7 +56,7 @@ async def shop(project: Path) -> AsyncIterator[tuple[Stack, httpx.AsyncClient]]:
     url = f"http://127.0.0.1:{port}"
     async with (
         default_stack(TIDINGS_CALLBACK_HOSTS=f"127.0.0.1:{port}") as stack,
-        httpx.AsyncClient(base_url=url, timeout=60) as http,
+        httpx.AsyncClient(base_url=url, timeout=TIMEOUT) as http,
     ):
         endpoint = {"url": f"{url}/callback", "events": ["notification.bounced"], "secret": SECRET}
         added = await stack.http.put(f"{stack.gateway}/v1/callback-endpoints/named/shop", json=endpoint)
@@ -106,7 +107,7 @@ async def test_nextjs_example(shop: tuple[Stack, httpx.AsyncClient]) -> None:
 
     async with open_browser() as browser:
         page = await browser.new_page()
-        page.set_default_timeout(SECONDS * 1_000)
+        page.set_default_timeout(TIMEOUT * 1_000)
         errors = []
         page.on("pageerror", lambda error: errors.append(str(error)))
         await page.goto(str(http.base_url))

@@ -9,6 +9,7 @@ from journeys.devices import devices_of
 from journeys.test_web_push import subscribed
 from support.polling import eventually
 from support.stack import Stack
+from support.timeouts import TIMEOUT
 
 pytestmark = pytest.mark.journey
 
@@ -40,7 +41,7 @@ async def test_displayed_push_needs_no_fallback(stack: Stack) -> None:
     assert (await stack.wait_settled(push_id))["status"] == "sent"
     assert (await stack.notification(email_id))["status"] == "scheduled"
     (push,) = await stack.pushes()
-    async with httpx.AsyncClient(timeout=30) as worker:
+    async with httpx.AsyncClient(timeout=TIMEOUT) as worker:
         url = push["message"]["notification"]["engagement_url"]
         assert (await worker.post(url, json={"event": "displayed"})).is_success
     email = await stack.wait_settled(email_id)

@@ -14,7 +14,7 @@ from support.rabbitmq import RabbitNode
 from support.servers import ValkeyNode, create_database
 from support.skips import needs_root
 from support.small_disk import SmallDisk, small_disk
-from support.stack import READY_SECONDS, Stack
+from support.stack import Stack
 
 pytestmark = [
     pytest.mark.journey,
@@ -60,14 +60,14 @@ async def test_full_disk_of_postgresql(cramped: tuple[Stack, PostgresNode, Small
     """Callers get a 503 while the disk is full. Afterwards, all accepted notifications arrive once."""
     stack, node, disk = cramped
     async with calling(stack, CALLERS) as calls:
-        await eventually(lambda: len(calls.taken) >= BEFORE, within=READY_SECONDS)
+        await eventually(lambda: len(calls.taken) >= BEFORE)
         disk.fill()
-        await eventually(lambda: calls.refusals.total() >= REFUSED, within=READY_SECONDS)
+        await eventually(lambda: calls.refusals.total() >= REFUSED)
         disk.clear()
         # If PostgreSQL could not write its log, it has ended, and its operator has to start it.
         await asyncio.to_thread(node.start)
         enough = len(calls.taken) + BEFORE
-        await eventually(lambda: len(calls.taken) >= enough, within=READY_SECONDS)
+        await eventually(lambda: len(calls.taken) >= enough)
     assert calls.refusals.keys() == {503}
     counts = await counted(stack, calls.taken)
     assert counts.settled == {"sent": len(calls.taken)}

@@ -14,7 +14,6 @@ from support.stack import Stack
 pytestmark = pytest.mark.journey
 
 MANY = 50
-RESTART_SECONDS = 60.0
 
 # Delays the marking of notifications as queued, but not the acceptance of new ones.
 HOLD_UP = """
@@ -47,7 +46,7 @@ async def admin(real_database: str) -> AsyncIterator[asyncpg.Connection]:
 async def all_went_out_once(world: Stack, admin: asyncpg.Connection, ids: list[str]) -> None:
     """Check that each notification was published and sent, and that repeated messages were sent only once."""
     await admin.execute(MAKE_DUE)
-    await eventually(lambda: none_is_left(admin), within=RESTART_SECONDS)
+    await eventually(lambda: none_is_left(admin))
     counts = await counted(world, ids)
     assert counts.settled == {"sent": len(ids)}
     # Later messages in the queue are only sent after these.
@@ -72,7 +71,7 @@ async def test_killed_between_commit_and_publish(
         real_world.kill("gateway")
     finally:
         rabbit.resume()
-    await eventually(lambda: real_world.is_up("gateway"), within=RESTART_SECONDS)
+    await eventually(lambda: real_world.is_up("gateway"))
     await all_went_out_once(real_world, admin, ids)
 
 
@@ -85,11 +84,11 @@ async def test_killed_between_publish_and_mark(real_world: Stack, admin: asyncpg
     async def all_arrived() -> bool:
         return {notification_id for notification_id, _ in await emails(real_world)} >= set(ids)
 
-    await eventually(all_arrived, within=RESTART_SECONDS)
+    await eventually(all_arrived)
     real_world.kill("gateway")
     await admin.execute(HANG_UP)
     assert await admin.fetchval(NOT_MARKED) == MANY
     await admin.execute("select pg_advisory_unlock(1)")
     await admin.execute(GO_ON)
-    await eventually(lambda: real_world.is_up("gateway"), within=RESTART_SECONDS)
+    await eventually(lambda: real_world.is_up("gateway"))
     await all_went_out_once(real_world, admin, ids)

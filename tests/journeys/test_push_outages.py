@@ -18,7 +18,6 @@ from support.stack import Stack
 pytestmark = pytest.mark.journey
 
 MANY = 30
-RESTART_SECONDS = 60.0
 
 FCM_DOWN = {"provider": "fcm", "status": 503}
 
@@ -91,7 +90,7 @@ async def test_token_endpoint_down(world: Stack, owner: str) -> None:
     await world.faults({"provider": "google_token", "status": 503})
     world.kill("push")  # the next worker starts without a token
     ids = await accept_many(world, MANY, channel="push", user_id=owner)
-    await eventually(lambda: has_fired(world), within=RESTART_SECONDS)
+    await eventually(lambda: has_fired(world))
     assert await world.pushes() == []
     await world.faults()
     assert_all_arrived(await counted(world, ids, arrivals=pushes))
@@ -164,7 +163,6 @@ async def test_outage_of_fcm(world: Stack, owner: str) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.timeout(900)
 @pytest.mark.usefixtures("new_worker_afterwards")
 async def test_outage_of_fcm_and_email_for_a_minute(world: Stack, owner: str) -> None:
     """While new notifications arrive on both channels, hundreds wait and are sent once afterwards."""

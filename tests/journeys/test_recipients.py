@@ -12,6 +12,7 @@ import pytest
 
 from support.polling import eventually
 from support.stack import Stack
+from support.timeouts import TIMEOUT
 from users.pages import page_of
 
 pytestmark = pytest.mark.journey
@@ -67,7 +68,7 @@ async def test_one_click_unsubscribe(world: Stack) -> None:
     """Opening the link changes nothing. The POST turns off this category's emails, and no others."""
     user_id = await new_person(world, "uma")
     unsubscribe, _ = await links_of_news(world, user_id, "uma@example.com")
-    async with httpx.AsyncClient(timeout=30) as mail_client:
+    async with httpx.AsyncClient(timeout=TIMEOUT) as mail_client:
         page = await mail_client.get(unsubscribe)
         assert page.status_code == httpx.codes.OK
         assert (await send_news(world, user_id, "news-2"))["status"] == "sent"
@@ -84,7 +85,7 @@ async def test_links_are_not_logged(world: Stack) -> None:
     """A link is a credential, so neither the gateway nor the user service logs it."""
     user_id = await new_person(world, "vera")
     links = await links_of_news(world, user_id, "vera@example.com")
-    async with httpx.AsyncClient(timeout=30) as browser:
+    async with httpx.AsyncClient(timeout=TIMEOUT) as browser:
         for link in links:
             assert (await browser.get(link)).status_code == httpx.codes.OK
     tokens = [urlsplit(link).path.rpartition("/")[2] for link in links]
@@ -142,7 +143,7 @@ async def test_unsubscribing_from_one_of_two_brands(world: Stack) -> None:
     assert set(emails) == {"Shop <shop@tidings.example>", "Books <books@tidings.example>"}
     unsubscribe, preferences = re.findall(r"http\S+", emails["Shop <shop@tidings.example>"])
 
-    async with httpx.AsyncClient(timeout=30) as recipient:
+    async with httpx.AsyncClient(timeout=TIMEOUT) as recipient:
         (await recipient.post(unsubscribe, data={"List-Unsubscribe": "One-Click"})).raise_for_status()
         assert await outcome("shop-news") == ("suppressed", "category_switched_off")
         assert await outcome("books-news") == ("sent", None)

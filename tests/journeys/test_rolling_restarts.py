@@ -8,7 +8,7 @@ from journeys.callers import calling
 from journeys.ledger_of_all import counted
 from journeys.service_secrets import SERVICES, ServiceSecrets
 from support.polling import eventually
-from support.stack import READY_SECONDS, Stack
+from support.stack import Stack
 
 pytestmark = pytest.mark.journey
 
@@ -26,7 +26,7 @@ async def test_secret_replaced_under_load(
             service_secrets.replace()
             for service in SERVICES:
                 enough = len(calls.taken) + more
-                await eventually(lambda enough=enough: len(calls.taken) >= enough, within=READY_SECONDS)
+                await eventually(lambda enough=enough: len(calls.taken) >= enough)
                 service_secrets.give_to(service)
                 await real_world.restart(service, signal.SIGTERM)
     assert not calls.refusals

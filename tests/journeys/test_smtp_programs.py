@@ -16,8 +16,8 @@ import pytest
 from support.polling import eventually
 from support.ports import free_port
 from support.programs import require_program
-from support.servers import PATIENCE
-from support.stack import READY_SECONDS, Stack
+from support.stack import Stack
+from support.timeouts import TIMEOUT
 
 pytestmark = pytest.mark.journey
 
@@ -150,8 +150,8 @@ async def test_alertmanager(stack: Stack, tmp_path: Path) -> None:
             return False
 
     try:
-        async with httpx.AsyncClient(timeout=PATIENCE) as client:
-            await eventually(takes_the_alert, within=READY_SECONDS)
+        async with httpx.AsyncClient(timeout=TIMEOUT) as client:
+            await eventually(takes_the_alert)
         [email] = await arrived(stack, 1)
     finally:
         process.kill()
@@ -170,7 +170,7 @@ async def test_killed_before_the_reply(stack: Stack, *, committed: bool) -> None
     email.set_content("Only once")
 
     def send() -> dict[str, tuple[int, bytes]]:
-        with smtplib.SMTP("127.0.0.1", port_of(stack), timeout=60) as smtp:
+        with smtplib.SMTP("127.0.0.1", port_of(stack), timeout=TIMEOUT) as smtp:
             smtp.login("any name", stack.ready["api_key"])
             return smtp.send_message(email, "shop@example.com", RECIPIENTS)
 
@@ -186,7 +186,7 @@ async def test_killed_before_the_reply(stack: Stack, *, committed: bool) -> None
         if not committed:
             await admin.execute("select pg_terminate_backend($1)", await admin.fetchval(WAITING))
     await admin.close()
-    await eventually(lambda: stack.service_pid("intake") != before, within=READY_SECONDS)
-    await eventually(lambda: stack.is_up("intake"), within=READY_SECONDS)
+    await eventually(lambda: stack.service_pid("intake") != before)
+    await eventually(lambda: stack.is_up("intake"))
     assert await asyncio.to_thread(send) == {}
     assert sorted(email["to"] for email in await arrived(stack)) == [[one] for one in sorted(RECIPIENTS)]

@@ -8,6 +8,7 @@ import pytest
 from journeys.devices import devices_of, person_with
 from support.polling import eventually
 from support.stack import Stack
+from support.timeouts import TIMEOUT
 
 pytestmark = pytest.mark.journey
 
@@ -85,7 +86,7 @@ async def test_displayed_and_clicked(stack: Stack) -> None:
     user_id = await person_with(stack, await subscribed(stack))
     (device,) = await devices_of(stack, user_id)
     notification_id, push = await pushed(stack, user_id)
-    async with httpx.AsyncClient(timeout=30) as worker:  # its only credential is the address
+    async with httpx.AsyncClient(timeout=TIMEOUT) as worker:  # its only credential is the address
         for event in ({"event": "displayed"}, {"event": "clicked", "action": "track"}):
             answer = await worker.post(push["message"]["notification"]["engagement_url"], json=event)
             assert answer.status_code == httpx.codes.NO_CONTENT, answer.text

@@ -12,6 +12,7 @@ import httpx
 from support.polling import eventually
 from support.ports import free_port
 from support.servers import SERVICE_SECRET
+from support.timeouts import TIMEOUT
 
 SLOW_SERVICE = Path(__file__).with_name("slow_service.py")
 
@@ -28,7 +29,7 @@ async def running(**settings: object) -> AsyncIterator[tuple[Process, httpx.Asyn
         env={**os.environ, **environ},
     )
     try:
-        async with httpx.AsyncClient(base_url=f"http://127.0.0.1:{given['port']}", timeout=30) as client:
+        async with httpx.AsyncClient(base_url=f"http://127.0.0.1:{given['port']}", timeout=TIMEOUT) as client:
             await eventually(lambda: is_alive(client))
             yield process, client
     finally:

@@ -7,6 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from support.polling import eventually
+from support.timeouts import TIMEOUT
 from tidings.kit.batching import Batcher
 
 
@@ -88,7 +89,7 @@ async def test_missing_results_are_an_error() -> None:
         return items[1:]
 
     batcher: Batcher[int, int] = Batcher(forgetful)
-    async with asyncio.timeout(30):
+    async with asyncio.timeout(TIMEOUT):
         results = await asyncio.gather(*(batcher.submit(item) for item in (2, 4)), return_exceptions=True)
     assert [type(result) for result in results] == [ValueError, ValueError]
 

@@ -14,6 +14,7 @@ import pytest
 from support.certificates import Certificates
 from support.relay import relay_to
 from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from tidings.kit.database_urls import connect, create_pool
 
 LIBPQ = (
@@ -33,7 +34,7 @@ async def reachable_by_tcp(url: str, tls: ssl.SSLContext | None = None) -> Async
 
 
 async def settings_at(url: str) -> tuple[str, ...]:
-    connection = await connect(url, timeout=PATIENCE)
+    connection = await connect(url, timeout=TIMEOUT)
     try:
         return tuple(await connection.fetchrow(SETTINGS))
     finally:
@@ -52,7 +53,7 @@ async def test_built_in_types_are_looked_up_once(postgres_admin_url: str) -> Non
     ids = [uuid4()]
     for _ in range(2):
         queries: list[str] = []
-        connection = await connect(postgres_admin_url, timeout=PATIENCE)
+        connection = await connect(postgres_admin_url, timeout=TIMEOUT)
         connection.add_query_logger(lambda record, sent=queries: sent.append(record.query))
         try:
             assert await connection.fetchval("select $1::uuid[]", ids) == ids
@@ -90,9 +91,9 @@ async def test_system_authorities_are_trusted(
     async with reachable_by_tcp(postgres_admin_url, certificates.server("good")) as port:
         url = f"postgresql://postgres@localhost:{port}/postgres?{parameters}&sslnegotiation=direct"
         with pytest.raises(ssl.SSLCertVerificationError):
-            await connect(url, timeout=PATIENCE)
+            await connect(url, timeout=TIMEOUT)
         monkeypatch.setenv("SSL_CERT_FILE", str(certificates.authority))
-        await (await connect(url, timeout=PATIENCE)).close()
+        await (await connect(url, timeout=TIMEOUT)).close()
 
 
 async def test_first_working_host_is_used(postgres_admin_url: str) -> None:

@@ -7,6 +7,7 @@ import httpx
 import pytest
 
 from support.servers import SERVICE_SECRET, client_of
+from support.timeouts import TIMEOUT
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.service import Check, HttpApi, build_app
 
@@ -67,7 +68,7 @@ async def test_each_dependency_is_named_and_timed() -> None:
 
 async def test_hanging_dependencies_are_cut_off() -> None:
     """Dependencies that hang fail together after one time limit. The others are still shown."""
-    async with asyncio.timeout(30):
+    async with asyncio.timeout(TIMEOUT):
         checks = (await ready({"postgresql": hanging, "broker": well}, {"redis": hanging})).json()["checks"]
     assert [checks[name]["status"] for name in ("postgresql", "broker", "redis")] == ["fail", "pass", "warn"]
     assert checks["postgresql"]["detail"] == "TimeoutError"

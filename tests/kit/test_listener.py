@@ -6,6 +6,7 @@ from urllib.parse import unquote, urlsplit
 from support.polling import eventually
 from support.relay import relay_to
 from support.servers import PATIENCE, create_database
+from support.timeouts import TIMEOUT
 from tidings.kit.database_urls import connect, connected
 from tidings.kit.jobs import Jobs, Wakeup
 from tidings.kit.listener import is_heard, listening
@@ -30,7 +31,7 @@ async def test_silently_dropped_connection(postgres_admin_url: str) -> None:
         async with Jobs("test", [job]).running():
             await eventually(lambda: len(heard) > 1)
             relay.silence()
-            connection = await connect(postgres_admin_url, timeout=PATIENCE)
+            connection = await connect(postgres_admin_url, timeout=TIMEOUT)
 
             async def has_arrived() -> bool:
                 await connection.execute("notify news, 'again'")
@@ -52,7 +53,7 @@ async def test_listener_only_stays_while_wanted(postgres_admin_url: str) -> None
         is_wanted=lambda: bool(wanted),
         check_seconds=0.2,
     )
-    async with connected(url, timeout=PATIENCE) as writer, Jobs("test", [job]).running():
+    async with connected(url, timeout=TIMEOUT) as writer, Jobs("test", [job]).running():
         assert not await writer.fetchval(f"select {is_heard('listener')}")
         for _ in range(2):
             wanted.append("a stream")
@@ -75,7 +76,7 @@ async def test_new_listener_waits_for_silent_writers(postgres_admin_url: str) ->
         check_seconds=PATIENCE,
     )
     waits = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
-    async with connected(url, timeout=PATIENCE) as writer, Jobs("test", [job]).running():
+    async with connected(url, timeout=TIMEOUT) as writer, Jobs("test", [job]).running():
         async with writer.transaction():
             assert not await writer.fetchval(f"select {is_heard('listener')}")
             wakeup.wake()

@@ -12,10 +12,10 @@ from aiohttp import web
 from aiohttp.abc import AbstractResolver, ResolveResult
 
 from support.ports import free_port
+from support.timeouts import TIMEOUT
 from tidings.kit.outbound import ForbiddenAddress, Outbound, TooLarge, Unreachable, open_outbound
 
 LIMIT = 1_000
-SECONDS = 20.0
 
 
 @dataclass
@@ -152,7 +152,7 @@ async def named(
         yield outbound, names
 
 
-async def fetch(outbound: Outbound, url: str, seconds: float = SECONDS) -> bytes:
+async def fetch(outbound: Outbound, url: str, seconds: float = TIMEOUT) -> bytes:
     return (await outbound.request("GET", url, limit_bytes=LIMIT, seconds=seconds)).body
 
 
@@ -274,13 +274,13 @@ async def test_forbidden_characters_in_urls_are_encoded(inside: Inside, allowed:
 
 async def test_response_is_returned(inside: Inside, allowed: Outbound) -> None:
     """This includes status, type, headers and a body up to the exact limit."""
-    fetched = await allowed.request("GET", inside.url(f"/{LIMIT}"), limit_bytes=LIMIT, seconds=SECONDS)
+    fetched = await allowed.request("GET", inside.url(f"/{LIMIT}"), limit_bytes=LIMIT, seconds=TIMEOUT)
     assert (fetched.status, fetched.content_type, len(fetched.body)) == (200, "application/pdf", LIMIT)
     posted = await allowed.request(
         "POST",
         inside.url("/echo"),
         limit_bytes=LIMIT,
-        seconds=SECONDS,
+        seconds=TIMEOUT,
         headers={"X-Mark": "m"},
         body=b"content",
     )
@@ -290,7 +290,7 @@ async def test_response_is_returned(inside: Inside, allowed: Outbound) -> None:
 
 async def test_redirects_are_not_followed(inside: Inside, allowed: Outbound) -> None:
     """A redirect is returned as a response, and its target is not called."""
-    fetched = await allowed.request("GET", inside.url("/redirect"), limit_bytes=LIMIT, seconds=SECONDS)
+    fetched = await allowed.request("GET", inside.url("/redirect"), limit_bytes=LIMIT, seconds=TIMEOUT)
     assert fetched.status == 302
     assert inside.asked == ["/redirect"]
 
@@ -304,7 +304,7 @@ async def test_too_large_response_is_rejected(inside: Inside, allowed: Outbound,
 
 async def test_long_error_body_is_cut(inside: Inside, allowed: Outbound) -> None:
     """The body of an error is cut off at the limit."""
-    fetched = await allowed.request("GET", inside.url("/failing"), limit_bytes=LIMIT, seconds=SECONDS)
+    fetched = await allowed.request("GET", inside.url("/failing"), limit_bytes=LIMIT, seconds=TIMEOUT)
     assert (fetched.status, len(fetched.body)) == (500, LIMIT)
 
 

@@ -12,6 +12,7 @@ from support.pgbouncer import pgbouncer, through
 from support.polling import eventually
 from support.postgres import PostgresNode
 from support.servers import PATIENCE, create_database, provision
+from support.timeouts import TIMEOUT
 from tidings.kit.database import open_database
 from tidings.kit.database_urls import connect
 from tidings.kit.errors import Unavailable
@@ -197,7 +198,7 @@ async def test_migration_gives_way_to_requests(url, admin, holder):
         migrating = asyncio.create_task(migrate(url, **BOOKSHOP, patience=PATIENCE))
         await eventually(lambda: bool(lines))
         for _ in range(3):
-            await admin.execute("delete from shelves where id = 1", timeout=PATIENCE)
+            await admin.execute("delete from shelves where id = 1", timeout=TIMEOUT)
         assert not migrating.done()
         await holder.execute("commit")
         await migrating

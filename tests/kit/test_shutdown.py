@@ -7,6 +7,7 @@ from asyncio.subprocess import Process
 import pytest
 
 from kit.slow_process import is_alive, running
+from support.timeouts import TIMEOUT
 
 
 async def line(process: Process) -> str:
@@ -18,7 +19,7 @@ async def line(process: Process) -> str:
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 async def test_shutdown_finishes_current_request(number: signal.Signals, path: str) -> None:
     """New callers are rejected, the current one gets its response, and everything closes."""
-    async with running(shutdown_seconds=20) as (process, client), asyncio.timeout(30):
+    async with running(shutdown_seconds=20) as (process, client), asyncio.timeout(TIMEOUT):
         answer = asyncio.create_task(client.get(path))
         assert await line(process) == "in work"
         process.send_signal(number)
@@ -30,7 +31,7 @@ async def test_shutdown_finishes_current_request(number: signal.Signals, path: s
 
 async def test_shutdown_has_a_time_limit() -> None:
     """A request that takes longer is cut off, and everything still closes in order."""
-    async with running(shutdown_seconds=1) as (process, client), asyncio.timeout(30):
+    async with running(shutdown_seconds=1) as (process, client), asyncio.timeout(TIMEOUT):
         answer = asyncio.create_task(client.get("/slow", params={"seconds": 600}))
         assert await line(process) == "in work"
         process.terminate()

@@ -48,7 +48,7 @@ async def test_simultaneous_copies_send_one_push(
         steps = [reports.steps(message.notification_id) for message in messages]
         return all([status for status, _ in one].count(Status.SENT) >= COPIES for one in steps)
 
-    await eventually(all_ended, within=120)
+    await eventually(all_ended)
     for message in messages:
         ends = [event for event in reports.of(message.notification_id) if event.status.settled]
         assert len({(end.status, end.provider_ref, end.at) for end in ends}) == 1

@@ -213,4 +213,4 @@ class Cell:
 
     async def _meet(self) -> None:
         self.pauses += 1
-        await eventually(lambda: all(one.pauses >= self.pauses for one in self._others), within=300)
+        await eventually(lambda: all(one.pauses >= self.pauses for one in self._others))

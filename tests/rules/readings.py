@@ -4,10 +4,9 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Generic, TypeVar
 
-Read = TypeVar("Read")
+from support.timeouts import TIMEOUT
 
-WITHIN = 60
-"""The seconds for which a cell waits."""
+Read = TypeVar("Read")
 
 
 class SharedReading(Generic[Read]):
@@ -19,7 +18,7 @@ class SharedReading(Generic[Read]):
 
     async def wait_for(self, condition: Callable[[Read], object]) -> None:
         """Return as soon as the condition is true for a reading."""
-        async with asyncio.timeout(WITHIN):
+        async with asyncio.timeout(TIMEOUT):
             while True:
                 if self._next is None or self._next.done():
                     self._next = asyncio.create_task(self._read_after_pause())

@@ -10,6 +10,7 @@ from microsoft_teams import cards
 from slack_sdk.models import blocks
 from slack_sdk.webhook import WebhookClient
 
+from support.timeouts import TIMEOUT
 from tidings.lab.simulator.providers.chat.telegram import BOT_TOKEN
 
 with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # it imports `audioop`
@@ -50,7 +51,9 @@ async def through_discord(url: str, token: str) -> int:
 async def through_telegram(url: str, chat: str, token: str = BOT_TOKEN) -> int:
     """The id of the message."""
     keyboard = telegram.InlineKeyboardMarkup([[telegram.InlineKeyboardButton(BUTTON, url=LINK)]])
-    request = telegram.request.HTTPXRequest(read_timeout=30, connect_timeout=30, write_timeout=30)
+    request = telegram.request.HTTPXRequest(
+        read_timeout=TIMEOUT, connect_timeout=TIMEOUT, write_timeout=TIMEOUT
+    )
     try:
         bot = telegram.Bot(token, f"{url}/bot", request=request, get_updates_request=request)
         await bot.initialize()

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
 from support.polling import eventually
-from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from tidings.kit.database_urls import connected
 
 
@@ -14,7 +14,7 @@ async def overhearing(
 ) -> AsyncIterator[Callable[[], Awaitable[int]]]:
     """Listen with an application name. Yields a function that counts the notifications so far."""
     payloads: list[object] = []
-    async with connected(url, timeout=PATIENCE, server_settings={"application_name": name}) as connection:
+    async with connected(url, timeout=TIMEOUT, server_settings={"application_name": name}) as connection:
         await connection.add_listener(channel, lambda *arguments: payloads.append(arguments[-1]))
 
         async def count() -> int:

@@ -7,9 +7,7 @@ from axe_playwright_python.base import AXE_SCRIPT, AxeResults
 from playwright.async_api import Browser, Page, async_playwright, expect
 
 from push.browser.chromium import CHEAP_FLAGS, COSTLY_FEATURES, lean_chromium
-
-SECONDS = 30.0
-"""How long a page may take until it shows what a test expects."""
+from support.timeouts import TIMEOUT
 
 DISABLED_FEATURES = (
     "LocalNetworkAccessChecks",  # pages that a test answers itself may use the servers on this machine
@@ -22,7 +20,7 @@ FLAGS = (*CHEAP_FLAGS, f"--disable-features={','.join(DISABLED_FEATURES)}")
 async def open_browser() -> AsyncIterator[Browser]:
     """Chromium. Without it, the test is skipped."""
     command = lean_chromium()
-    expect.set_options(timeout=SECONDS * 1_000)
+    expect.set_options(timeout=TIMEOUT * 1_000)
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=command, args=FLAGS)
         yield browser

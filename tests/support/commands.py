@@ -11,10 +11,8 @@ from pathlib import Path
 import structlog
 from click.testing import CliRunner
 
+from support.timeouts import TIMEOUT
 from tidings.cli.app import app
-
-COMMAND_SECONDS = 280.0
-"""It only ends a command that hangs. On a slow machine, `tidings demo` needs more than a minute."""
 
 
 @contextmanager
@@ -78,7 +76,7 @@ async def run_process(home: Path, *arguments: str, env: Mapping[str, str] | None
     The rest is as above.
     """
     process = await start_command(home, *arguments, env=env)
-    async with asyncio.timeout(COMMAND_SECONDS):
+    async with asyncio.timeout(TIMEOUT):
         code = await process.wait()
     return code, output_of(home)
 

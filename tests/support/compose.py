@@ -12,10 +12,7 @@ import yaml
 
 from support.images import ImageStore
 from support.polling import eventually
-
-DONE_SECONDS = 300
-HEALTHY_SECONDS = 300
-STOPPED_SECONDS = 120
+from support.timeouts import TIMEOUT
 
 
 class Composed:
@@ -60,7 +57,7 @@ class Composed:
     async def stop(self, name: str) -> int:
         """Stop a service like `docker compose stop`, and return its exit code."""
         self.process(name).send_signal(signal.SIGTERM)
-        async with asyncio.timeout(STOPPED_SECONDS):
+        async with asyncio.timeout(TIMEOUT):
             return await self.running.pop(name).wait()
 
     async def kill(self) -> None:
@@ -75,7 +72,7 @@ class Composed:
         service = self.services[name]
         process = await self._run(name, [*self._entrypoints[service["image"]], *service["command"]])
         if "healthcheck" not in service:
-            async with asyncio.timeout(DONE_SECONDS):
+            async with asyncio.timeout(TIMEOUT):
                 assert await process.wait() == 0, self.shown(name)
             return
         self.running[name] = process
@@ -86,7 +83,7 @@ class Composed:
             assert process.returncode is None, self.shown(name)
             return await (await self._run(f"{name}-health", check, of=name)).wait() == 0
 
-        await eventually(healthy, within=HEALTHY_SECONDS)
+        await eventually(healthy)
 
     async def _run(
         self, name: str, arguments: Sequence[str], *, of: str | None = None

@@ -6,10 +6,14 @@ import aiohttp
 import httpx
 import yarl
 
+from support.timeouts import TIMEOUT
+
 
 def http_client(base_url: str = "", **options: object) -> httpx.AsyncClient:
     """A client that needs half the CPU time of httpx's own, but reads each response to its end."""
-    return httpx.AsyncClient(base_url=base_url, transport=_Aiohttp(), timeout=30, trust_env=False, **options)
+    return httpx.AsyncClient(
+        base_url=base_url, transport=_Aiohttp(), timeout=TIMEOUT, trust_env=False, **options
+    )
 
 
 class _Aiohttp(httpx.AsyncBaseTransport):

@@ -17,6 +17,7 @@ from support.polling import eventually
 from support.ports import free_port, free_port_base
 from support.signed_webhooks import TOPIC
 from support.stack import QUICK_RETRIES, Stack
+from support.timeouts import TIMEOUT
 
 BOUNCE_DOMAIN = "bounces.example.com"
 POSTMARK_LOGIN = {"username": "tidings", "password": "the password in the URL"}
@@ -160,7 +161,7 @@ async def email_world() -> AsyncIterator[EmailWorld]:
 
 def stranger() -> httpx.AsyncClient:
     """A client on the Internet without a valid key."""
-    return httpx.AsyncClient(timeout=30)
+    return httpx.AsyncClient(timeout=TIMEOUT)
 
 
 def _providers(base: int, lanes: Mapping[str, str], sendgrid_key: str | None) -> str:

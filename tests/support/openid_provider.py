@@ -12,7 +12,7 @@ import httpx
 
 from support.polling import eventually
 from support.ports import free_port
-from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 
 CLIENT = "tidings"
 SECRET = "s" * 43
@@ -25,7 +25,7 @@ class OpenIdProviderProcess:
     def __init__(self, port: int) -> None:
         self.url = f"http://127.0.0.1:{port}"
         self.other_url = f"http://localhost:{port}"
-        self._http = httpx.AsyncClient(timeout=PATIENCE)
+        self._http = httpx.AsyncClient(timeout=TIMEOUT)
 
     async def add(self, subject: str, **claims: object) -> None:
         """Add a person who can sign in there."""
@@ -78,7 +78,7 @@ async def openid_provider(*options: str) -> AsyncIterator[OpenIdProviderProcess]
     )
     provider = OpenIdProviderProcess(port)
     try:
-        await eventually(provider.is_up, within=60)
+        await eventually(provider.is_up)
         yield provider
     finally:
         await provider.close()

@@ -16,8 +16,8 @@ import httpx
 
 from support.ports import free_port
 from support.programs import require_program
+from support.timeouts import TIMEOUT
 
-_START_SECONDS = 60.0
 _SETTINGS = """
 [databases]
 * = host={server}
@@ -89,7 +89,7 @@ def through(port: int, url: str) -> str:
 
 
 def _wait_for(process: subprocess.Popen[bytes], port: int, log: Path) -> None:
-    deadline = time.monotonic() + _START_SECONDS
+    deadline = time.monotonic() + TIMEOUT
     while True:
         try:
             socket.create_connection(("127.0.0.1", port), timeout=1).close()

@@ -7,6 +7,8 @@ import sys
 from collections.abc import Awaitable, Callable
 from types import FrameType
 
+from support.timeouts import TIMEOUT
+
 Condition = Callable[[], bool | Awaitable[bool]]
 
 FIRST_PAUSE, LONGEST_PAUSE = 0.008, 0.25
@@ -16,7 +18,7 @@ LONGEST_VALUE = 1_000
 """Characters of each value in a failure."""
 
 
-async def eventually(condition: Condition, *, within: float = 60.0) -> None:
+async def eventually(condition: Condition, *, within: float = TIMEOUT) -> None:
     """Return as soon as the condition is true.
 
     If that takes more than `within` seconds, the test fails, and shows the values that a last check saw.

@@ -13,6 +13,7 @@ import yaml
 from support.commands import folder_for_homes
 from support.polling import eventually
 from support.ports import free_port
+from support.timeouts import TIMEOUT
 
 RULES = Path(__file__).parents[2] / "deploy/chart/files/alerts.yaml"
 
@@ -59,7 +60,7 @@ async def watching(urls: Sequence[str]) -> AsyncIterator[Prometheus]:
                 stderr=shown,
             )
         try:
-            async with httpx.AsyncClient(timeout=30) as http:
+            async with httpx.AsyncClient(timeout=TIMEOUT) as http:
                 prometheus = Prometheus(f"http://127.0.0.1:{port}", http)
 
                 async def reads_all() -> bool:

@@ -22,7 +22,6 @@ from tidings.cli.processes.forks import Forks
 from tidings.kit.http.shortcuts import connections_of
 from tidings.kit.settings import HttpSettings
 
-START_SECONDS = 120
 BESIDE_EXAMPLES = pytest.mark.filterwarnings(
     "ignore:Do not use the `random` module inside strategies:hypothesis.errors.HypothesisDeprecationWarning"
 )
@@ -75,7 +74,7 @@ async def serving(app: ASGIApp, port: int, *, with_shortcut: bool = True) -> Asy
     )
     task = asyncio.create_task(server.serve())
     try:
-        await eventually(lambda: server.started or task.done(), within=START_SECONDS)
+        await eventually(lambda: server.started or task.done())
         yield f"http://127.0.0.1:{port}"
     finally:
         server.stopping.set()
@@ -128,7 +127,7 @@ async def service_process(
         try:
             # Use one client for all checks, because creating one takes longer than a request.
             async with http_client(f"http://127.0.0.1:{settings.port}") as http:
-                await eventually(lambda: _answers(process, http), within=START_SECONDS)
+                await eventually(lambda: _answers(process, http))
             yield process
         finally:
             await process.end()

@@ -19,11 +19,9 @@ from support.connections import http_client
 from support.polling import eventually
 from support.ports import free_port_base
 from support.servers import PATIENCE, ValkeyNode
+from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Status
 
-READY_SECONDS = 120.0
-STOP_SECONDS = 40.0
-SETTLED_SECONDS = 120.0
 PATIENT = {f"TIDINGS_{name}_SECONDS": f"{PATIENCE}" for name in ("DATABASE", "LOOK_UP")}
 QUICK_RETRIES = {"TIDINGS_RETRY_DELAYS": "0.2,0.5,1", "TIDINGS_MAX_ATTEMPTS": "4"}
 
@@ -63,7 +61,7 @@ class Stack:
         process = await start_command(home, *arguments, env={**PATIENT, **env})
         stack = cls(process, home, base, http_client())
         try:
-            await eventually(stack._is_ready, within=READY_SECONDS)
+            await eventually(stack._is_ready)
         except BaseException:
             await stack.stop(signal.SIGKILL)
             raise
@@ -111,8 +109,8 @@ class Stack:
         """Restart a service, so that it forgets earlier failures, and wait for the new process."""
         before = self.service_pid(service)
         os.kill(before, number)
-        await eventually(lambda: self.service_pid(service) != before, within=READY_SECONDS)
-        await eventually(lambda: self.is_up(service), within=READY_SECONDS)
+        await eventually(lambda: self.service_pid(service) != before)
+        await eventually(lambda: self.is_up(service))
 
     def processes(self) -> list[psutil.Process]:
         """The supervisor and all its child processes."""
@@ -153,7 +151,7 @@ class Stack:
         """A notification with its timeline."""
         return await self._read(f"{self.gateway}/v1/notifications/{notification_id}")
 
-    async def wait_settled(self, notification_id: str, *, within: float = SETTLED_SECONDS) -> dict[str, Any]:
+    async def wait_settled(self, notification_id: str) -> dict[str, Any]:
         """The notification, once it is finished."""
         found: dict[str, Any] = {}
 
@@ -161,7 +159,7 @@ class Stack:
             found.update(await self.notification(notification_id))
             return bool(found["settled"])
 
-        await eventually(settled, within=within)
+        await eventually(settled)
         return found
 
     async def inbox(self, to: str | None = None) -> list[dict[str, Any]]:
@@ -194,7 +192,7 @@ class Stack:
         await self.http.aclose()
         if self._process.returncode is None:
             self._process.send_signal(number)
-        async with asyncio.timeout(STOP_SECONDS):
+        async with asyncio.timeout(TIMEOUT):
             return await self._process.wait()
 
     def _is_ready(self) -> bool:

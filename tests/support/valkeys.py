@@ -15,6 +15,7 @@ from redis.maint_notifications import MaintNotificationsConfig
 from support.polling import eventually
 from support.ports import free_port
 from support.servers import ASKED_AGAIN
+from support.timeouts import TIMEOUT
 from tidings.cli.home import Home
 from tidings.kit.cache import open_redis
 from tidings.kit.redis_servers import UNREACHABLE
@@ -154,7 +155,7 @@ async def running_valkeys(kind: str) -> AsyncIterator[Valkeys]:
             await eventually(member.answers)
             # Without these notifications, a client notices that Sentinel has closed its connection.
             quiet = MaintNotificationsConfig(enabled=False)
-            node = Redis.from_url(member.url, socket_timeout=60, maint_notifications_config=quiet)
+            node = Redis.from_url(member.url, socket_timeout=TIMEOUT, maint_notifications_config=quiet)
             stack.push_async_callback(node.aclose)
             (servers.sentinels if name.startswith("sentinel") else servers.nodes).append(node)
             servers.processes[node] = process

@@ -20,8 +20,8 @@ from schemathesis.specs.openapi.checks import (
 )
 
 from support.ports import free_port
-from support.servers import PATIENCE
 from support.serving import BESIDE_EXAMPLES, FEW_OR_MANY_CASES, serving
+from support.timeouts import TIMEOUT
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
 
@@ -50,7 +50,7 @@ async def stock(url: str, token: str) -> None:
     """Create data, so that half of the requests find something."""
     content = {"content": {"en": {"email": {"subject": "s", "text": "{% include 'known' %}"}}}}
     headers = {"Authorization": f"Bearer {token}"}
-    async with httpx.AsyncClient(base_url=url, headers=headers, timeout=PATIENCE) as http:
+    async with httpx.AsyncClient(base_url=url, headers=headers, timeout=TIMEOUT) as http:
         for method, path, body in (
             ("PUT", f"/partials/{KNOWN}", {"source": "piece"}),
             ("POST", "/templates", {"id": KNOWN, **content}),

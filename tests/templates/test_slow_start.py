@@ -32,7 +32,7 @@ async def test_start_survives_slow_database(templates, templates_settings: Templ
         await connection.execute("begin; lock table templates.installation")
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(start())
-            await eventually(has_tried_again, within=120)
+            await eventually(has_tried_again)
             await connection.execute("rollback")
     finally:
         await connection.close()

@@ -17,6 +17,7 @@ from support.ports import free_port
 from support.programs import require_program
 from support.servers import PATIENCE, SERVICE_SECRET, ValkeyNode, client_of, create_database, provision
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 
@@ -167,7 +168,7 @@ def earlier_users_service(users_settings, process_of_then, service_token):
         url = f"http://127.0.0.1:{settings.port}"
         async with (
             service_process("users", settings, process_of_then),
-            httpx.AsyncClient(base_url=url, headers=headers, timeout=PATIENCE) as client,
+            httpx.AsyncClient(base_url=url, headers=headers, timeout=TIMEOUT) as client,
         ):
             yield client
 

@@ -11,6 +11,7 @@ from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE, SERVICE_SECRET, client_of, provision
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from support.world import open_world
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
@@ -186,10 +187,10 @@ async def test_previous_release_works_beside_current_gateway(gateway, settings, 
     async with (
         service_process("gateway", msgspec.structs.replace(settings, port=port), process_of_then),
         httpx.AsyncClient(
-            base_url=f"http://127.0.0.1:{port}", headers=gateway.headers, timeout=PATIENCE
+            base_url=f"http://127.0.0.1:{port}", headers=gateway.headers, timeout=TIMEOUT
         ) as old,
     ):
-        old.timeout = PATIENCE
+        old.timeout = TIMEOUT
         for first, second in ((old, gateway), (gateway, old)):
             body = {**SENT, "request_id": "first-at-old" if first is old else "first-at-new"}
             taken = await first.post("/v1/notifications", json=body)

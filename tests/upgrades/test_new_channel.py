@@ -17,6 +17,7 @@ from support.ports import free_port
 from support.reports import collecting
 from support.servers import PATIENCE, SERVICE_SECRET, FreshToken, create_database, provision
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.messages import DeliveryMessage, MessageContent
@@ -112,7 +113,7 @@ async def http(settings, service_token):
     async with httpx.AsyncClient(
         base_url=f"http://127.0.0.1:{users.port}",
         auth=FreshToken(partial(service_token, "users")),
-        timeout=PATIENCE,
+        timeout=TIMEOUT,
     ) as client:
         yield client
 

@@ -16,6 +16,7 @@ from support.ports import free_port
 from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE, SERVICE_SECRET, provision
 from support.serving import SERVICE_PROCESSES, service_process
+from support.timeouts import TIMEOUT
 from tidings.email.settings import EmailSettings
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.ids import now
@@ -28,7 +29,6 @@ from upgrades.third_format import assert_whole, call, has, stock, use, within
 API_KEY = "tdg_live_" + "o" * 32
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
-LIMIT = 1_200
 ORDERS = {
     "gateway first": ("users", "gateway", "templates", "email", "push"),
     "workers first": ("push", "email", "templates", "gateway", "users"),
@@ -189,7 +189,7 @@ async def add_grace(http, template_id):
 async def http(installation):
     """A client of the gateways, with an API key of the first release."""
     headers = {"Authorization": f"Bearer {API_KEY}"}
-    async with httpx.AsyncClient(base_url=installation.gateway, headers=headers, timeout=PATIENCE) as client:
+    async with httpx.AsyncClient(base_url=installation.gateway, headers=headers, timeout=TIMEOUT) as client:
         yield client
 
 
@@ -253,7 +253,7 @@ async def assert_sent_once(http, simulator, ids, others):
     """Each notification is `sent`, and has arrived once, as have the `others`."""
     found = []
     for notification_id in ids:
-        await eventually(partial(is_settled, http, notification_id), within=120)
+        await eventually(partial(is_settled, http, notification_id))
         found.append((await http.get(f"/v1/notifications/{notification_id}")).json())
     assert Counter(one["status"] for one in found) == {"sent": len(ids)}
     assert {ends_of(one) for one in found} == {1}
@@ -262,7 +262,6 @@ async def assert_sent_once(http, simulator, ids, others):
 
 @pytest.mark.long
 @pytest.mark.rabbitmq
-@pytest.mark.timeout(LIMIT)
 @pytest.mark.parametrize("order", ORDERS.values(), ids=ORDERS)
 async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, http, order):
     """All processes are replaced twice under load, with a sender and chat in between: each arrives once."""
@@ -288,7 +287,6 @@ async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of
 
 @pytest.mark.long
 @pytest.mark.rabbitmq
-@pytest.mark.timeout(LIMIT)
 @pytest.mark.parametrize("release", [RELEASE, SECOND_FORMAT, THIRD_FORMAT])
 async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, *, release, capsys):
     """An older release's data opens whole, and its queued messages arrive once. It is noticed if it runs."""

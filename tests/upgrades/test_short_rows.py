@@ -9,6 +9,7 @@ from support.migrated import create_migrated_database
 from support.ports import free_port
 from support.servers import PATIENCE, SERVICE_SECRET, provision
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from support.world import open_world
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
@@ -40,7 +41,7 @@ async def test_previous_gateway_reads_short_rows(postgres_admin_url, service_tok
             seen, url = await sent.seen(gateway), f"http://127.0.0.1:{settings.port}"
             async with (
                 service_process("gateway", settings, process_of_then),
-                httpx.AsyncClient(base_url=url, headers=gateway.headers, timeout=PATIENCE) as earlier,
+                httpx.AsyncClient(base_url=url, headers=gateway.headers, timeout=TIMEOUT) as earlier,
             ):
                 for path, theirs in (await sent.seen(earlier)).items():
                     assert theirs == within(seen[path], theirs)

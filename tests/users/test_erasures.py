@@ -6,6 +6,8 @@ from uuid import uuid4
 
 import httpx
 
+from support.timeouts import TIMEOUT
+
 AddUser = Callable[..., Awaitable[str]]
 
 
@@ -56,7 +58,7 @@ async def test_following_concurrent_erasures(users: httpx.AsyncClient, add_user:
         async with places:
             assert (await users.delete(f"/users/{user_id}")).status_code == 204
 
-    async with asyncio.timeout(30), asyncio.TaskGroup() as erasing:
+    async with asyncio.timeout(TIMEOUT), asyncio.TaskGroup() as erasing:
         for user_id in ids:
             erasing.create_task(erase(user_id))
         while len(seen) < len(ids):

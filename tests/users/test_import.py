@@ -14,6 +14,7 @@ from support.ports import free_port
 from support.postgres import PostgresNode
 from support.servers import PATIENCE, SERVICE_SECRET, create_database, provision
 from support.serving import serving
+from support.timeouts import TIMEOUT
 from tidings.kit.fair_queuing import TIME_SLICE
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
@@ -247,7 +248,7 @@ async def test_import_with_too_many_lines(
     """100,000 lines are read. A client that sends all before it reads still gets the response."""
     async with open_app(users_settings) as app, serving(app, free_port()) as url:
         headers = {"Authorization": f"Bearer {service_token('users')}"}
-        async with httpx.AsyncClient(base_url=url, headers=headers, timeout=60) as users:
+        async with httpx.AsyncClient(base_url=url, headers=headers, timeout=TIMEOUT) as users:
             events = await send(users, b"1\n" * 150_000)
     assert [line for line, _ in errors(events)] == list(range(1, 100_002))
     assert "up to 100,000 rows" in events[-2]["error"]["message"]
@@ -306,7 +307,7 @@ async def two_part_import(
 
     headers = {"Authorization": f"Bearer {token}", "Content-Type": NDJSON}
     async with (
-        asyncio.timeout(60),
+        asyncio.timeout(TIMEOUT),
         aiohttp.ClientSession(headers=headers) as session,
         session.post(f"{url}/users/import", data=upload()) as answer,
     ):

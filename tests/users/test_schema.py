@@ -21,8 +21,8 @@ from schemathesis.specs.openapi.checks import (
 )
 
 from support.ports import free_port
-from support.servers import PATIENCE
 from support.serving import BESIDE_EXAMPLES, FEW_OR_MANY_CASES, service_process
+from support.timeouts import TIMEOUT
 from tidings.users.settings import UsersSettings
 
 CHECKS = [
@@ -131,5 +131,5 @@ def try_operation(operation: Operation, person: str, headers: dict[str, str], ca
 
 
 def add_person(url: str, headers: dict[str, str]) -> str:
-    person = httpx.post(f"{url}/users", json={"name": "Ada"}, headers=headers, timeout=PATIENCE)
+    person = httpx.post(f"{url}/users", json={"name": "Ada"}, headers=headers, timeout=TIMEOUT)
     return str(person.json()["id"])

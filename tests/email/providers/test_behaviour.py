@@ -48,7 +48,7 @@ RESENDS = {
     "photo.png": ("photo.png", "image/png"),
 }
 MIB = 1024 * 1024
-PATIENCE = 5.0
+RESPONSE_SECONDS = 5.0
 """Seconds to wait for a response. In this time, the provider must connect and send the email."""
 KEEPS_OUR_MESSAGE_ID = {"smtp", "sendgrid", "ses", "postmark", "mailgun"}
 
@@ -371,7 +371,7 @@ async def test_lost_response_is_ambiguous(outside: Outside) -> None:
 
 async def test_late_response_is_ambiguous(simulator: Simulator) -> None:
     """After the time limit, the outcome is ambiguous. Over HTTP, the email still arrives."""
-    late = {kind: {"latency_s": PATIENCE + 2} for kind in HTTP_KINDS}
+    late = {kind: {"latency_s": RESPONSE_SECONDS + 2} for kind in HTTP_KINDS}
     owners = await owners_of_errors(simulator, {"smtp": {"latency_s": 600}, **late})
     assert owners == dict.fromkeys(("smtp", *HTTP_KINDS), ErrorOwner.AMBIGUOUS)
     await eventually(lambda: has_taken(simulator, len(HTTP_KINDS)))
@@ -392,7 +392,7 @@ async def owners_of_errors(
     assert (await simulator.http.put("/api/faults", json=in_force)).is_success
 
     async def send(kind: str) -> ErrorOwner:
-        async with sending(Outside(kind, simulator).patient_for(PATIENCE)) as client:
+        async with sending(Outside(kind, simulator).patient_for(RESPONSE_SECONDS)) as client:
             return (await client.refused()).owner
 
     return dict(zip(faults, await asyncio.gather(*map(send, faults)), strict=True))

@@ -11,6 +11,7 @@ import pytest
 
 from support.bounce_mails import OUT_OF_OFFICE, delivery_report, failure
 from support.ports import free_port
+from support.timeouts import TIMEOUT
 from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.delivery.receipts.publisher import PublishReceipts
 from tidings.email.receipts.bounce_mailbox import (
@@ -49,7 +50,7 @@ async def listening(publish: PublishReceipts) -> AsyncIterator[int]:
 @asynccontextmanager
 async def connected(port: int) -> AsyncIterator[aiosmtplib.SMTP]:
     """A mail server that is connected to the mailbox."""
-    smtp = aiosmtplib.SMTP(hostname="127.0.0.1", port=port, start_tls=False, timeout=20)
+    smtp = aiosmtplib.SMTP(hostname="127.0.0.1", port=port, start_tls=False, timeout=TIMEOUT)
     await smtp.connect()
     try:
         yield smtp
@@ -186,7 +187,7 @@ async def test_number_of_connections_is_limited(published: Published) -> None:
         with pytest.raises(aiosmtplib.SMTPConnectResponseError, match="Too many connections"):
             await stack.enter_async_context(connected(port))
         await held[0].quit()
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(TIMEOUT):
             while True:
                 try:
                     await stack.enter_async_context(connected(port))

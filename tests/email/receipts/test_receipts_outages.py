@@ -17,6 +17,7 @@ from support.ports import free_port
 from support.reports import Reports
 from support.servers import SERVICE_SECRET, ValkeyNode, client_of
 from support.signed_webhooks import SendGridSender
+from support.timeouts import LONG_TIMEOUT
 from support.world import World
 from tidings.client.http import ServiceHttp, open_session
 from tidings.client.internal.users import UsersClient
@@ -179,7 +180,9 @@ async def test_many_receipts_in_any_order(
         *[http.post("/webhooks/sendgrid", content=one.body, headers=dict(one.headers)) for one in batches]
     )
     assert {answer.status_code for answer in answers} == {200}
-    await eventually(lambda: all(len(steps_of(consumer, email)) == 2 for email in emails), within=500)
+    await eventually(
+        lambda: all(len(steps_of(consumer, email)) == 2 for email in emails), within=LONG_TIMEOUT
+    )
     ends = [Status.BOUNCED if email in bounced else Status.DELIVERED for email in emails]
     assert [steps_of(consumer, email) for email in emails] == [{Status.SENT, end} for end in ends]
     entries = (await world.users.http.get("/suppressions", params={"limit": 200})).json()["suppressions"]

@@ -8,8 +8,8 @@ import pytest
 
 from gateway.conftest import API_KEY
 from support.ports import free_port
-from support.servers import PATIENCE
 from support.serving import serving
+from support.timeouts import TIMEOUT
 from tidings.client import Tidings
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import LocalContent
@@ -115,7 +115,7 @@ async def test_access_token(tidings: Tidings, url: str) -> None:
     token = await tidings.tokens.exchange(NewAccessToken(scopes=[Scope.TEMPLATES_READ], seconds=60))
     assert token.expires_in == 60
     assert len((await tidings.tokens.public_keys()).keys) >= 1
-    async with httpx.AsyncClient(base_url=url, timeout=PATIENCE) as client:
+    async with httpx.AsyncClient(base_url=url, timeout=TIMEOUT) as client:
         headers = {"Authorization": f"Bearer {token.access_token}"}
         assert (await client.get("/v1/templates", headers=headers)).status_code == 200
         assert (await client.get("/v1/users", headers=headers)).status_code == 403

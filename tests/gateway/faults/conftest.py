@@ -12,10 +12,8 @@ from gateway.conftest import API_KEY
 from support.ports import free_port
 from support.rabbitmq import RabbitNode
 from support.serving import ServiceProcess, service_process
+from support.timeouts import TIMEOUT
 from tidings.gateway.settings import GatewaySettings
-
-PATIENCE = 120.0
-"""Time limit of clients in these tests, to distinguish a late response from none."""
 
 HASTE = {"database_seconds": 1.0, "look_up_seconds": 0.5}
 """The usual time limits of a gateway. Other tests set longer ones."""
@@ -53,14 +51,14 @@ def start_gateway(settings: GatewaySettings, full_size: bool) -> StartGateway:
     @asynccontextmanager
     async def start(**changed: object) -> AsyncIterator[Running]:
         # Hundreds of clients share one process, so the head of a request may take longer.
-        usual = {"port": free_port(), "slow_client_seconds": PATIENCE, **(HASTE if full_size else {})}
+        usual = {"port": free_port(), "slow_client_seconds": TIMEOUT, **(HASTE if full_size else {})}
         own = msgspec.structs.replace(settings, **usual | changed)
         headers = {"Authorization": f"Bearer {API_KEY}"}
         limits = httpx.Limits(max_connections=None)
         async with (
             service_process("gateway", own) as process,
             httpx.AsyncClient(
-                base_url=f"http://127.0.0.1:{own.port}", headers=headers, timeout=PATIENCE, limits=limits
+                base_url=f"http://127.0.0.1:{own.port}", headers=headers, timeout=TIMEOUT, limits=limits
             ) as http,
         ):
             yield Running(process, http)

@@ -15,10 +15,10 @@ from support.migrated import create_migrated_database
 from support.polling import eventually
 from support.rabbitmq import RabbitNode
 from support.servers import provision
+from support.timeouts import LONG_TIMEOUT
 
 A_BATCH = 500
 CALLERS = 4
-LIMIT = 1_200
 
 # Rows that the gateway has locked are skipped, because waiting for them could deadlock.
 MAKE_DUE = """
@@ -75,7 +75,6 @@ def problems_in(items: list[dict[str, Any]]) -> set[str]:
 
 
 @pytest.mark.rabbitmq
-@pytest.mark.timeout(LIMIT)
 async def test_accepting_while_rabbitmq_is_down(
     gateway: Running, new_body: NewBody, many: int, own_database: str, stopped_rabbit: RabbitNode
 ) -> None:
@@ -90,8 +89,8 @@ async def test_accepting_while_rabbitmq_is_down(
         await admin.execute(MAKE_DUE)
         await asyncio.to_thread(stopped_rabbit.start)
         async with taking(stopped_rabbit.url, "email.queue") as taken:
-            await eventually(lambda: all_have_left(admin), within=LIMIT)
-            await eventually(lambda: len(taken.deliveries) >= many, within=LIMIT)
+            await eventually(lambda: all_have_left(admin), within=LONG_TIMEOUT)
+            await eventually(lambda: len(taken.deliveries) >= many, within=LONG_TIMEOUT)
             assert taken.ids.keys() == accepted
             assert taken.ids.total() == many
     finally:

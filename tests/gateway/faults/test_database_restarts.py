@@ -9,7 +9,7 @@ import httpx
 import pytest
 
 from gateway.conftest import NewBody
-from gateway.faults.conftest import PATIENCE, Running, StartGateway
+from gateway.faults.conftest import Running, StartGateway
 from support.polling import eventually
 from support.postgres import PostgresNode
 from support.servers import provision
@@ -84,7 +84,7 @@ async def test_restarts_of_postgresql_under_load(
 async def more(found: Sized, count: int) -> None:
     """Wait for that many more accepted requests."""
     enough = len(found) + count
-    await eventually(lambda: len(found) >= enough, within=PATIENCE)
+    await eventually(lambda: len(found) >= enough)
 
 
 async def rows_by_request(node: PostgresNode) -> Counter[str]:

@@ -12,8 +12,9 @@ import msgspec
 import pytest
 
 from gateway.conftest import API_KEY, NewBody
-from gateway.faults.conftest import PATIENCE, Running, StartGateway
+from gateway.faults.conftest import Running, StartGateway
 from support.polling import eventually
+from support.timeouts import TIMEOUT
 
 USUAL_LIMIT = 1024  # of open files, unless it was raised
 SPARE = 500  # files that are open besides
@@ -31,7 +32,7 @@ async def gateway(start_gateway: StartGateway, many: int) -> AsyncIterator[Runni
     before = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (USUAL_LIMIT, before[1]))
     # The first callers may have to wait until the last ones are connected.
-    async with start_gateway(slow_client_seconds=PATIENCE) as gateway:
+    async with start_gateway(slow_client_seconds=TIMEOUT) as gateway:
         resource.setrlimit(resource.RLIMIT_NOFILE, (many + SPARE, before[1]))
         yield gateway
     resource.setrlimit(resource.RLIMIT_NOFILE, before)
@@ -57,13 +58,12 @@ async def answer_to(caller: tuple[StreamReader, StreamWriter], body: dict[str, o
     return httpx.Response(int(first.split()[1]), headers=dict(headers), content=content)
 
 
-@pytest.mark.timeout(900)
 async def test_thousands_of_concurrent_callers(
     gateway: Running, new_body: NewBody, many: int, admin: asyncpg.Connection
 ) -> None:
     """Each request is accepted or told when to come back, and all accepted ones are in the table."""
     url = gateway.http.base_url
-    async with asyncio.timeout(PATIENCE):
+    async with asyncio.timeout(TIMEOUT):
         callers = await asyncio.gather(*(asyncio.open_connection(url.host, url.port) for _ in range(many)))
         answers = await asyncio.gather(*(answer_to(caller, new_body()) for caller in callers))
     statuses = Counter(answer.status_code for answer in answers)

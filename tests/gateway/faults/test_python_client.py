@@ -12,6 +12,7 @@ from gateway.conftest import API_KEY
 from support.polling import eventually
 from support.ports import free_port
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from support.world import World, fresh_address
 from tidings.gateway.settings import GatewaySettings
 from tidings_client import Tidings
@@ -33,7 +34,7 @@ async def test_gateway_killed_during_calls(
         with Tidings(f"http://127.0.0.1:{own.port}", API_KEY, patience=120) as tidings:
             for number in range(1, CALLS + 1):
                 if number == CALLS:  # however late the kill comes, a call is left
-                    killed.wait(timeout=120)
+                    killed.wait(timeout=TIMEOUT)
                 accepted.append(tidings.send(UUID(user_id), "welcome", {"name": "Ada"}).id)
 
     async with service_process("gateway", own) as first:

@@ -25,8 +25,8 @@ from schemathesis.specs.openapi.checks import (
 from gateway.conftest import API_KEY, NewBody
 from gateway.sending.dead_letters.letters import Letters
 from support.ports import free_port
-from support.servers import PATIENCE
 from support.serving import BESIDE_EXAMPLES, FEW_OR_MANY_CASES, serving
+from support.timeouts import TIMEOUT
 from support.world import World, fresh_address
 from tidings.contracts.broadcasts import EVERYONE
 from tidings.delivery.ledger import open_ledger
@@ -110,7 +110,7 @@ async def some_ids(url: str, gateway: httpx.AsyncClient, world: World, new_body:
         ),
     }
     made["dry_run_id"] = ("broadcasts/dry-runs", made["broadcast_id"][1])
-    async with httpx.AsyncClient(base_url=url, headers=AUTHORIZED, timeout=PATIENCE) as caller:
+    async with httpx.AsyncClient(base_url=url, headers=AUTHORIZED, timeout=TIMEOUT) as caller:
         for name, (path, body) in made.items():
             answer = await caller.post(f"/v1/{path}", json=body)
             assert answer.is_success, answer.text
@@ -120,7 +120,6 @@ async def some_ids(url: str, gateway: httpx.AsyncClient, world: World, new_body:
 
 @BESIDE_EXAMPLES
 @FEW_OR_MANY_CASES
-@pytest.mark.timeout(1_800)  # seconds; many cases take minutes
 async def test_generated_requests_get_documented_responses(
     url: str, gateway: httpx.AsyncClient, new_body: NewBody, some_ids: Mapping[str, str], cases: int
 ) -> None:

@@ -11,7 +11,8 @@ from playwright.async_api import Browser, BrowserContext, Locator, Page, Route, 
 
 from docs.markdown import ROOT
 from inbox.conftest import Installation
-from support.browsers import SECONDS, open_browser
+from support.browsers import open_browser
+from support.timeouts import TIMEOUT
 
 PACKAGE = ROOT / "clients" / "inbox"
 SITE = "http://shop.localhost"
@@ -44,7 +45,7 @@ class Site:
     async def open(self, path: str = "/") -> Page:
         """Open a page in a new tab."""
         page = await self.context.new_page()
-        page.set_default_timeout(SECONDS * 1_000)
+        page.set_default_timeout(TIMEOUT * 1_000)
         page.on("pageerror", lambda error: self.errors.append(str(error)))
         page.on("console", self._read)
         await page.goto(f"{SITE}{path}")

@@ -12,6 +12,8 @@ import asyncpg
 import httpx
 from playwright.async_api import Browser, Route, async_playwright, expect
 
+from support.timeouts import TIMEOUT
+
 sys.path.insert(0, str(Path(__file__).parents[2]))
 
 from inbox.browser.conftest import SITE, Site, bell_of
@@ -124,7 +126,7 @@ async def main() -> None:
     async with default_stack() as stack, async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=lean_chromium(), args=FLAGS)
         headers = {"Authorization": f"Bearer {stack.ready['api_key']}"}
-        async with httpx.AsyncClient(base_url=stack.gateway, headers=headers, timeout=30) as api:
+        async with httpx.AsyncClient(base_url=stack.gateway, headers=headers, timeout=TIMEOUT) as api:
             installation = Installation(None, stack.gateway, api)
             site = Site(installation, await browser.new_context())
             await fill(stack, site)

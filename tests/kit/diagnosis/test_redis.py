@@ -9,7 +9,8 @@ from docs.markdown import ROOT, blocks
 from support.certificates import Certificates
 from support.ports import free_port
 from support.relay import relay_to
-from support.servers import PATIENCE, ValkeyNode
+from support.servers import ValkeyNode
+from support.timeouts import TIMEOUT
 from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.redis import look_at_redis
 
@@ -80,7 +81,7 @@ async def test_sharded_redis_is_reported():
     """The check does not depend on what the server calls itself: its script has keys of two slots."""
     node = ValkeyNode(**{"cluster-enabled": "yes", "cluster-port": str(free_port())})
     try:
-        async with Redis.from_url(node.hasty_url, socket_timeout=PATIENCE) as redis:
+        async with Redis.from_url(node.hasty_url, socket_timeout=TIMEOUT) as redis:
             await redis.execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
             (error,) = await errors_of(redis)
     finally:

@@ -15,6 +15,7 @@ import aiohttp
 
 from support.polling import eventually
 from support.programs import require_program
+from support.timeouts import TIMEOUT
 
 COMMANDS = ("chromium", "chromium-browser", "google-chrome")
 CHEAP_FLAGS = (
@@ -89,7 +90,7 @@ class Browser:
         future = self._waiting[number] = asyncio.get_running_loop().create_future()
         addressed = {"sessionId": session} if session else {}
         await self._socket.send_json({"id": number, "method": method, "params": params, **addressed})
-        async with asyncio.timeout(30):
+        async with asyncio.timeout(TIMEOUT):
             response = await future
         assert "error" not in response, f"{method}: {response['error']}"
         result: Answer = response["result"]

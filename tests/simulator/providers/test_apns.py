@@ -13,6 +13,7 @@ import pytest
 
 from simulator.running import running, settings_in
 from support.ports import free_port
+from support.timeouts import TIMEOUT
 from tidings.lab.simulator.providers.apns.request import KEY_ID, TEAM_ID
 
 DEVICE = "a1" * 32
@@ -59,7 +60,9 @@ async def shared(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Apns
     settings = msgspec.structs.replace(settings_in(folder), apns_port=port, apns_key_file=str(file))
     async with (
         running(settings) as simulator,
-        httpx.AsyncClient(base_url=f"http://127.0.0.1:{port}", http1=False, http2=True, timeout=30) as http,
+        httpx.AsyncClient(
+            base_url=f"http://127.0.0.1:{port}", http1=False, http2=True, timeout=TIMEOUT
+        ) as http,
     ):
         yield Apns(http, simulator.http, file.read_text())
 
@@ -162,7 +165,7 @@ async def test_apns_rejects_other_methods_and_paths(apns: Apns) -> None:
 
 async def test_apns_rejects_http_1(apns: Apns) -> None:
     """A client with HTTP/1.1 is disconnected, and the server continues."""
-    async with httpx.AsyncClient(timeout=30) as plain:
+    async with httpx.AsyncClient(timeout=TIMEOUT) as plain:
         with pytest.raises(httpx.RemoteProtocolError):
             await plain.get(str(apns.http.base_url))
     assert (await apns.push()).status_code == 200

@@ -7,6 +7,7 @@ from support.answering import answering, http
 from support.polling import eventually
 from support.ports import free_port
 from support.serving import serving
+from support.timeouts import TIMEOUT
 from tidings.client.http import open_session
 from tidings.gateway.front.diagnosis.buffering import PROBE_PATH, look_at_stream
 
@@ -19,7 +20,7 @@ async def test_stream_behind_a_proxy_that_buffers(shared_app):
             return [one.severity for one in await look_at_stream(session, url).examine()] == ["ok"]
 
         await eventually(passes)
-        async with httpx.AsyncClient(timeout=30) as client:
+        async with httpx.AsyncClient(timeout=TIMEOUT) as client:
             whole = await client.get(url + PROBE_PATH)
         assert whole.headers["x-accel-buffering"] == "no"
         async with answering(http(200, whole.text)) as proxy:

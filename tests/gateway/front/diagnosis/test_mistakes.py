@@ -29,6 +29,7 @@ from support.postgres_replica import PostgresReplica
 from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE, ValkeyNode, create_database, provision
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from tidings.email.settings import EmailSettings
 from tidings.gateway.settings import GatewaySettings
 from tidings.templates.settings import TemplatesSettings
@@ -171,7 +172,7 @@ async def installation(rabbit, redis, postgres, dns, tmp_path_factory):
         # In threads, because the simulated servers run in this one.
         everything = {"configure": ".*", "write": ".*", "read": ".*"}
         policy = {"pattern": r"^email\.", "definition": {"message-ttl": 60_000}}
-        async with httpx.AsyncClient(base_url=f"{rabbit.api_url}/api/", timeout=PATIENCE) as api:
+        async with httpx.AsyncClient(base_url=f"{rabbit.api_url}/api/", timeout=TIMEOUT) as api:
             (await api.put("vhosts/staging")).raise_for_status()
             (await api.put("permissions/staging/tidings", json=everything)).raise_for_status()
             (await api.put("policies/tidings/tidy", json=policy)).raise_for_status()

@@ -12,6 +12,7 @@ import pytest
 from gateway.conftest import API_KEY, TEST_API_KEY
 from support.ports import free_port
 from support.serving import serving
+from support.timeouts import TIMEOUT
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 
@@ -73,7 +74,7 @@ def reader_of(url: str, key: str = API_KEY) -> Follow:
     async def follow(path: str, *, after: str | None = None, **query: Any) -> AsyncIterator[Reader]:
         headers = {"Authorization": f"Bearer {key}"} | ({"Last-Event-ID": after} if after else {})
         async with (
-            httpx.AsyncClient(base_url=url, headers=headers, timeout=60) as http,
+            httpx.AsyncClient(base_url=url, headers=headers, timeout=TIMEOUT) as http,
             http.stream("GET", path, params=query) as answer,
         ):
             assert answer.status_code == 200, await answer.aread()

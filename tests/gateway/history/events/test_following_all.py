@@ -14,8 +14,9 @@ from gateway.history.events.conftest import Follow, reader_of, states_of
 from gateway.keys import add_key
 from support.polling import eventually
 from support.ports import free_port
-from support.servers import PATIENCE, open_schema
+from support.servers import open_schema
 from support.serving import service_process, serving
+from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Status
 from tidings.gateway.app import open_app
 from tidings.gateway.history.app import event_streams
@@ -62,7 +63,7 @@ async def test_streams_end_with_their_credential(
         url = str(own.answer.url.join("/"))
     async with (
         reader_of(url, token)(path) as reader,
-        httpx.AsyncClient(headers=gateway.headers, timeout=PATIENCE) as client,
+        httpx.AsyncClient(headers=gateway.headers, timeout=TIMEOUT) as client,
     ):
         await reader.next()
         assert (await client.delete(f"{url}v1/api-keys/{key['id']}")).status_code == 204
@@ -183,7 +184,7 @@ async def test_streams_of_a_key_are_limited(strict: str, admin: asyncpg.Connecti
     key = await add_key(admin, "notifications:read")
     open_stream, open_other = reader_of(strict, key), reader_of(strict, API_KEY)
     headers = {"Authorization": f"Bearer {key}"}
-    async with httpx.AsyncClient(base_url=strict, headers=headers, timeout=PATIENCE) as http:
+    async with httpx.AsyncClient(base_url=strict, headers=headers, timeout=TIMEOUT) as http:
         async with open_stream(FEED) as reader, open_other(FEED) as other:
             await asyncio.gather(reader.next(), other.next())
             refused = await http.get(FEED)

@@ -16,6 +16,7 @@ from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE
 from support.serving import service_process
+from support.timeouts import TIMEOUT
 from tidings.contracts.callbacks import CallbackAttempt
 from tidings.contracts.messages import CallbackOrder
 from tidings.contracts.queues import CALLBACKS_QUEUE, topology
@@ -58,7 +59,7 @@ async def test_gateway_killed_while_posting(
     async with service_process("gateway", settings) as process:
         base, headers = f"http://127.0.0.1:{settings.port}", {"Authorization": f"Bearer {key}"}
         async with (
-            httpx.AsyncClient(base_url=base, headers=headers, timeout=PATIENCE) as http,
+            httpx.AsyncClient(base_url=base, headers=headers, timeout=TIMEOUT) as http,
             open_broker(settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
         ):
             caller = Caller(http, broker, new_body)

@@ -13,7 +13,7 @@ from docs.markdown import ROOT, blocks
 from gateway.notifications.callbacks.conftest import Hook, OpenOwnGateway, step
 from support.polling import eventually
 from support.ports import free_port
-from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Status
 
 
@@ -45,7 +45,7 @@ async def running(program: Path, port: int, secret: str) -> AsyncIterator[asynci
 
 
 async def _listens(port: int) -> bool:
-    async with httpx.AsyncClient(timeout=PATIENCE) as http:
+    async with httpx.AsyncClient(timeout=TIMEOUT) as http:
         try:
             return (await http.post(f"http://127.0.0.1:{port}/", content=b"{}")).status_code == 401
         except httpx.TransportError:

@@ -13,10 +13,9 @@ from gateway.conftest import NewBody, OpenGateway
 from gateway.queues import taking
 from support.polling import eventually
 from support.postgres import PostgresNode
-from support.servers import PATIENCE, create_database, provision
+from support.servers import create_database, provision
+from support.timeouts import TIMEOUT
 from support.world import World
-
-ANSWER_SECONDS = 2 * PATIENCE  # above the gateway's time limits, to distinguish a late response from none
 
 
 @pytest.fixture(scope="module")
@@ -104,7 +103,7 @@ async def test_requests_while_postgresql_is_down(
     before = await stored(own_postgres)
     body = new_body()
     own_postgres.stop()
-    async with asyncio.timeout(ANSWER_SECONDS):
+    async with asyncio.timeout(TIMEOUT):
         answers = [
             await on_own_postgres.post("/v1/notifications", json=body),
             await on_own_postgres.get(first.headers["Location"]),
@@ -136,7 +135,7 @@ async def test_accepted_requests_survive_a_power_failure(
     tasks = [asyncio.create_task(on_own_postgres.post("/v1/notifications", json=body)) for body in bodies]
     await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     own_postgres.kill()
-    async with asyncio.timeout(ANSWER_SECONDS):
+    async with asyncio.timeout(TIMEOUT):
         answers = await asyncio.gather(*tasks)
     own_postgres.start()
     await eventually(lambda: is_ready(on_own_postgres))
@@ -159,7 +158,7 @@ async def test_batches_while_postgresql_is_down(
     before = await stored(own_postgres)
     batch = {"notifications": [new_body() for _ in range(600)] + [new_body(variables={})]}
     own_postgres.stop()
-    async with asyncio.timeout(ANSWER_SECONDS):
+    async with asyncio.timeout(TIMEOUT):
         answer = await on_own_postgres.post("/v1/notifications/batch", json=batch)
     own_postgres.start()
     await eventually(lambda: is_ready(on_own_postgres))
@@ -182,7 +181,7 @@ async def test_accepted_batches_survive_a_power_failure(
     ]
     await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     own_postgres.kill()
-    async with asyncio.timeout(ANSWER_SECONDS):
+    async with asyncio.timeout(TIMEOUT):
         answers = await asyncio.gather(*tasks)
     own_postgres.start()
     await eventually(lambda: is_ready(on_own_postgres))
@@ -215,7 +214,7 @@ async def test_postgresql_hangs(
         await eventually(taken)
         own_postgres.pause()
         try:
-            async with asyncio.timeout(ANSWER_SECONDS):
+            async with asyncio.timeout(TIMEOUT):
                 answers = await asyncio.gather(
                     *(gateway.post("/v1/notifications", json=new_body()) for _ in range(5))
                 )
@@ -250,7 +249,7 @@ async def test_requests_while_the_broker_is_down(
         await asyncio.to_thread(node.start)
         async with schema_of(own_database) as admin, taking(broker_url, "email.queue") as taken:
             await make_due(admin)
-            await eventually(lambda: {answer.json()["id"] for answer in answers} == set(taken.ids), within=60)
+            await eventually(lambda: {answer.json()["id"] for answer in answers} == set(taken.ids))
             await eventually(lambda: none_is_due(admin))
 
 
@@ -265,6 +264,6 @@ async def test_concurrent_sweepers_publish_once(
     async with taking(world.broker_url, "email.queue") as taken, open_gateway(), open_gateway():
         await make_due(admin)
         # Leases of a gateway that has ended expire after half a minute.
-        await eventually(lambda: none_is_due(admin), within=60)
+        await eventually(lambda: none_is_due(admin))
         await eventually(lambda: ids <= taken.ids.keys())
         assert {taken.ids[one] for one in ids} == {1}

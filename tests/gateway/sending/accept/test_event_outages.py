@@ -11,6 +11,7 @@ from gateway.conftest import Gateway
 from gateway.sending.accept.crowds import PATH, accepted, add_crowd, sent_for
 from support.flows import in_flow
 from support.polling import eventually
+from support.timeouts import TIMEOUT
 from support.world import World
 from tidings.gateway.sending.accept.room import Room
 from tidings.kit.errors import ContentTooLarge, Overloaded
@@ -58,10 +59,10 @@ async def test_busy(gateway: Gateway, world: World, admin: asyncpg.Connection) -
     stuck, late = (crowd.event(dedupe_key=key, variables=variables) for _ in range(2))
     async with admin.transaction():
         await admin.execute("select from dedupe_keys where key = $1 for update", key)
-        sending = asyncio.create_task(gateway.post(PATH, json=stuck, timeout=60))
+        sending = asyncio.create_task(gateway.post(PATH, json=stuck, timeout=TIMEOUT))
         await eventually(partial(blocked, admin, "insert into dedupe_keys"))
         await accepted(gateway, crowd.event())
-        busy = await gateway.post(PATH, json=late, timeout=60)
+        busy = await gateway.post(PATH, json=late, timeout=TIMEOUT)
     assert (busy.status_code, busy.json()["code"], busy.headers["retry-after"]) == (429, "busy", "5")
     assert (await sending).status_code == 202
     await accepted(gateway, late)

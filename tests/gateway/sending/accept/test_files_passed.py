@@ -15,6 +15,7 @@ from gateway.conftest import API_KEY, NewBody
 from support.ports import free_port
 from support.servers import PATIENCE
 from support.serving import serving
+from support.timeouts import TIMEOUT
 from support.world import World
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
@@ -78,7 +79,7 @@ async def test_files_passed_until_the_commit(
         of_the_request.set(True)  # the connections of the server inherit it
         async with (
             serving(app, free_port()) as url,
-            httpx.AsyncClient(base_url=url, headers=key, timeout=PATIENCE) as gateway,
+            httpx.AsyncClient(base_url=url, headers=key, timeout=TIMEOUT) as gateway,
         ):
             (await gateway.post("/v1/notifications", json=new_body())).raise_for_status()  # fills the caches
             passed = FilesPassed()

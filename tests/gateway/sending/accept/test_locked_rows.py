@@ -8,7 +8,7 @@ import pytest
 from gateway.keys import add_key
 from gateway.sending.accept.crowds import PATH
 from support.polling import eventually
-from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from support.world import fresh_address
 
 SEVEN_WAIT = "select count(*) >= 7 from pg_locks where relation = 'users.followers'::regclass and not granted"
@@ -77,7 +77,7 @@ async def test_import_that_waits_for_a_user_gives_way(gateway, world, admin, new
 
     async with admin.transaction():
         await admin.execute("select from users.users where email = $1 for update", ada)
-        importing = asyncio.create_task(world.users.http.post("/users/import", timeout=PATIENCE, **file))
+        importing = asyncio.create_task(world.users.http.post("/users/import", timeout=TIMEOUT, **file))
         await eventually(has_waited)
         assert (await gateway.post(PATH, json=new_body(user_id=None, to=new))).status_code == 202
         assert "has locked data of these users" in (await importing).text

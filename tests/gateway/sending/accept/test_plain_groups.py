@@ -12,6 +12,7 @@ from structlog.testing import capture_logs
 
 from gateway.conftest import API_KEY, NewBody, OpenGateway
 from support.polling import eventually
+from support.timeouts import TIMEOUT
 from support.world import fresh_address
 
 TOGETHER = 12
@@ -192,6 +193,8 @@ where datname = current_database() and wait_event_type = 'Lock'
 async def test_first_content_type_counts(gateway_url: str, new_body: NewBody) -> None:
     """Of two headers `Content-Type`, the shortcut reads the first, as the framework does."""
     kinds = [("Content-Type", "text/plain"), ("Content-Type", "application/json")]
-    async with httpx.AsyncClient(headers=[("Authorization", f"Bearer {API_KEY}"), *kinds]) as client:
+    async with httpx.AsyncClient(
+        headers=[("Authorization", f"Bearer {API_KEY}"), *kinds], timeout=TIMEOUT
+    ) as client:
         answer = await client.post(f"{gateway_url}/v1/notifications", content=json.dumps(new_body()))
     assert answer.status_code == 415

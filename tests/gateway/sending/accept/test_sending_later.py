@@ -229,7 +229,7 @@ async def test_notifications_due_while_the_broker_is_down(
         open_gateway(background=True, database_url=url),
         taking(world.broker_url, "email.queue") as taken,
     ):
-        await eventually(lambda: answer["id"] in taken.ids, within=60)
+        await eventually(lambda: answer["id"] in taken.ids)
 
 
 async def was_put_off(admin: asyncpg.Connection, notification_id: str) -> bool:

@@ -79,7 +79,7 @@ async def test_batch_of_a_thousand(
         ids = ids_of(batch)
         assert len(set(ids)) == 1_000
         assert [item["request_id"] for item in batch["items"]] == [body["request_id"] for body in bodies]
-        await eventually(lambda: set(ids) <= taken.ids.keys(), within=30)
+        await eventually(lambda: set(ids) <= taken.ids.keys())
         counts = {taken.ids[one] for one in ids}
         # On a slow machine, the sweeper may also publish notifications that take longer than that.
         assert counts == {1} or now() - began > DISPATCH_GRACE

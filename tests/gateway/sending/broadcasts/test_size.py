@@ -12,7 +12,6 @@ from tidings.gateway.sending.broadcasts.rules import MOST_UNTRIED
 
 IN_ONE_IMPORT = 20_000
 IN_ONE_REPORT = 500
-PATIENCE = 300.0
 
 
 @pytest.mark.parametrize(
@@ -25,7 +24,7 @@ async def test_everyone_due_at_once(caster: Caster, audience: Audience, admin: a
     tomorrow = (datetime.now(UTC) + timedelta(days=1)).replace(tzinfo=None).isoformat()
     broadcast_id = UUID(await caster.send(audience, send_at_local=tomorrow, late="now"))
     await admin.execute("update broadcasts set listing_at = now() where id = $1", broadcast_id)
-    await eventually(lambda: has_listed(admin, broadcast_id, many), within=PATIENCE)
+    await eventually(lambda: has_listed(admin, broadcast_id, many))
     await admin.execute(
         "update broadcast_recipients set due_at = now() where broadcast_id = $1", broadcast_id
     )
@@ -50,7 +49,7 @@ async def next_ones(admin: asyncpg.Connection, broadcast_id: UUID, reported: set
         new.update({row["id"] for row in await admin.fetch(UNSENT, broadcast_id)} - reported)
         return bool(new)
 
-    await eventually(are_there, within=PATIENCE)
+    await eventually(are_there)
     return new
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from delivery.outside import emails_to, misbehave
 from support.polling import eventually
-from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from support.world import fresh_address
 from tidings.delivery.ledger import open_ledger
 from tidings.delivery.ledger_entries import Claim, UnconfirmedSend
@@ -105,7 +105,7 @@ async def test_digest_offers_its_workspace(discussion, outside):
     [email] = await emails_to(outside, await address_of(discussion, ada))
     headers = (await outside.http.get(f"/api/inbox/{email['id']}")).json()["headers"]
     link = urlsplit({one["name"].lower(): one["value"] for one in headers}["list-unsubscribe"].strip("<> "))
-    async with httpx.AsyncClient(base_url=discussion.world.users.url, timeout=PATIENCE) as browser:
+    async with httpx.AsyncClient(base_url=discussion.world.users.url, timeout=TIMEOUT) as browser:
         [action] = page_of(await browser.get(link.path)).actions
         (await browser.post(action.removeprefix(".."))).raise_for_status()
     mutes = (await users.get(f"/users/{ada}/contact")).json()["mutes"]

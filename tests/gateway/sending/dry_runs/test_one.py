@@ -15,6 +15,7 @@ from gateway.conftest import NewBody, OpenGateway
 from gateway.email_service import EmailService, Engines, Followed
 from support.ports import free_port
 from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from support.world import World
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
@@ -227,5 +228,5 @@ async def test_dry_run_without_a_key(caller: httpx.AsyncClient, new_body: NewBod
 
 async def test_dry_runs_need_a_service_token(email_service: EmailService) -> None:
     """A channel's service refuses requests without a token."""
-    async with httpx.AsyncClient(base_url=email_service.url, timeout=PATIENCE) as stranger:
+    async with httpx.AsyncClient(base_url=email_service.url, timeout=TIMEOUT) as stranger:
         assert (await stranger.post("/rehearsals", json={})).status_code == 401
