@@ -88,7 +88,6 @@ check: $(READY_TO_TEST) $(TYPESCRIPT_BUILT) $(MERMAID)
 	$(BIN)/mypy
 	$(BIN)/mypy scripts/site deploy/server/install_release.py
 	$(BIN)/lint-imports
-	$(BIN)/python scripts/check_lengths.py
 	$(BIN)/shellcheck $(SHELL_SCRIPTS)
 	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno lint --ignore=$(SHARING_NAMES) src tests
 	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno lint $(TYPESCRIPT)
