@@ -21,7 +21,7 @@ is_there() {
   prometheus-alertmanager) command -v amtool >/dev/null ;;
   systemd) command -v systemd-analyze >/dev/null ;;
   kannel) [ -e /usr/sbin/bearerbox ] ;;
-  git-email | lib*) dpkg-query --show --showformat='${Status}' "$1" 2>/dev/null | grep -q 'ok installed' ;;
+  git-email | lib*) [[ $(dpkg-query --show --showformat='${Status}' "$1" 2>/dev/null) == *'ok installed' ]] ;;
   *) [ -e "/usr/sbin/$1" ] || command -v "$1" >/dev/null ;;
   esac
 }

@@ -203,7 +203,7 @@ class _OwnConnection(Redis):
     def __init__(self, pool: ConnectionPool) -> None:
         super().__init__(connection_pool=pool)
         self._seconds = pool.connection_kwargs.get("socket_timeout")
-        options = {**pool.connection_kwargs, "socket_timeout": None}
+        options: dict[str, Any] = {**pool.connection_kwargs, "socket_timeout": None}
         self._own: Connection | None = cast("Connection", pool.connection_class(**options))
         self._turn = asyncio.Lock()
 

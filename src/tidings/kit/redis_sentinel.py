@@ -19,7 +19,7 @@ class Primary:
 
     def __init__(self, name: str, sentinels: Sequence[Redis]) -> None:
         self._name = name
-        self._sentinel = Sentinel([])  # type: ignore[no-untyped-call] # not in the stubs
+        self._sentinel = Sentinel([])
         self._sentinel.sentinels = list(sentinels)
         self.address: Address | None = None
 

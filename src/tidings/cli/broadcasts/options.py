@@ -37,7 +37,9 @@ def warm_up_of(asked: Mapping[str, Any], old: WarmUp | None = None) -> WarmUp | 
     if old is None and "limit" not in given:
         raise click.UsageError("Add --warm-up, the limit for the first hour or day.")
     fields = (asdict(old) if old else {}) | given
-    return WarmUp(**{"per": WarmUpPeriod.DAY} | fields | {"max_limit": fields.get("max_limit") or None})
+    fields.setdefault("per", WarmUpPeriod.DAY)
+    fields["max_limit"] = fields.get("max_limit") or None
+    return WarmUp(**fields)
 
 
 confirm_option = click.option(

@@ -80,9 +80,8 @@ class Routes:
             responses = {**others, 200: answer}
         own = {"operation_id": name, "summary": summary, "description": text, "status_code": 200}
         marked = {**options.get("opt", {}), DRY_RUN: True}
-        self._handlers.append(
-            post(f"{path}/dry-run", **options | own | {"responses": responses, "opt": marked})(of.fn)
-        )
+        changed: dict[str, Any] = {**options, **own, "responses": responses, "opt": marked}
+        self._handlers.append(post(f"{path}/dry-run", **changed)(of.fn))
 
     def _add(self, method: type[HTTPRouteHandler], path: str, own: Mapping[str, object]) -> Decorator:
         path = self.path + path

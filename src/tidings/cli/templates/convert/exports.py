@@ -84,7 +84,7 @@ def _answered(path: Path) -> Iterator[Export]:
         yield _of_postmark(path, answer, forms)
         return
     versions = answer.get("versions", [answer])
-    active = next((each for each in versions if each.get("active")), versions[0] if versions else {})
+    active: Any = next((each for each in versions if each.get("active")), versions[0] if versions else {})
     if "html_content" not in active:
         raise CannotContinue(f"{path} contains no template: it has neither html_content nor HtmlBody.")
     yield Export(

@@ -85,9 +85,8 @@ class EventStore(SqlStore):
                 return None
             rows = await connection.fetch(_LIFE, notification_id, after)
         fields = {name: row[name] for name in _NAMED}
-        accepted = NotificationStep(
-            **fields | {"channel": Channel(row["channel"])}, status=Status.ACCEPTED, at=row["accepted_at"]
-        )
+        fields["channel"] = Channel(row["channel"])
+        accepted = NotificationStep(**fields, status=Status.ACCEPTED, at=row["accepted_at"])
         steps = [(one["number"], _step({**one, **fields})) for one in rows]
         return TimelineSlice(Status(row["status"]), accepted, row["send_at"], row["queued_at"], steps)
 

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Annotated
+from typing import Annotated, Any
 from uuid import UUID
 
 from litestar.di import NamedDependency, Provide
@@ -132,7 +132,8 @@ async def filter_in_query(
         Unavailable: the user cannot be looked up.
     """
     since, until = between(asked.since, asked.until)
-    return await user_ids.in_filter(NotificationFilter(**vars(asked) | {"since": since, "until": until}))
+    fields: dict[str, Any] = vars(asked) | {"since": since, "until": until}
+    return await user_ids.in_filter(NotificationFilter(**fields))
 
 
 BY_QUERY = {"asked": Provide(NotificationQuery, sync_to_thread=False), "wanted": Provide(filter_in_query)}

@@ -71,7 +71,7 @@ WITH_SECRET = CallbackEndpointWithSecret(
     **msgspec.structs.asdict(ENDPOINT),
     secret=standard_webhooks.PREFIX + "c2VjcmV0IHNlY3JldCBzZWNyZXQgc2VjcmV0ISE=",
 )
-PUT = PutCallbackEndpoint(**msgspec.structs.asdict(ENDPOINT) | {"name": "shop"})
+PUT = PutCallbackEndpoint(**msgspec.structs.asdict(msgspec.structs.replace(ENDPOINT, name="shop")))
 ENDPOINTS = CallbackEndpoints(endpoints=[ENDPOINT])
 TAKEN = CallbackAttempt(at=AT + timedelta(seconds=5), milliseconds=42, status_code=200, answer="ok")
 REFUSED = CallbackAttempt(

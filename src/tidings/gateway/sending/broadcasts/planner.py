@@ -185,7 +185,8 @@ class BroadcastPlanner:
         variables = notification.variables
         if notification.template_id and await self.templates.uses(notification.template_id, PERSON, version):
             variables = variables | {PERSON: {"name": None, "locale": None, "external_id": None}}
-        fields = msgspec.structs.asdict(notification) | {"priority": Priority.BULK, "variables": variables}
+        fields = msgspec.structs.asdict(notification)
+        fields.update(priority=Priority.BULK, variables=variables)
         if notification.content is not None and notification.content.fill_unsubscribe_url is None:
             fields["content"] = msgspec.structs.replace(notification.content, fill_unsubscribe_url=True)
         return NewNotification(request_id=key, **fields)

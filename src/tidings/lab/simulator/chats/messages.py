@@ -88,7 +88,8 @@ class ReceivedChat(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_chat(chat_id: int, stored: ArrivedChat) -> ReceivedChat:
-    fields = msgspec.structs.asdict(stored) | {"body": stored.body.decode("utf-8", "replace")}
+    fields = msgspec.structs.asdict(stored)
+    fields["body"] = stored.body.decode("utf-8", "replace")
     display: Display = fields.pop("display")
     pieces = [piece for paragraph in display.paragraphs for piece in paragraph.pieces]
     return ReceivedChat(
