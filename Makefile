@@ -8,6 +8,8 @@ READY := .venv/.set-up
 READY_TO_TEST := .venv/.set-up-for-tests
 # Only the tools for the website.
 READY_FOR_DOCS := .venv/.set-up-for-docs
+# Repeats the set-up if the clone has moved, or if PYTHON names another Python.
+IF_UNFIT := $(shell PYTHON="$(PYTHON)" scripts/venv-fits.sh .venv || echo unfit)
 MERMAID := scripts/site/node_modules/.package-lock.json
 TYPESCRIPT := clients/typescript
 TYPESCRIPT_TOOLS := $(TYPESCRIPT)/node_modules/.package-lock.json
@@ -24,7 +26,9 @@ PROCESSES := $(shell echo $$((2 * $(CORES))))
 PROCESSES_OFTEN_WAITING := $(shell echo $$(($(PROCESSES) + 2)))
 # Long ones put the system under load.
 PROCESSES_UNDER_LOAD := $(shell echo $$(($(CORES) + 1)))
-PYTEST := $(BIN)/pytest --dist loadfile --no-loadscope-reorder
+PYTEST_OPTIONS := --dist loadfile --no-loadscope-reorder
+PYTEST := $(BIN)/pytest $(PYTEST_OPTIONS)
+QUICK := not process and not long
 SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus prometheus-alertmanager pgbouncer \
 	curl git systemd gcc libc6-dev
 LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server nginx-light \
@@ -38,7 +42,8 @@ SHARING_NAMES := src/tidings/console/layout/inplace.js,src/tidings/console/layou
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help up test test-quick test-system test-long stories fuzz packages check format docs reference dist
+.PHONY: help up test test-quick test-system test-long test-newest-python stories fuzz packages check format docs \
+	reference dist unfit
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
@@ -46,6 +51,7 @@ help:
 	@echo "make test-quick  run only those of them that need no server (about a minute)"
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
 	@echo "make test-long   run the long tests, such as outages at full size"
+	@echo "make test-newest-python  run the quick tests and the first journey on the newest Python"
 	@echo "make stories     play random stories against the model (ARGS=\"<count> <first seed>\")"
 	@echo "make fuzz        give our parsers generated input (ARGS=\"<seconds for each> <parser>\")"
 	@echo "make check       check style, format, types, imports and shell scripts"
@@ -62,7 +68,7 @@ test: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
 	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES_OFTEN_WAITING) $(ARGS)
 
 test-quick: $(READY_TO_TEST)
-	@exec $(PYTEST) -m "not process and not long" -n $(PROCESSES) $(ARGS)
+	@exec $(PYTEST) -m "$(QUICK)" -n $(PROCESSES) $(ARGS)
 
 test-system: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
 	@scripts/install-packages.sh $(SYSTEM_PACKAGES)
@@ -70,6 +76,10 @@ test-system: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
 
 test-long: packages
 	@exec $(PYTEST) -m long -n $(PROCESSES_UNDER_LOAD) $(ARGS)
+
+test-newest-python:
+	@scripts/setup.sh --newest-python
+	@exec .venv-newest/bin/pytest $(PYTEST_OPTIONS) -m "($(QUICK)) or (smoke and not system)" -n $(PROCESSES) $(ARGS)
 
 stories: $(READY_TO_TEST)
 	@scripts/install-packages.sh gcc libc6-dev
@@ -113,15 +123,15 @@ dist: $(READY)
 
 # If this file is newer than the lock file, there is nothing to install.
 # `make up` keeps the tools that `make test` has installed.
-$(READY): uv.lock pyproject.toml clients/python/version.py
+$(READY): uv.lock pyproject.toml clients/python/version.py $(IF_UNFIT)
 	@scripts/setup.sh --no-dev --group up --inexact
 	@touch $@
 
-$(READY_TO_TEST): uv.lock pyproject.toml clients/python/version.py
+$(READY_TO_TEST): uv.lock pyproject.toml clients/python/version.py $(IF_UNFIT)
 	@scripts/setup.sh
 	@touch $(READY) $(READY_FOR_DOCS) $@
 
-$(READY_FOR_DOCS): uv.lock pyproject.toml
+$(READY_FOR_DOCS): uv.lock pyproject.toml $(IF_UNFIT)
 	@scripts/setup.sh --only-group docs --inexact
 	@touch $@
 

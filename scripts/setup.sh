@@ -1,8 +1,12 @@
 #!/usr/bin/env bash
 # Installs the packages in uv.lock into .venv. Options go to `uv sync`, which can leave out groups of them.
 # Needs Python 3.11 or newer, which PYTHON can name. Installs uv if it is missing.
+# With --newest-python as the first option, it installs into .venv-newest, for the newest Python that Tidings supports.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+
+newest=3.15
+tools=.venv-tools
 
 say() { printf '%s\n' "setup: $*" >&2; }
 die() {
@@ -33,19 +37,38 @@ system_certificates() {
 
 may_be_root() { [ "$(id -u)" -eq 0 ] || sudo -n true 2>/dev/null; }
 
-# The system's own comes first: distributions build theirs optimised, which version managers seldom do, and such
-# a build takes up to half as long again for the same work.
+# Prints the interpreter behind a command, if it is new enough. A version manager's shim may choose another one
+# elsewhere, and a virtual environment may be deleted.
+resolve_python() {
+  "$1" -c 'import sys; sys.exit(1) if sys.version_info < (3, 11) else print(sys._base_executable)' 2>/dev/null
+}
+
+# An existing .venv keeps its Python. Otherwise the system's own comes first: distributions build theirs optimised,
+# which version managers seldom do, and such a build takes up to half as long again for the same work.
 find_python() {
   local name
-  for name in ${PYTHON:+"$PYTHON"} /usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11; do
-    if "$name" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; then
-      # The interpreter itself: a version manager's shim may choose another one elsewhere.
-      "$name" -c 'import sys; print(sys.executable)'
-      return
-    fi
+  if [ -n "${PYTHON:-}" ]; then
+    resolve_python "$PYTHON" || die "PYTHON is $PYTHON, which does not run Python 3.11 or newer. Correct or unset it"
+    return
+  fi
+  for name in .venv/bin/python /usr/bin/python3 python3 python3.{15..11}; do
+    resolve_python "$name" && return
   done
   die "Tidings needs Python 3.11 or newer, and finds $(python3 --version 2>/dev/null || echo none)." \
     "Install one, for example: apt-get install python3"
+}
+
+find_newest_python() {
+  local uv=$1 prefix=$PWD/$tools/python$newest
+  resolve_python "python$newest" && return
+  resolve_python "$prefix/bin/python" && return
+  say "installing Python $newest"
+  if command -v micromamba >/dev/null; then
+    micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "python=$newest" >&2 &&
+      resolve_python "$prefix/bin/python" && return
+  fi
+  "$uv" python install --no-bin "$newest" >&2 && "$uv" python find --system "$newest" && return
+  die "cannot get Python $newest. Install it, so that python$newest is on the PATH"
 }
 
 # Debian keeps the standard library's venv in a package of its own.
@@ -62,7 +85,7 @@ ensure_venv() {
 }
 
 find_uv() {
-  local python=$1 tools=.venv-tools
+  local python=$1
   if command -v uv; then
     return
   fi
@@ -70,7 +93,6 @@ find_uv() {
     ensure_venv "$python"
     say "installing uv"
     "$python" -m venv --clear "$tools"
-    echo '*' >"$tools/.gitignore"
     # pip before 24.2 uses certificates of its own, unless it has a setting.
     if [[ $("$tools/bin/python" -m pip config list) != *cert=* ]]; then
       PIP_CERT=$(system_certificates)
@@ -85,6 +107,16 @@ find_uv() {
 export UV_SYSTEM_CERTS=true UV_NATIVE_TLS=true
 python=$(find_python)
 uv=$(find_uv "$python")
-say "installing packages into .venv"
+venv=.venv
+if [ "${1:-}" = --newest-python ]; then
+  shift
+  venv=.venv-newest
+  python=$(find_newest_python "$uv")
+fi
+if [ -e "$venv/pyvenv.cfg" ] && ! PYTHON=$python scripts/venv-fits.sh "$venv"; then
+  say "replacing $venv, which was created in another folder or with another Python"
+  rm -rf "$venv"
+fi
+say "installing packages into $venv"
 # Without its list of some hundred packages.
-"$uv" sync --frozen --python "$python" "$@" 2>&1 | sed -u '/^ [-+~] /d' >&2
+UV_PROJECT_ENVIRONMENT=$venv "$uv" sync --frozen --python "$python" "$@" 2>&1 | sed -u '/^ [-+~] /d' >&2
