@@ -120,3 +120,10 @@ async def test_equal_values_of_different_types(renderer: BoundedRenderer, make_e
         assert email is not None
         written.append(email.text)
     assert written == ["1", "True", "1", "1"]
+
+
+async def test_size_of_values_takes_no_steps(renderer: BoundedRenderer, make_email: Make) -> None:
+    """A long loop can search a long list in each round."""
+    template = make_email(text="{% for row in rows if row in rows %}{{ row }} {% endfor %}")
+    rendered = await renderer.render(RenderedEmail, template, {"rows": list(range(2_000))}, (), {})
+    assert len(rendered.text.split()) == 2_000

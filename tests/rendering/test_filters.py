@@ -37,6 +37,7 @@ def shown(make_template: Make, expression: str, value: object, locale: str) -> s
         ("v|currency('usd')", 3.025, "en", "$3.03"),
         ("v|currency('EUR')", "-3.025", "en", "-€3.03"),
         ("v|currency('EUR')", -0.001, "en", "€0.00"),
+        ("v|currency('COP')", 1234.56, "en", "COP1,234.56"),
         ("v|percent", 0.125, "en", "13%"),
         ("v|number(0)", -0.4, "en", "0"),
         ("v|time", WHEN, "en", "10:30 PM"),

@@ -140,7 +140,7 @@ def test_patterns_that_take_long_to_read_are_refused() -> None:
     """The gateway reads the schema too, and has other things to do."""
     patterns = {f"v{number}": {"pattern": rf"^\p{{L}}{{1,{200 - number}}}$"} for number in range(20)}
     schema = {"properties": patterns}
-    (fault,) = check_schema(schema)
+    (fault,) = check_schema(schema, seconds=0.001)  # a fast machine reads them within the usual limit
     assert fault.message.startswith("its patterns take too long to read")
     assert fault.message.endswith("not in a pattern")
 
