@@ -132,6 +132,7 @@ class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
 
     They are still in `variables`, as in the versions that builds before 1.0 have stored.
     """
+    joins_texts: bool | UnsetType = UNSET
 
     @cached_property
     def locales(self) -> dict[Channel, tuple[str, ...]]:

@@ -46,6 +46,7 @@ _NOT_FOR_NULL: Final = {*FORMATS, *OF_DATES, "round", "abs", "length", "count", 
 _KEEP_NULL: Final = {*_OF_VALUES, *_OF_LISTS, "tojson", "text", "truncate", "wordwrap", "is"}
 
 _NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,99})((?:\.[0-9]{1,100})?(?:[eE][+-][0-9]{1,3})?)")
+_DIGITS: Final = re.compile(r"-?[0-9]+(?:\.[0-9]+)?")
 _ZERO: Final = re.compile(rb'"-?0[.eE][0+-]')
 _EQUALITY: Final = {"==": operator.eq, "!=": operator.ne}
 _COMPARISONS: Final = {**_EQUALITY, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
@@ -72,6 +73,23 @@ class _Joined(Cell):
     """The result of `+` for texts of whole numbers. It prints as both texts, and counts as their sum."""
 
     __slots__ = ()
+
+
+class _Concatenated(Cell):
+    """The result of `+` for texts of numbers, in a version from before 1.0.
+
+    It is both texts. It only counts as their sum where a text has no meaning, such as beside a number.
+    """
+
+    __slots__ = ()
+
+    def __bool__(self) -> bool:
+        return True
+
+    def for_use(self, use: str) -> object:
+        """Its value for a filter or test."""
+        is_unreadable = use in {*FORMATS, "int", "float"} and not _DIGITS.fullmatch(str(self))
+        return value_of(self) if use in {*OF_NUMBERS, "integer"} or is_unreadable else str(self)
 
 
 def number_of(value: object) -> int | Fraction | None:
@@ -105,8 +123,12 @@ def for_use(value: object, use: str) -> object:
         if use in _NOT_FOR_NULL:
             raise NullError(value)
         return None if use in _KEEP_NULL else str(value)
-    if not isinstance(value, Cell):
-        return value
+    if isinstance(value, _Concatenated):
+        return value.for_use(use)
+    return _cell_for_use(value, use) if isinstance(value, Cell) else value
+
+
+def _cell_for_use(value: Cell, use: str) -> object:
     is_empty_list = use in {"text", "tojson"} and value_of(value) == []
     if use in _OF_VALUES or is_empty_list or (use == "text" and is_null(value)):
         return value_of(value)
@@ -170,6 +192,17 @@ def _add(left: object, right: object, place: str, *, carriers: bool) -> object:
     return _Joined(f"{left}{right}", {"number": first + second})
 
 
+def _concatenate(left: object, right: object, place: str, *, carriers: bool) -> object:
+    """Replaces `_add` in a version from before 1.0."""
+    first, second = (number_of(one) if isinstance(one, str | Cell) else None for one in (left, right))
+    if first is None or second is None or type(left) is type(right) is Cell:
+        return _operate(left, right, "+", place)
+    if not carriers:
+        raise CarriersNeeded
+    total = first + second
+    return _Concatenated(f"{left}{right}", {"number": total if isinstance(total, int) else float(total)})
+
+
 def _sliced(carrier: Cell | Null, text: str, items: list[str]) -> object:
     """A slice, given that of the `text` and that of the `items`. Its use decides which one counts."""
     if isinstance(carrier, Null):
@@ -194,6 +227,10 @@ def _operate(left: Any, right: Any, sign: str, place: str = "", *, quoted: bool 
         right = [] if is_null(right) else for_use(right, "in")
         return _is_among(left, right) or _by_engine(for_use(left, "is"), right, sign, place)
     if _is_carrier(left) or _is_carrier(right):
+        if sign in _OF_TEXTS and _is_concatenated_beside_text(left, right):
+            left = str(left)
+            right = str(right)
+            quoted = True
         left, right = _beside(left, sign, right, quoted=quoted), _beside(right, sign, left, quoted=quoted)
     if sign == "+" and quoted and all(isinstance(one, str) or type(one) is int for one in (left, right)):
         return f"{left}{right}"  # such as "#" + id, which clients send as a number if it is small enough
@@ -205,6 +242,10 @@ def _operate(left: Any, right: Any, sign: str, place: str = "", *, quoted: bool 
     if sign == "*" or sign in _DIVISIONS:  # such as "★" * rating
         left, right = as_number(left), as_number(right)
     return _by_engine(left, right, sign, place)
+
+
+def _is_concatenated_beside_text(*values: object) -> bool:
+    return _Concatenated in map(type, values) and all(isinstance(one, str | Cell) for one in values)
 
 
 def _beside(value: object, sign: str, other: object, *, quoted: bool) -> object:
@@ -273,6 +314,7 @@ FILTERS: Final[Mapping[str, Callable[..., object]]] = {
     f"{PREFIX}number": as_number,
     f"{PREFIX}count": _count,
     f"{PREFIX}add": _add,
+    f"{PREFIX}concatenate": _concatenate,
     f"{PREFIX}sliced": _sliced,
     f"{PREFIX}for": _all_for_use,
     DEFAULT: _default,

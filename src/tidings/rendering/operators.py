@@ -59,11 +59,15 @@ _NO_NUMBERS: Final = {"text", "other"}
 
 
 class Present(NamedTuple):
-    """The values that need further changes: decimal `zeros` as text, `cells`, and `marks` of nulls."""
+    """The values that need further changes: decimal `zeros` as text, `cells`, and `marks` of nulls.
+
+    `joins`: the version is from before 1.0, so its `+` joins texts.
+    """
 
     zeros: bool = False
     cells: bool = False
     marks: bool = False
+    joins: bool = False
 
 
 class TagParser:
@@ -183,7 +187,7 @@ class TagParser:
         return Node(links[0], "other", is_open=True) if links else nodes[0]
 
     def _counted(self, node: Node) -> str:
-        return converted(self._used(node, "int"), "number").closed()
+        return converted(self._used(node, "integer"), "number").closed()
 
     def _math(self, level: int = 0) -> Node:
         if level == len(_LEVELS):
@@ -231,9 +235,8 @@ class TagParser:
         plain = (left.plain or left.code) + written + (right.plain or right.code)
         inputs += [*left.inputs, *right.inputs]
         if sign == "+" and kinds == {"unknown"}:
-            meant = (
-                f'{left.operand()}|{PREFIX}add({right.operand()}, "{place}", carriers={self._has_carriers})'
-            )
+            name = PREFIX + ("concatenate" if self._present.joins else "add")
+            meant = f'{left.operand()}|{name}({right.operand()}, "{place}", carriers={self._has_carriers})'
             return self._calculation(plain, meant, inputs, "unknown")._replace(is_bare=False)
         rest = f'{right.operand()}, "{sign}", "{place}"{", quoted=true" * is_quoted}'
         meant = f"{' not ' * ('not' in written)}{left.operand()}|{PREFIX}operate({rest})"

@@ -115,7 +115,8 @@ class Renderer:
         if form.asks_for_members:
             own = with_members(own)
         nulls = Nulls(own) if cells else nulls_in(own, encoded)  # a cell can mean nothing
-        variant = _Variant(nulls is not None, Present(may_have_zeros(encoded), bool(cells)))
+        present = Present(may_have_zeros(encoded), bool(cells), joins=form.joins_texts)
+        variant = _Variant(nulls is not None, present)
         values = {**own, **provided}
         filling = _Filling(self._engine, values, format_locale(form.locale, locales), nulls, variant)
         filled: dict[str, str] = {}
@@ -170,6 +171,7 @@ class _Form:
     partials: Mapping[str, str]
     may_be_empty: frozenset[str]
     text_late: bool
+    joins_texts: bool
     like_methods: frozenset[str] = frozenset()
     asks_for_members: bool = False
     names: dict[tuple[str, _Variant], str] = field(default_factory=dict)
@@ -289,7 +291,8 @@ def _compile(engine: Engine, template: CompiledTemplate, channel: Channel, local
     chosen: Form = template.forms[locale].on(channel)
     text_late = getattr(chosen, "text_late", False)
     sources = {name: source for name, source in chosen.fields().items() if not (text_late and name == "text")}
-    form = _Form(channel, locale, sources, template.partials, chosen.may_be_empty, text_late)
+    joins_texts = template.joins_texts is True
+    form = _Form(channel, locale, sources, template.partials, chosen.may_be_empty, text_late, joins_texts)
     for field_name in form.sources:
         try:
             form.compiled(engine, field_name, _UNCHANGED)

@@ -53,6 +53,7 @@ CREATE TABLE drafts (
 
 CREATE TABLE installation (
     id uuid DEFAULT gen_random_uuid() NOT NULL,
+    before_1_0_until timestamptz,
     CONSTRAINT installation_pkey PRIMARY KEY (id)
 );
 
@@ -126,6 +127,12 @@ CREATE FUNCTION locales_of(content jsonb) RETURNS text[]
     LANGUAGE sql IMMUTABLE
     RETURN ARRAY(SELECT locale.locale FROM jsonb_object_keys(locales_of.content) locale(locale) ORDER BY
             (locale.locale COLLATE "C"));
+
+
+CREATE FUNCTION predates_1_0(forms jsonb) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    RETURN (NOT (jsonb_path_query_first(forms, '$.*."email"?(@.type() == "object")'::jsonpath) ?
+            'text_late'));
 
 
 CREATE FUNCTION refuse_change() RETURNS trigger

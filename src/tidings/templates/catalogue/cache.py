@@ -57,7 +57,7 @@ class Catalogue:
     async def compiled(self, template_id: str, version: int) -> CompiledTemplate:
         """A compiled version, ready to be rendered."""
         # Another release may cache a version without the fields and the channels that it does not know.
-        key = f"{len(Channel)}:{template_id}:{version}"
+        key = f"{len(CompiledTemplate.__struct_fields__)}:{len(Channel)}:{template_id}:{version}"
         [cached] = await self._cache.get_many([key])
         if cached is not None:
             with suppress(msgspec.DecodeError):  # written by another release

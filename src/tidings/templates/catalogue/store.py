@@ -57,7 +57,12 @@ class TemplateStore(SqlStore):
         if version > MAX_VERSION:
             return None
         row = await self._database.fetchrow(_COMPILED, template_id, version)
-        return None if row is None else convert(dict(row), CompiledTemplate)
+        if row is None:
+            return None
+        fields = dict(row)
+        if not fields["joins_texts"]:
+            del fields["joins_texts"]
+        return convert(fields, CompiledTemplate)
 
     async def pointer(self, template_id: str) -> Pointer | None:
         """The newest version's number and the state; None if the template does not exist."""
@@ -167,8 +172,9 @@ _DRAFT = f"""
 """
 _COMPILED = """
     select template_id as id, version, default_locale, category, when_ambiguous, schema, variables,
-           forms, partials, chosen_channels as channels, fallback, provided
-    from versions where template_id = $1 and version = $2
+           forms, partials, chosen_channels as channels, fallback, provided,
+           coalesce(predates_1_0(forms), created_at <= before_1_0_until) as joins_texts
+    from versions, installation where template_id = $1 and version = $2
 """
 _PAGE = """
     select t.id, t.newest as version, d.template_id is not null as draft,
