@@ -23,6 +23,7 @@ def folder_for_homes() -> Iterator[Path]:
     if the tests run as root, PostgreSQL runs as another user.
     """
     with tempfile.TemporaryDirectory(prefix="tidings-homes-", ignore_cleanup_errors=True) as name:
+        Path(name).chmod(0o711)
         yield Path(name)
 
 

@@ -21,7 +21,6 @@ PROCESS = SYSTEM | {
     "subprocess",
     "create_subprocess_exec",
     "service_process",
-    "get_server",  # PostgreSQL
     "ValkeyServer",
     "running_valkeys",
     "getfixturevalue",  # the test selects the fixture while it runs, and the fixture may start something

@@ -10,10 +10,7 @@ from pathlib import Path
 
 import pytest
 
-BASIC = (
-    *("bash", "cat", "cp", "dirname", "env", "getconf", "make", "mkdir", "rm", "sed", "sh", "uname"),
-    *("chown", "useradd"),  # if tests run as root, PostgreSQL runs as another user
-)
+BASIC = (*("bash", "cat", "cp", "dirname", "env", "getconf", "make", "mkdir", "rm", "sed", "sh", "uname"),)
 """Each machine that can run `make up` has these programs."""
 _BASIC_FOLDER = "only-basic-programs-"
 _OTHER_FOLDERS = ("/usr/sbin", "/usr/lib/git-core")

@@ -3,6 +3,8 @@
 import fcntl
 import os
 import secrets
+import stat
+import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -10,8 +12,11 @@ from pathlib import Path
 import msgspec
 
 from tidings.cli.errors import CannotContinue
+from tidings.cli.output import warn
 
 DEFAULT_HOME = "./.tidings"
+HOME_MODE = 0o711
+"""Others, such as the database's user, can pass through a new home folder, but not list it."""
 LOG_BYTES = 5 * 1024 * 1024
 
 
@@ -47,19 +52,20 @@ class Home:
         self._state_file = self.root / "state.json"
 
     def make(self) -> None:
-        """Create the folder. Others, such as the database's user, can pass through it but not list it.
+        """Create the folder. An existing one keeps its mode, so each secret in it must be private itself.
 
         Raises:
             CannotContinue: it cannot be created or written.
         """
         try:
-            self.root.mkdir(parents=True, exist_ok=True)
-            self.root.chmod(0o711)
+            self.root.mkdir(mode=HOME_MODE, parents=True, exist_ok=True)
             self.logs.mkdir(mode=0o700, exist_ok=True)
         except OSError as error:
             raise CannotContinue(
                 f"Cannot use the folder {self.root}: {error.strerror}. Choose another folder with --home."
             ) from error
+        if self.root.stat().st_mode & stat.S_IWOTH:
+            warn(f"Every user can put files into {self.root}. Run `chmod o-w` on it, or use another --home.")
 
     @contextmanager
     def locked(self) -> Iterator[None]:
@@ -136,12 +142,12 @@ def last_lines(log: Path, count: int = 12) -> str:
 
 def write_private(path: Path, content: bytes) -> None:
     """Replace a file in one step. Only its owner can read it."""
-    draft = path.with_name(f".{path.name}.{os.getpid()}")
-    with os.fdopen(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+    handle, draft = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
+    with os.fdopen(handle, "wb") as file:
         file.write(content)
         file.flush()
         os.fsync(file.fileno())
-    draft.replace(path)
+    Path(draft).replace(path)
 
 
 def generate_secret(length: int) -> str:

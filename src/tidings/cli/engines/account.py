@@ -10,7 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from tidings.cli.engines.acl import grant_access
 from tidings.cli.errors import CannotContinue
+from tidings.cli.output import warn
 
 USER = "tidings-postgres"
 
@@ -25,26 +27,28 @@ class ServerAccount:
     def own(self, path: Path) -> None:
         """Give the account the ownership of a path."""
         if self.uid is not None and self.gid is not None:
-            os.chown(path, self.uid, self.gid)
+            os.chown(path, self.uid, self.gid, follow_symlinks=False)
 
 
 def server_account(*, reads: Sequence[Path], works_in: Path) -> ServerAccount:
     """The current user; for root, a system user that can access the data and the programs below `reads`.
 
+    Private folders on the way let this user pass, and stay closed to all others.
+
     Raises:
-        CannotContinue: the user cannot be created.
+        CannotContinue: the user cannot be created, or cannot get access.
     """
     if os.geteuid() != 0:
         return ServerAccount()
     entry = ensure_user(USER)
-    for folder in {parent for path in (*reads, works_in) for parent in path.parents}:
-        # Only add the permission to pass through the folder. Its contents stay hidden.
-        mode = folder.stat().st_mode
-        if not mode & stat.S_IXOTH:
-            folder.chmod(mode | stat.S_IXOTH)
+    paths = [*reads, works_in]
+    targets = [path.resolve() for path in paths]  # a link may lead into another private folder
+    for folder in sorted({parent for path in paths + targets for parent in path.parents}):
+        if _grant(folder, os.X_OK, entry):
+            warn(f"Added an ACL entry to {folder}, so that PostgreSQL's user {USER} can pass through it.")
     for root in reads:
         for path in (root, *root.rglob("*")):
-            _let_read(path)
+            _let_read(path, entry)
     return ServerAccount(uid=entry.pw_uid, gid=entry.pw_gid)
 
 
@@ -86,11 +90,19 @@ def _make_user(name: str) -> pwd.struct_passwd:
     )
 
 
-def _let_read(path: Path) -> None:
+def _let_read(path: Path, user: pwd.struct_passwd) -> None:
     # If root has unpacked wheels under a strict umask, others cannot read them.
     mode = path.lstat().st_mode
-    if stat.S_ISLNK(mode):
-        return
-    wanted = stat.S_IROTH | (stat.S_IXOTH if stat.S_ISDIR(mode) or mode & stat.S_IXUSR else 0)
-    if mode & wanted != wanted:
-        path.chmod(mode | wanted)
+    if not stat.S_ISLNK(mode):
+        _grant(path, os.R_OK | (os.X_OK if mode & stat.S_IXUSR else 0), user)
+
+
+def _grant(path: Path, wanted: int, user: pwd.struct_passwd) -> bool:
+    try:
+        return grant_access(path, wanted, uid=user.pw_uid, gid=user.pw_gid)
+    except OSError as error:
+        raise CannotContinue(
+            f"PostgreSQL does not run as root, and its user {USER} has no access to {path}. Adding an ACL "
+            f"entry failed: {error.strerror}. Keep Tidings and its --home outside of private folders, run it "
+            "as a normal user, or set a running server with --database."
+        ) from error

@@ -21,7 +21,11 @@ async def spawn(
     tie: signal.Signals,
     **options: Any,  # noqa: ANN401 - those of `Popen`
 ) -> asyncio.subprocess.Process:
-    """Start a program that appends its output to `log`, and gets the signal `tie` when this process ends."""
+    """Start a program that appends its output to `log`, and gets the signal `tie` when this process ends.
+
+    Its files are private, because their folder may have existed before, and be open to others.
+    """
+    log.touch(mode=0o600)  # noqa: ASYNC240 - a moment
     with log.open("ab") as output:
         return await asyncio.create_subprocess_exec(
             *command,
@@ -29,6 +33,7 @@ async def spawn(
             stdout=output,
             stderr=output,
             start_new_session=True,
+            umask=0o077,
             preexec_fn=dies_with_parent(tie),
             **options,
         )

@@ -16,7 +16,7 @@ from rich.console import Console
 
 from tidings.cli.engines.rabbitmq import NodePorts, RabbitMQ, rabbitmq_is_installed
 from tidings.cli.errors import CannotContinue
-from tidings.cli.home import Home, HomeState
+from tidings.cli.home import HOME_MODE, Home, HomeState
 from tidings.cli.ports import LOOPBACK, Ports, is_free, plan_ports
 from tidings.cli.up.environment import service_environment
 from tidings.cli.up.progress import Progress
@@ -102,6 +102,7 @@ async def own_installation(
 ) -> AsyncIterator[OwnInstallation]:
     """Start everything, and end it after the block. The folder is deleted unless it should be kept."""
     home = Home(Path(tempfile.mkdtemp(prefix="tidings-prove-")))
+    home.root.chmod(HOME_MODE)
     home.make()
     state = home.load_state()
     stack = Stack(home, ports, on_change=lambda: None, say=lambda _: None)
