@@ -32,6 +32,9 @@ Params = Mapping[str, str | Sequence[str]]
 
 REPEATS = 3
 """Attempts for calls that can safely be repeated."""
+UNLIMITED = 0
+"""For the connections of a service that passes on unchecked credentials. The gateway can take a second to
+reject a token, so with a limit, wrong tokens could occupy all connections."""
 BREAKER_FAILURES = 5
 BREAKER_SECONDS = 5.0
 LONGEST_WAIT = 20

@@ -9,7 +9,7 @@ from litestar.di import Provide
 from litestar.exceptions import MethodNotAllowedException, NotFoundException
 
 import tidings
-from tidings.client.http import open_session
+from tidings.client.http import UNLIMITED, open_session
 from tidings.console.access import api as access
 from tidings.console.audiences import api as audiences
 from tidings.console.audit import api as audit
@@ -101,7 +101,7 @@ MAX_BODY_BYTES = 16 * 1024 * 1024
 
 @asynccontextmanager
 async def open_app(settings: ConsoleSettings) -> AsyncIterator[Litestar]:
-    async with open_session() as session, aclosing(Findings()) as findings:
+    async with open_session(connections=UNLIMITED) as session, aclosing(Findings()) as findings:
         openid = SignInProvider(session, settings) if settings.openid_issuer else None
         pages = Pages(inbox_url=settings.inbox_url, openid=openid is not None)
         contexts = RequestContexts(session, settings, pages, findings.alerts)

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 from litestar import Litestar
 
 import tidings
-from tidings.client.http import open_session
+from tidings.client.http import UNLIMITED, open_session
 from tidings.intake.certificates import open_certificates
 from tidings.intake.diagnosis import CertificateCheck
 from tidings.intake.sending import Sending
@@ -30,7 +30,7 @@ async def open_app(settings: IntakeSettings) -> AsyncIterator[Litestar]:
     """
     certificates = open_certificates(settings)
     check = None if certificates is None else CertificateCheck(certificates)
-    async with open_session() as session:
+    async with open_session(connections=UNLIMITED) as session:
         sending = Sending(session, settings.gateway_url)
         async with serve_smtp(settings, sending, certificates):
             yield build_app(

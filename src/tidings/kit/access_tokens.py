@@ -2,7 +2,7 @@
 
 import asyncio
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping
 from datetime import UTC, datetime
 from time import monotonic
 from typing import Any, Generic, TypeVar
@@ -11,7 +11,6 @@ import jwt
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 from tidings.kit.auth import Principal
-from tidings.kit.batching import Batcher
 from tidings.kit.errors import Unauthenticated, Unavailable
 
 ALGORITHM = "EdDSA"
@@ -34,7 +33,8 @@ Claims = Mapping[str, Any]
 class KeyRing(Generic[K]):
     """Public keys by id, cached for 5 minutes. An unknown id causes a new fetch.
 
-    If the keys cannot be fetched, the known ones remain valid.
+    If the keys cannot be fetched, the known ones remain valid. Callers share each fetch, and continue as soon
+    as one has found their key. So a known key never waits for the pause that an unknown id has caused.
     """
 
     def __init__(
@@ -44,7 +44,8 @@ class KeyRing(Generic[K]):
         self._fresh_seconds = fresh_seconds
         self._keys: Mapping[str, K] = {}
         self._fresh_until = self._next_fetch = monotonic()
-        self._look_ups: Batcher[str, K | None] = Batcher(self._look_up, max_size=10_000)
+        self._refreshing: asyncio.Task[Unavailable | None] | None = None
+        self._is_fetching = False
 
     async def find(self, key_id: str) -> K | None:
         """The key with this id; None if there is none.
@@ -52,23 +53,34 @@ class KeyRing(Generic[K]):
         Raises:
             Unavailable: the id is unknown, and the keys cannot be fetched now.
         """
-        known = self._keys.get(key_id)
-        if known is not None and monotonic() < self._fresh_until:
-            return known
-        try:
-            return await self._look_ups.submit(key_id)
-        except Unavailable:
-            if known is None:
-                raise
-            self._fresh_until = monotonic() + RETRY_SECONDS
-            return known
+        if key_id in self._keys and monotonic() < self._fresh_until:
+            return self._keys[key_id]
+        has_begun = self._is_fetching
+        failure = await self._share_refresh()
+        if has_begun and key_id not in self._keys:  # the key may be newer than that fetch
+            failure = await self._share_refresh()
+        if failure is not None and key_id not in self._keys:
+            raise failure
+        return self._keys.get(key_id)
 
-    async def _look_up(self, key_ids: list[str]) -> Sequence[K | None]:
+    async def _share_refresh(self) -> Unavailable | None:
+        if self._refreshing is None or self._refreshing.done():
+            self._refreshing = asyncio.create_task(self._refresh_keys())
+        return await asyncio.shield(self._refreshing)
+
+    async def _refresh_keys(self) -> Unavailable | None:
         await asyncio.sleep(self._next_fetch - monotonic())
         self._next_fetch = monotonic() + PAUSE_SECONDS
-        self._keys = await self._fetch()
+        self._is_fetching = True
+        try:
+            self._keys = await self._fetch()
+        except Unavailable as failure:
+            self._fresh_until = max(self._fresh_until, monotonic() + RETRY_SECONDS)
+            return failure
+        finally:
+            self._is_fetching = False
         self._fresh_until = monotonic() + self._fresh_seconds
-        return [self._keys.get(key_id) for key_id in key_ids]
+        return None
 
 
 class AccessTokens:

@@ -100,8 +100,11 @@ class Shortcut(Protocol):
     def accepts(self, scope: HTTPScope) -> bool:
         """Whether it may respond to a request with this head."""
 
-    async def respond(self, requests: Sequence[PlainRequest]) -> None:
-        """Respond to each request now or later, or leave it to the application."""
+    def respond(self, requests: Sequence[PlainRequest]) -> None:
+        """Respond to each request now or later, or leave it to the application.
+
+        It is not async, because all callers pass through it, and would share any wait.
+        """
 
 
 def respond_to(responses: Mapping[PlainRequest, ShortResponse]) -> None:
@@ -143,7 +146,7 @@ class ShortcutBatcher:
         for one in whole:
             one.begin()
         try:
-            await self._shortcut.respond(whole)
+            self._shortcut.respond(whole)
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(whole, error)
         return [None] * len(requests)

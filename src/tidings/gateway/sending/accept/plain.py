@@ -7,6 +7,7 @@ or lack a valid credential, because it explains the error.
 
 import asyncio
 import re
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from functools import lru_cache, partial
 from typing import Any, Final
@@ -50,6 +51,7 @@ class PlainAccepts:
         self._authenticator = authenticator
         self._acceptance = acceptance
         self._limits = limits
+        self._admitting: set[asyncio.Task[None]] = set()
         self._line_of = lru_cache(MOST_FLOWS)(
             lambda *flow: Batcher(partial(self._accept, *flow), max_size=AT_ONCE)
         )
@@ -67,21 +69,31 @@ class PlainAccepts:
             and bool(headers.get(b"authorization"))
         )
 
-    async def respond(self, requests: Sequence[PlainRequest]) -> None:
-        """Let the valid requests of callers who may send wait in the lines of their flows.
+    def respond(self, requests: Sequence[PlainRequest]) -> None:
+        """Check each credential in its own task, because a check can take long, above all a failing one."""
+        by_credential: dict[str, list[PlainRequest]] = defaultdict(list)
+        for one in requests:
+            by_credential[_credential(one)].append(one)
+        for credential, group in by_credential.items():
+            task = asyncio.create_task(self._admit_requests(credential, group))
+            self._admitting.add(task)
+            task.add_done_callback(self._admitting.discard)
+
+    async def _admit_requests(self, credential: str, requests: Sequence[PlainRequest]) -> None:
+        """Let the valid requests of a caller who may send wait in the lines of their flows.
 
         The others are left to the framework.
         """
-        credentials = [_credential(one) for one in requests]
-        distinct = set(credentials)
-        callers = dict(zip(distinct, await asyncio.gather(*map(self._caller, distinct)), strict=True))
-        for one, credential in zip(requests, credentials, strict=True):
-            caller = callers[credential]
-            if caller and (submission := self._submission(one, caller)):
-                one.scope["path_template"] = PATH
-                self._line_of(caller.owner, submission.request.priority).add((submission, one))
-            else:
-                one.leave_to_application()
+        try:
+            caller = await self._caller(credential)
+            for one in requests:
+                if caller and (submission := self._submission(one, caller)):
+                    one.scope["path_template"] = PATH
+                    self._line_of(caller.owner, submission.request.priority).add((submission, one))
+                else:
+                    one.leave_to_application()
+        except Exception as error:  # noqa: BLE001 - each request gets a response
+            fall_back(requests, error)
 
     async def _accept(
         self, owner: str, priority: Priority, group: list[tuple[Submission, PlainRequest]]
