@@ -219,20 +219,22 @@ async def test_half_closed_connection(intake: Intake, end: bytes, codes: list[st
 
 async def test_invalid_commands(intake: Intake) -> None:
     """Invalid commands are permanent errors, and each reply has an enhanced status code of its class."""
+    malformed = "501|553"  # depending on the error that this Python's parser of addresses raises
     expected = {
-        b"MAIL FROM:<": "501",
-        b"MAIL FROM:<a@": "501",
+        b"MAIL FROM:<": malformed,
+        b"MAIL FROM:<a@": malformed,
         b"RCPT TO:<ada@example.com>": "503",
         b"MAIL FROM:<a@example.com> UNKNOWN=1": "555",
         b"MAIL FROM:<a@example.com>": "250",
-        b"RCPT TO:<": "501",
+        b"RCPT TO:<": malformed,
         b"VRFY \xff@@": "502",
         b"WHAT": "500",
         b"RSET": "250",
         b"BDAT 6 LAST\r\nNOOP": "502",
     }
     _, *replies = await replies_to(intake, LOGIN + b"\r\n".join(expected) + b"\r\n")
-    assert [line[:3] for line in replies] == list(expected.values())
+    for codes, line in zip(expected.values(), replies, strict=True):
+        assert re.match(codes, line)
     assert all(re.match(r"(\d)\d\d \1\.\d\.\d+ [A-Z]", line) for line in replies), replies
 
 
