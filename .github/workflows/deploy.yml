@@ -5,9 +5,10 @@ name: Deploy
 on:
   workflow_dispatch:
     inputs:
+      commit:
+        description: the commit to build, with all 40 digits; by default, the newest commit of the branch
       tag:
-        description: the release, such as v1.2.3
-        required: true
+        description: a published release, such as v1.2.3, which replaces the commit
       environment:
         description: where to
         type: environment
@@ -21,7 +22,7 @@ concurrency:
 
 jobs:
   deploy:
-    name: ${{ inputs.tag }} to ${{ inputs.environment }}
+    name: ${{ inputs.tag || inputs.commit || github.sha }} to ${{ inputs.environment }}
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: ${{ inputs.environment }}
@@ -30,9 +31,12 @@ jobs:
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
-          ref: ${{ inputs.tag }}
+          ref: ${{ inputs.tag || inputs.commit }}
           persist-credentials: false
-      - run: gh release download "$TAG" --dir dist --pattern 'tidings-*.whl' --pattern requirements.txt
+      - if: inputs.tag == ''
+        run: make dist
+      - if: inputs.tag != ''
+        run: gh release download "$TAG" --dir dist --pattern 'tidings-*.whl' --pattern requirements.txt
         env:
           TAG: ${{ inputs.tag }}
           GH_TOKEN: ${{ github.token }}
@@ -48,7 +52,7 @@ jobs:
           StrictHostKeyChecking yes
           CONFIG
           read -r -a options <<<"$OPTIONS"
-          deploy/server/deploy -F "$RUNNER_TEMP/ssh_config" "$HOST" dist/*.whl "${options[@]}"
+          deploy/server/deploy -F "$RUNNER_TEMP/ssh_config" "$HOST" dist/tidings-*.whl "${options[@]}"
         env:
           HOST: ${{ vars.DEPLOY_HOST }}
           KEY: ${{ secrets.DEPLOY_KEY }}

@@ -1,8 +1,10 @@
+# Start it on a branch that ends with the commit of a release, or push a tag of that commit.
 name: Release
 
 on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+  workflow_dispatch:
 
 permissions: {}
 
@@ -23,11 +25,20 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          fetch-depth: 0 # with the tags of published releases
       - id: version
         run: |
-          version=$(sed -n 's/^RELEASE = "\(.*\)"$/\1/p' scripts/version.py)
-          if [ "v$version" != "$GITHUB_REF_NAME" ]; then
+          version=$(python3 scripts/version.py)
+          if [ "$GITHUB_REF_TYPE" = tag ] && [ "v$version" != "$GITHUB_REF_NAME" ]; then
             echo "::error::The tag is $GITHUB_REF_NAME, and scripts/version.py says $version"
+            exit 1
+          fi
+          if [[ $version == *dev* ]]; then
+            echo "::error::$version is not a release. See Releases in CONTRIBUTING.md"
+            exit 1
+          fi
+          if tagged=$(git rev-parse --quiet --verify "v$version^{commit}") && [ "$tagged" != "$(git rev-parse HEAD)" ]; then
+            echo "::error::Release $version is already the commit $tagged. See Releases in CONTRIBUTING.md"
             exit 1
           fi
           echo "version=$version" >>"$GITHUB_OUTPUT"
@@ -72,6 +83,8 @@ jobs:
       - run: make dist
         env:
           BUILD_VERSION: ${{ needs.version.outputs.version }}
-      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/*.whl dist/*.tgz dist/requirements.txt
+      # GitHub creates the tag if it is missing.
+      - run: gh release create "v$VERSION" --target "$GITHUB_SHA" --generate-notes dist/*.whl dist/*.tgz dist/requirements.txt
         env:
+          VERSION: ${{ needs.version.outputs.version }}
           GH_TOKEN: ${{ github.token }}

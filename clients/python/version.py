@@ -1,7 +1,7 @@
 """The version of all packages. It is in this folder, so that a copy of the Python client can be built alone.
 
-The commit with the tag `v1.0.0` is release 1.0.0. `1.0.1.dev20270131090000` is a build after it, from the
-commit of that time (UTC), which needs neither tags nor history. BUILD_VERSION replaces both.
+A release has the plain number, such as `1.0.0`. `1.0.1.dev20270131090000` is a build after it, from the
+commit of that time (UTC). Neither needs tags or history. BUILD_VERSION replaces both.
 """
 
 import os
@@ -11,6 +11,10 @@ import time
 from pathlib import Path
 
 RELEASE = "1.0.0"
+"""The newest release."""
+IS_RELEASE = False
+"""True only in the commit of that release. A tag such as `v1.0.0` has the same effect."""
+
 _ARCHIVED = "$Format:%ct,%D$"
 """`git archive` writes the time and the tags of its commit here (.gitattributes)."""
 
@@ -23,27 +27,36 @@ def version() -> str:
     """The version of the sources. Later ones have a newer one, so that `pip install` replaces a build."""
     if given := os.environ.get("BUILD_VERSION"):
         return given
-    changed, *names = (_ARCHIVED if _ARCHIVED[0].isdigit() else _in_git() or str(_time_of_files())).split(",")
-    if f"tag: v{RELEASE}" in map(str.strip, names):
+    if edited := _time_of_edits():
+        return _version_after_release(edited)
+    committed, *names = _read_commit().split(",")
+    if IS_RELEASE or f"tag: v{RELEASE}" in map(str.strip, names):
         return RELEASE
+    return _version_after_release(float(committed or _time_of_files()))
+
+
+def _version_after_release(changed: float) -> str:
     minor, _, patch = RELEASE.rpartition(".")
-    return f"{minor}.{int(patch) + 1}.dev{time.strftime('%Y%m%d%H%M%S', time.gmtime(float(changed)))}"
+    return f"{minor}.{int(patch) + 1}.dev{time.strftime('%Y%m%d%H%M%S', time.gmtime(changed))}"
 
 
-def _in_git() -> str | None:
-    """The time and the tags of the commit, or the time of the last change that is not committed."""
-    if not (_ROOT / ".git").exists():
-        return None
-    try:
-        commit = _git("log", "-1", "--no-show-signature", "--decorate=short", "--format=%ct,%D")
-        status = _git("status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--", *_SOURCES)
-    except (OSError, subprocess.CalledProcessError):
+def _read_commit() -> str:
+    """The time and the tags of the commit, with commas between them. Empty if the commit is unknown."""
+    if _ARCHIVED[0].isdigit():
+        return _ARCHIVED
+    return _git("log", "-1", "--no-show-signature", "--decorate=short", "--format=%ct,%D")
+
+
+def _time_of_edits() -> float | None:
+    """The time of the last change that is not committed, which is always after the commit."""
+    status = _git("status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--", *_SOURCES)
+    if not status:
         return None
     edited = [_ROOT / line[3:] for line in status.split("\0") if line]
     # A deleted file has left its time on its folder.
     left = [next(one for one in (path, *path.parents) if one.exists()) for path in edited]
-    committed = int(commit.partition(",")[0])
-    return str(max(committed + 1, *(path.stat().st_mtime for path in left))) if left else commit
+    committed = int(_read_commit().partition(",")[0] or 0)
+    return max(committed + 1, *(path.stat().st_mtime for path in left))
 
 
 def _time_of_files() -> float:
@@ -53,8 +66,14 @@ def _time_of_files() -> float:
 
 
 def _git(*arguments: str) -> str:
+    """The output of Git. Empty without Git or without a repository."""
+    if not (_ROOT / ".git").exists():
+        return ""
     command = ["git", "--no-optional-locks", *arguments]
-    return os.fsdecode(subprocess.run(command, cwd=_ROOT, stdout=subprocess.PIPE, check=True).stdout)
+    try:
+        return os.fsdecode(subprocess.run(command, cwd=_ROOT, stdout=subprocess.PIPE, check=True).stdout)
+    except (OSError, subprocess.CalledProcessError):
+        return ""
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -9,9 +10,10 @@ import time
 from pathlib import Path
 
 import pytest
+import yaml
 from packaging.version import Version
 
-from docs.release import RELEASE, versioned_files
+from docs.release import IS_RELEASE, RELEASE, versioned_files
 from support.programs import require_program
 
 ROOT = Path(__file__).parents[2]
@@ -37,6 +39,10 @@ def build(checkout, dist, *options, **environ):
     return next(dist.glob("*.whl"))
 
 
+def mark(script, *, is_release):
+    script.write_text(re.sub(r"(?m)^IS_RELEASE = .+", f"IS_RELEASE = {is_release}", script.read_text()))
+
+
 @pytest.mark.parametrize(
     ("package", "folder", "files"),
     [
@@ -51,6 +57,7 @@ def test_newer_wheel_replaces_an_older_one(package, folder, files, tmp_path):
     for name in (*files, source):
         (checkout / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy2(folder / name, checkout / name)
+    mark(next(checkout.rglob("version.py")), is_release=False)
     older = build(checkout, tmp_path / "older")
     os.utime(checkout / source, (time.time() + 60,) * 2)
     newer = build(checkout, tmp_path / "newer", "--wheel")
@@ -95,6 +102,7 @@ def repository(tmp_path):
     # These tests may run in an archive themselves.
     script = re.sub(r'_ARCHIVED = "\d.*"', '_ARCHIVED = "$Format:%ct,%D$"', (folder / SCRIPT).read_text())
     (folder / SCRIPT).write_text(script)
+    mark(folder / SCRIPT, is_release=False)
     for arguments in (["init"], ["add", "."], ["commit", "-m", "First"]):
         git(folder, *arguments)
     return folder
@@ -111,11 +119,35 @@ def version_of_all_copies(repository, tmp_path):
 
 
 def test_version_is_that_of_the_commit(repository, tmp_path):
-    """A commit without the tag of the release is newer than the release."""
+    """A commit after the release is newer than the release, also with another tag."""
     git(repository, "tag", f"v{RELEASE}1")
     version = version_of_all_copies(repository, tmp_path)
     assert str(version).endswith(COMMITTED)
     assert version > Version(RELEASE)
+
+
+def test_marked_commit_is_the_release(repository, tmp_path):
+    """The release needs no tag, no history and no Git. Edits and the next commit are newer."""
+    mark(repository / SCRIPT, is_release=True)
+    git(repository, "commit", "--all", "-m", "Release")
+    assert version_of_all_copies(repository, tmp_path) == Version(RELEASE)
+    shutil.rmtree(tmp_path / "clone/.git")
+    assert version_in(tmp_path / "clone") == Version(RELEASE)
+
+    (repository / "src/tidings/__init__.py").write_text("")
+    assert version_in(repository) > Version(RELEASE)
+    mark(repository / SCRIPT, is_release=False)
+    git(repository, "commit", "--all", "-m", "Continue")
+    assert version_in(repository) > Version(RELEASE)
+
+
+def test_changelog_names_the_commit_of_each_release():
+    """Only a release itself lacks its commit. The next change must name it, and turn IS_RELEASE off."""
+    changelog = (ROOT / "CHANGELOG.md").read_text("utf-8")
+    releases = re.findall(r"(?m)^## ([1-9][\d.]+)\n\n(Commit `[0-9a-f]{40}`)?", changelog)
+    assert releases[0][0] == RELEASE
+    assert [number for number, commit in releases if not commit] == ([RELEASE] if IS_RELEASE else [])
+    assert not (IS_RELEASE and "## Unreleased" in changelog)
 
 
 def test_tagged_commit_is_the_release(repository, tmp_path):
@@ -124,6 +156,33 @@ def test_tagged_commit_is_the_release(repository, tmp_path):
     assert version_of_all_copies(repository, tmp_path) == Version(RELEASE)
     (repository / "src/tidings/__init__.py").write_text("")
     assert version_in(repository) > Version(RELEASE)
+
+
+def start_release_workflow(repository, ref_type, ref_name):
+    """The outputs or the error of the step that decides whether a commit is published."""
+    workflow = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())
+    step = workflow["jobs"]["version"]["steps"][-1]["run"]
+    step = step.replace("python3 scripts/version.py", shlex.join([sys.executable, SCRIPT]))
+    github = {"GITHUB_REF_TYPE": ref_type, "GITHUB_REF_NAME": ref_name, "GITHUB_OUTPUT": "/dev/stdout"}
+    environ = ENVIRON | github | {"BUILD_VERSION": ""}
+    done = subprocess.run(
+        ["bash", "-ec", step], cwd=repository, env=environ, capture_output=True, text=True, check=False
+    )
+    assert bool(done.returncode) == done.stdout.startswith("::error::"), done.stderr
+    return done.stdout.strip()
+
+
+def test_workflow_publishes_only_the_release(repository):
+    """It starts from a branch or from a tag, and never gives a published number to another commit."""
+    assert "is not a release" in start_release_workflow(repository, "branch", "main")
+    mark(repository / SCRIPT, is_release=True)
+    git(repository, "commit", "--all", "-m", "Release")
+    assert start_release_workflow(repository, "branch", "main") == f"version={RELEASE}"
+    git(repository, "tag", "--annotate", "--message", "Release", f"v{RELEASE}")
+    assert start_release_workflow(repository, "tag", f"v{RELEASE}") == f"version={RELEASE}"
+    assert "The tag is v0.0.1" in start_release_workflow(repository, "tag", "v0.0.1")
+    git(repository, "commit", "--allow-empty", "-m", "Continue")
+    assert "is already the commit" in start_release_workflow(repository, "branch", "main")
 
 
 def test_release_stands_in_every_file():

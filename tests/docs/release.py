@@ -5,7 +5,9 @@ from pathlib import Path
 from runpy import run_path
 
 ROOT = Path(__file__).parents[2]
-RELEASE = run_path(str(ROOT / "scripts/version.py"))["RELEASE"]
+_SCRIPT = run_path(str(ROOT / "scripts/version.py"))
+RELEASE = _SCRIPT["RELEASE"]
+IS_RELEASE = _SCRIPT["IS_RELEASE"]
 
 _OF_PACKAGE = r'("name": "tidings-\w+",\s+"version": ")[^"]+'
 _PLACES = {
