@@ -8,10 +8,10 @@ if command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.
   exec npm "$@"
 fi
 
-venv=$(cd "$(dirname "$0")/.." && pwd)/.venv
+root=$(cd "$(dirname "$0")/.." && pwd)
+venv=$root/.venv
 if [ ! -x "$venv/bin/deno" ]; then
-  echo "This needs npm with Node.js 20 or newer. Install them, or run \`make check\` first" >&2
-  exit 1
+  make --no-print-directory -C "$root" .venv/.set-up-for-tests >&2
 fi
 # Playwright brings its own Node.js.
 drivers=("$venv"/lib/python*/site-packages/playwright/driver)

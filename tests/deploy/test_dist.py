@@ -1,25 +1,30 @@
-"""The four packages of `make dist`, installed outside the checkout."""
+"""The four packages of `make dist` and the Git URLs, installed outside the checkout as the manual says."""
 
 import asyncio
 import json
 import sys
 import tarfile
 import zipfile
+from contextlib import asynccontextmanager
 
 import pytest
 from packaging.version import Version
 
-from deploy.test_version import ENVIRON, ROOT, UV, run
+from deploy.test_version import ENVIRON, ROOT, git, run, uv
+from docs.markdown import blocks
 from support.commands import folder_for_homes, up_arguments
 from support.connections import http_client
 from support.npm import NODE
 from support.polling import eventually
 from support.ports import free_port_base
 from support.programs import require_program
+from support.servers import PATIENCE
 from support.stack import PATIENT, Stack
 
 pytestmark = pytest.mark.long
 
+# The client gets an environment of its own, so that it has only the dependencies that it names.
+ENTER_APPLICATION = "python3 -m venv application && . application/bin/activate"
 PYTHON = """
 from tidings_client import tidings
 print(tidings.wait(tidings.send("python@example.com", subject="Hello", text="Hello").id).status)
@@ -65,39 +70,98 @@ def test_packages_are_complete(dist):
     assert versions == [versions[0]] * 4
 
 
-def install(dist, folder):
-    """Each wheel gets an environment of its own, so that it has only the dependencies that it names."""
-    for name in ("tidings", "tidings_client"):
-        run(UV, "venv", "--python", sys.executable, folder / name)
-        locked = ["--requirement", dist / "requirements.txt"] if name == "tidings" else []
-        for what in filter(None, (locked, list(dist.glob(f"{name}-*.whl")))):
-            run(UV, "pip", "install", "--python", folder / name, *what, UV_SYSTEM_CERTS="true")
+@pytest.fixture(scope="module")
+def constraints(tmp_path_factory):
+    """The locked versions for pip, so that a new release of a library changes no result."""
+    file = tmp_path_factory.mktemp("constraints") / "constraints.txt"
+    options = ("--frozen", "--no-dev", "--group", "up", "--no-emit-local", "--no-hashes")
+    file.write_text(uv("export", "--project", ROOT, *options))
+    return str(file)
+
+
+@pytest.fixture
+def folder():
+    """The reader's home folder."""
+    with folder_for_homes() as folder:
+        yield folder
+
+
+def read_commands(page, marker):
+    """The only block of a page that contains the marker."""
+    (commands,) = [block.text for block in blocks(ROOT / "docs" / page) if marker in block.text]
+    return commands
+
+
+def run_commands(folder, *commands, **environ):
+    """Run commands in one shell with the tests' Python. HOME stays, because pip has its settings there."""
+    script = "\n".join([f'python3() {{ "{sys.executable}" "$@"; }}', "cd ~/", *commands])
+    # Compiling every module would only cost time.
+    return run("bash", "-ec", script.replace("~/", f"{folder}/"), PIP_COMPILE="false", **environ)
+
+
+@pytest.fixture
+def installed_from_dist(dist, constraints, folder):
+    (folder / "dist").symlink_to(dist)
+    run_commands(folder, read_commands("install.md", "dist/tidings-*.whl"))
+    client = read_commands("python.md", ".whl").replace("/path/to/tidings/", "~/")
+    run_commands(folder, ENTER_APPLICATION, client, PIP_CONSTRAINT=constraints)
     run("npm", "install", "--offline", "--no-audit", "--prefix", folder, *dist.glob("*.tgz"))
     (folder / "main.mjs").write_text(JAVASCRIPT)
 
 
-async def test_packages_work_together(dist):
-    """The server starts, both clients send through it, and the inbox shows the notification."""
-    with folder_for_homes() as folder:
-        await asyncio.to_thread(install, dist, folder)
-        home, base = folder / "home", free_port_base()
-        home.mkdir()
-        clean = {
-            name: value for name, value in ENVIRON.items() if not name.startswith(("TIDINGS_", "PYTHON"))
-        }
-        with (home / "shown.txt").open("wb") as shown:
-            command = [folder / "tidings/bin/tidings", *up_arguments(home, base)]
-            process = await asyncio.create_subprocess_exec(
-                *command, cwd=folder, env=clean | PATIENT, stdout=shown, stderr=shown
-            )
-        stack = Stack(process, home, base, http_client())
-        try:
-            await eventually(stack._is_ready)
-            stack.ready = stack.read_ready()
-            env = {"TIDINGS_URL": stack.gateway, "TIDINGS_API_KEY": stack.ready["api_key"]}
-            env["TIDINGS_PATIENCE"] = "60"
-            python = folder / "tidings_client/bin/python"
-            assert await asyncio.to_thread(run, python, "-I", "-c", PYTHON, **env) in {"sent", "delivered"}
-            assert await asyncio.to_thread(run, NODE, folder / "main.mjs", **env) == "Hello"
-        finally:
-            await stack.stop()
+@pytest.fixture
+def version_from_git(constraints, folder):
+    """Install the last commit from a clone without tags and history. Returns the version that it prints."""
+    git(folder, "clone", "--depth", "1", "--no-tags", ROOT.as_uri(), "clone")
+    pin = read_commands("install.md", "COMMIT=")
+    command = read_commands("install.md", "git+")
+    client = read_commands("python.md", "git+")
+    steps = ("cd clone", pin, "cd ..", command, ENTER_APPLICATION, client, "rm -rf clone")
+    return run_commands(folder, *steps, PIP_CONSTRAINT=constraints).splitlines()[0]
+
+
+@asynccontextmanager
+async def start_installed(folder):
+    home = folder / "home"
+    home.mkdir()
+    base = free_port_base()
+    clean = {name: value for name, value in ENVIRON.items() if not name.startswith(("TIDINGS_", "PYTHON"))}
+    with (home / "shown.txt").open("wb") as shown:
+        command = [folder / "tidings/bin/tidings", *up_arguments(home, base)]
+        process = await asyncio.create_subprocess_exec(
+            *command, cwd=folder, env=clean | PATIENT, stdout=shown, stderr=shown
+        )
+    stack = Stack(process, home, base, http_client())
+    try:
+        await eventually(stack._is_ready)
+        stack.ready = stack.read_ready()
+        yield stack
+    finally:
+        await stack.stop()
+
+
+async def run_client(stack, *command):
+    access = {"TIDINGS_URL": stack.gateway, "TIDINGS_API_KEY": stack.ready["api_key"]}
+    return await asyncio.to_thread(run, *command, **access, TIDINGS_PATIENCE=str(PATIENCE))
+
+
+async def assert_email_arrives(stack, folder):
+    status = await run_client(stack, folder / "application/bin/python", "-I", "-c", PYTHON)
+    assert status in {"sent", "delivered"}
+    assert [email["subject"] for email in await stack.inbox("python@example.com")] == ["Hello"]
+
+
+@pytest.mark.usefixtures("installed_from_dist")
+async def test_packages_work_together(folder):
+    """The server starts, both clients send through it, and the email and the inbox's notification arrive."""
+    async with start_installed(folder) as stack:
+        await assert_email_arrives(stack, folder)
+        assert await run_client(stack, NODE, folder / "main.mjs") == "Hello"
+
+
+async def test_git_urls_deliver_an_email(version_from_git, folder):
+    """The command and the Python client have the version of their commit, and work without the clone."""
+    installed = {path.stem for path in folder.glob("*/lib/python*/site-packages/tidings*.dist-info")}
+    assert installed == {f"tidings-{version_from_git}", f"tidings_client-{version_from_git}"}
+    async with start_installed(folder) as stack:
+        await assert_email_arrives(stack, folder)
