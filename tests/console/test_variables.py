@@ -68,7 +68,7 @@ def test_invalid_values_are_reported_with_their_field():
     """Invalid values are reported by field, and invalid JSON by line and column."""
     order = shape()
     typed = dict(typed_of(order, {"name": "Ada", "items": [{"price": 1}], "gift": True}))
-    typed |= {"$.variables.items[0].price": "1,5", "$.variables.either#json": '{\n  "a": 1,\n}'}
+    typed |= {"$.variables.items[0].price": "1,5", "$.variables.either#json": '{\n  "a":\n}'}
     _, faults = values_of(order, typed)
     assert faults.keys() == {"$.variables.items[0].price", "$.variables.either"}
     assert "line 3, column 1" in faults["$.variables.either"]

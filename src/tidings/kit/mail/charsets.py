@@ -12,7 +12,9 @@ _CODECS = {module.name for module in iter_modules(encodings.__path__)} - _NO_CHA
 
 def codec_for(charset: str) -> str | None:
     """Python's own name for a charset in any spelling; None if there is no such charset."""
-    name = encodings.normalize_encoding(charset.lower())
+    # Python is going to reject names with other characters.
+    in_ascii = charset.lower().encode("ascii", "replace")
+    name = encodings.normalize_encoding(in_ascii)
     name = aliases.get(name) or aliases.get(name.replace(".", "_"), name)
     try:
         return name if name in _CODECS and " ".encode(name) else None
