@@ -53,7 +53,7 @@ async def http(
         database_seconds=PATIENCE,
     )
     async with (
-        open_app(wanted) as app,
+        open_app(wanted, background=False) as app,
         serving(_compressing(app), free_port()) as url,
         open_session() as session,
     ):

@@ -92,7 +92,7 @@ async def inbox_url(world):
         database_url=await provision(world.database_url, "inbox"),
         database_seconds=PATIENCE,
     )
-    async with open_inbox(settings) as app, serving(app, settings.port) as url:
+    async with open_inbox(settings, background=False) as app, serving(app, settings.port) as url:
         yield url
 
 

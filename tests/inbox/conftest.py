@@ -28,16 +28,18 @@ from tidings.kit.auth import ServiceTokens
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker, Message
 from tidings.kit.ids import new_id, now
+from tidings.kit.jobs import Jobs
 
 
 @dataclass(frozen=True)
 class Inboxes:
-    """A running inbox service. Messages reach it over the broker."""
+    """A running inbox service. Messages reach it over the broker. Its `jobs` only run on request."""
 
     world: World
     broker: Broker
     reports: Reports
     url: str
+    jobs: Jobs
 
     async def deliver(self, user_id, *titles, **fields) -> Sequence[UUID]:
         """Deliver a message with each title, one after the other. Returns the ids, oldest first."""
@@ -116,10 +118,10 @@ async def inboxes(world, settings):
     async with (
         open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
         collecting(broker) as reports,
-        open_inbox(settings) as app,
+        open_inbox(settings, background=False) as app,
         serving(app, settings.port) as url,
     ):
-        yield Inboxes(world, broker, reports, url)
+        yield Inboxes(world, broker, reports, url, app.state.jobs)
 
 
 @pytest.fixture
@@ -198,7 +200,7 @@ async def gateway_settings(world, postgres_admin_url):
 
 @pytest.fixture(scope="session")
 async def installation(world, settings, gateway_settings):
-    """A running gateway and inbox service."""
+    """A gateway and an inbox service that run all their jobs, on a database of their own."""
     inbox_settings = msgspec.structs.replace(
         settings,
         port=httpx.URL(gateway_settings.inbox_url).port,

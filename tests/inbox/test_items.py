@@ -119,6 +119,7 @@ async def test_reports_to_the_gateway(inboxes, user_id, person):
     await person.patch(f"/inbox/{second}", json={"archived": True})
     await person.post(f"/inbox/{first}/click", json={"action": "track"})
     assert (await person.post(f"/inbox/{linked}/click")).is_success  # the link of the message needs no body
+    await inboxes.jobs.drain()
 
     def reported(notification_id):
         return [(one.reason, one.detail) for one in inboxes.reports.of(notification_id) if one.reason]

@@ -4,14 +4,10 @@ from datetime import timedelta
 from uuid import uuid4
 
 import httpx
-import msgspec
 import pytest
 
 from inbox.conftest import a_message
-from support.polling import eventually
-from support.ports import free_port
 from support.servers import open_schema
-from tidings.inbox.app import open_inbox
 from tidings.inbox.people import MAX_PER_NOTIFY, Person
 from tidings.inbox.retention.store import RetentionStore
 from tidings.kit.ids import now
@@ -59,13 +55,8 @@ async def test_expired_message_disappears(inboxes, user_id, person, database):
     changed = await person.get("/inbox", headers=tag)
     assert (changed.status_code, changed.json()["items"]) == (200, [])
     assert changed.json()["counts"]["unread"] == 0
-
-    async def is_deleted():
-        async with database.connection() as connection:
-            stored = "select content from items where id = $1"
-            return await connection.fetchval(stored, message.notification_id) == ""
-
-    await eventually(is_deleted)
+    await inboxes.jobs.drain()
+    assert await database.fetchval("select content from items where id = $1", message.notification_id) == ""
     await inboxes.send(message)
     await inboxes.reports.next_of(message.notification_id, after=1)
     assert await titles(person) == []
@@ -76,15 +67,11 @@ async def test_full_inbox_keeps_the_newest_messages(inboxes, user_id, person, da
     [oldest] = await inboxes.deliver(user_id, "oldest")
     many = [a_message(user_id, str(number)) for number in range(settings.max_messages + 150)]
     await inboxes.send(*many)
-
-    async def is_trimmed():
-        async with database.connection() as connection:
-            stored = await connection.fetchval("select count(*) from items where user_id = $1", user_id)
-        return settings.max_messages <= stored <= settings.max_messages + 100 and await is_gone(
-            person, oldest
-        )
-
-    await eventually(is_trimmed)
+    for message in many:
+        await inboxes.reports.settled(message.notification_id)
+    await inboxes.jobs.drain()
+    assert settings.max_messages <= await database.fetchval(COUNT, [user_id]) <= settings.max_messages + 100
+    assert await is_gone(person, oldest)
     assert (await person.get("/inbox/counts")).json()["unread"] == 100
 
 
@@ -92,12 +79,8 @@ async def test_full_inbox_of_a_quick_reader(inboxes, user_id, database, settings
     """An inbox is also trimmed if the person marks each message as soon as it arrives."""
     await change(database, FILL, [user_id], 3 * settings.max_messages)
     await inboxes.deliver(user_id, "newest")
-
-    async def is_trimmed():
-        async with database.connection() as connection:
-            return await connection.fetchval(COUNT, [user_id]) == settings.max_messages
-
-    await eventually(is_trimmed)
+    await inboxes.jobs.drain()
+    assert await database.fetchval(COUNT, [user_id]) == settings.max_messages
 
 
 async def test_many_full_inboxes(database):
@@ -111,12 +94,12 @@ async def test_many_full_inboxes(database):
 
 
 async def test_old_messages_are_deleted(inboxes, user_id, person, database, settings):
-    """Messages are deleted after the retention period, for example when the service starts."""
+    """Messages are deleted after the retention period."""
     old, _ = await inboxes.deliver(user_id, "old", "new")
     late = now() - timedelta(days=settings.retention_days, hours=1)
     await change(database, "update items set created_at = $2 where id = $1", old, late)
-    async with open_inbox(msgspec.structs.replace(settings, port=free_port())):
-        await eventually(lambda: is_gone(person, old))
+    await inboxes.jobs.run("old_messages")
+    assert await is_gone(person, old)
     assert await titles(person) == ["new"]
 
 
@@ -126,19 +109,9 @@ async def test_erased_user_leaves_no_messages(inboxes, user_id, person, database
     await inboxes.deliver(user_id, "Private test", sandbox=True)
     erased = await inboxes.world.users.http.delete(f"/users/{user_id}")
     assert erased.status_code == httpx.codes.NO_CONTENT, erased.text
-
-    async def is_empty():
-        async with database.connection() as connection:
-            return not await connection.fetchval(
-                "select exists (select from items where user_id = $1)", user_id
-            )
-
-    await eventually(is_empty)
+    await inboxes.jobs.run("erasures")
+    assert await database.fetchval(COUNT, [user_id]) == 0
     assert await titles(person) == []
     await change(database, "update erased set look_again_at = now() where user_id = $1", user_id)
-    await RetentionStore(database).erase_stragglers()
-
-    async def has_no_inbox():
-        return await change(database, "select from inboxes where user_id = $1", user_id) == "SELECT 0"
-
-    await eventually(has_no_inbox)
+    await inboxes.jobs.drain()
+    assert await database.fetch("select from inboxes where user_id = $1", user_id) == []

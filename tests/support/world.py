@@ -32,7 +32,7 @@ _addresses = count()
 
 @dataclass(frozen=True)
 class Neighbour:
-    """A running service, with a client that has all permissions."""
+    """A running service, with a client that has all permissions. `app.state.jobs` only run on request."""
 
     app: Litestar
     url: str
@@ -97,8 +97,10 @@ async def open_world(admin_url: str, sign: SignToken, *, database: str | None = 
 
     try:
         async with (
-            open_users(UsersSettings(**await settings_of("users"))) as users_app,
-            open_templates(TemplatesSettings(**await settings_of("templates"))) as templates_app,
+            open_users(UsersSettings(**await settings_of("users")), background=False) as users_app,
+            open_templates(
+                TemplatesSettings(**await settings_of("templates")), background=False
+            ) as templates_app,
             neighbour(users_app, partial(sign, "users")) as users,
             neighbour(templates_app, partial(sign, "templates")) as templates,
         ):

@@ -40,7 +40,7 @@ async def templates(
 ) -> AsyncIterator[httpx.AsyncClient]:
     """A client of the running service with all scopes."""
     async with (
-        open_app(templates_settings) as app,
+        open_app(templates_settings, background=False) as app,
         client_of(app, partial(service_token, "templates")) as client,
     ):
         yield client

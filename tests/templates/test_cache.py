@@ -37,7 +37,10 @@ async def templates(
 ) -> AsyncIterator[httpx.AsyncClient]:
     """A client of the service on that server."""
     settings = msgspec.structs.replace(templates_settings, cache_url=own_valkey.url)
-    async with open_app(settings) as app, client_of(app, service_token("templates")) as client:
+    async with (
+        open_app(settings, background=False) as app,
+        client_of(app, service_token("templates")) as client,
+    ):
         yield client
 
 
@@ -51,7 +54,10 @@ async def another(
     """A client of another installation on that server."""
     database = await provision(await create_database(postgres_admin_url), "templates")
     settings = msgspec.structs.replace(templates_settings, cache_url=own_valkey.url, database_url=database)
-    async with open_app(settings) as app, client_of(app, service_token("templates")) as client:
+    async with (
+        open_app(settings, background=False) as app,
+        client_of(app, service_token("templates")) as client,
+    ):
         yield client
 
 

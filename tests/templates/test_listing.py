@@ -18,7 +18,10 @@ PUSH = {"push": {"title": "Paid"}}
 async def templates(templates_settings, service_database, service_token):
     """An installation without the templates of other modules."""
     settings = msgspec.structs.replace(templates_settings, database_url=await service_database("templates"))
-    async with open_app(settings) as app, client_of(app, partial(service_token, "templates")) as client:
+    async with (
+        open_app(settings, background=False) as app,
+        client_of(app, partial(service_token, "templates")) as client,
+    ):
         yield client
 
 

@@ -42,7 +42,7 @@ CHECKS = [
 async def url(templates_settings: TemplatesSettings, service_database) -> AsyncIterator[str]:
     """The service on its own port, with a database that only generated requests change."""
     own = msgspec.structs.replace(templates_settings, database_url=await service_database("templates"))
-    async with open_app(own) as app, serving(app, free_port()) as url:
+    async with open_app(own, background=False) as app, serving(app, free_port()) as url:
         yield url
 
 

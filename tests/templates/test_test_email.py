@@ -41,7 +41,10 @@ async def templates(
 ) -> AsyncIterator[httpx.AsyncClient]:
     """A client of the service that uses that email service."""
     settings = msgspec.structs.replace(templates_settings, email_url=server.fresh().url)
-    async with open_app(settings) as app, client_of(app, partial(service_token, "templates")) as client:
+    async with (
+        open_app(settings, background=False) as app,
+        client_of(app, partial(service_token, "templates")) as client,
+    ):
         yield client
 
 
@@ -167,7 +170,10 @@ async def test_email_service_is_down(
 ) -> None:
     """While the email service is down, test emails return 503."""
     settings = msgspec.structs.replace(templates_settings, email_url=f"http://127.0.0.1:{free_port()}")
-    async with open_app(settings) as app, client_of(app, service_token("templates")) as client:
+    async with (
+        open_app(settings, background=False) as app,
+        client_of(app, service_token("templates")) as client,
+    ):
         answer = await client.post(path, json={"to": "me@example.com"})
     assert (answer.status_code, answer.json()["code"]) == (503, "email_unavailable")
 
@@ -176,7 +182,10 @@ async def test_service_without_an_email_service(
     templates_settings: TemplatesSettings, service_token: Callable[..., str], path: str
 ) -> None:
     """Test emails are then not available."""
-    async with open_app(templates_settings) as app, client_of(app, service_token("templates")) as client:
+    async with (
+        open_app(templates_settings, background=False) as app,
+        client_of(app, service_token("templates")) as client,
+    ):
         answer = await client.post(path, json={"to": "me@example.com"})
         assert (answer.status_code, answer.json()["code"]) == (404, "no_such_path")
         paths = (await client.get("/schema/openapi.json")).json()["paths"]

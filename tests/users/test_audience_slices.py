@@ -104,7 +104,10 @@ async def test_address_keys_after_changed_service_secret(
         users_settings, service_secret="n" * 32, old_service_secrets=(SERVICE_SECRET,)
     )
     before = await read(users, "everyone", limit=len(ids))
-    async with open_app(settings) as app, client_of(app, partial(service_token, "users")) as client:
+    async with (
+        open_app(settings, background=False) as app,
+        client_of(app, partial(service_token, "users")) as client,
+    ):
         assert await read(client, "everyone", limit=len(ids)) == before
     assert before["people"][0]["address_key"]
 

@@ -60,7 +60,7 @@ async def on_own_valkey(
 ) -> AsyncIterator[httpx.AsyncClient]:
     """The service on that Valkey server."""
     settings = msgspec.structs.replace(users_settings, cache_url=own_valkey.url)
-    async with open_app(settings) as app, client_of(app, service_token("users")) as client:
+    async with open_app(settings, background=False) as app, client_of(app, service_token("users")) as client:
         yield client
 
 
@@ -286,7 +286,7 @@ async def test_change_while_redis_is_read_only(
     user_id = await add_user()
     hasty = msgspec.structs.replace(users_settings, cache_url=own_valkey.hasty_url)
     async with (
-        open_app(hasty) as app,
+        open_app(hasty, background=False) as app,
         client_of(app, service_token("users")) as users,
         open_redis(own_valkey.url) as redis,
     ):

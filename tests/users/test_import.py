@@ -246,7 +246,7 @@ async def test_import_with_too_many_lines(
     users_settings: UsersSettings, service_token: Callable[..., str]
 ) -> None:
     """100,000 lines are read. A client that sends all before it reads still gets the response."""
-    async with open_app(users_settings) as app, serving(app, free_port()) as url:
+    async with open_app(users_settings, background=False) as app, serving(app, free_port()) as url:
         headers = {"Authorization": f"Bearer {service_token('users')}"}
         async with httpx.AsyncClient(base_url=url, headers=headers, timeout=TIMEOUT) as users:
             events = await send(users, b"1\n" * 150_000)
@@ -259,7 +259,7 @@ async def test_response_begins_during_the_upload(
     users_settings: UsersSettings, service_token: Callable[..., str]
 ) -> None:
     """The first batch is stored and reported before the last line is sent."""
-    async with open_app(users_settings) as app, serving(app, free_port()) as url:
+    async with open_app(users_settings, background=False) as app, serving(app, free_port()) as url:
         first, *rest = [event async for event in two_part_import(url, service_token("users"))]
     assert first == {"progress": {"lines": 500, "created": 500, "updated": 0, "failed": 0}}
     assert rest[-1] == {"summary": {"lines": 1_001, "created": 1_001, "updated": 0, "failed": 0}}
@@ -277,7 +277,7 @@ async def test_database_fails_during_import(
         cache_url=valkey_url,
         database_seconds=PATIENCE,
     )
-    async with open_app(settings) as app, serving(app, free_port()) as url:
+    async with open_app(settings, background=False) as app, serving(app, free_port()) as url:
         events = [event async for event in two_part_import(url, service_token("users"), postgres.kill)]
     assert [list(event) for event in events] == [["progress"], ["error"], ["summary"]]
     assert errors(events) == [(501, "$")]

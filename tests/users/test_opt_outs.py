@@ -212,7 +212,7 @@ async def test_opt_outs_after_changed_service_secret(
     settings = msgspec.structs.replace(
         users_settings, service_secret="n" * 32, old_service_secrets=(SERVICE_SECRET,)
     )
-    async with open_app(settings) as app, client_of(app) as client:
+    async with open_app(settings, background=False) as app, client_of(app) as client:
         page = page_of(await client.get(preferences_path(SERVICE_SECRET, UUID(later))))
     assert page.switches["on", "marketing/email"] is False
 

@@ -71,7 +71,7 @@ async def test_national_phone_number(
 ) -> None:
     """If their country is set, national numbers are accepted and found. The country must exist."""
     settings = msgspec.structs.replace(users_settings, phone_country="GB")
-    async with open_app(settings) as app, client_of(app, service_token("users")) as users:
+    async with open_app(settings, background=False) as app, client_of(app, service_token("users")) as users:
         created = await users.post("/users", json={"phone": "07911 123456"})
         found = await users.post("/users/search", json={"text": "07911 1234"})
     assert created.json()["phone"] == "+447911123456"

@@ -213,7 +213,10 @@ async def test_changed_preferences_while_redis_is_down(
     settings = msgspec.structs.replace(users_settings, cache_url=valkey.url)
     user_id = await add_user()
     try:
-        async with open_app(settings) as app, client_of(app, service_token("users")) as client:
+        async with (
+            open_app(settings, background=False) as app,
+            client_of(app, service_token("users")) as client,
+        ):
             await client.get(f"/users/{user_id}/contact")
             valkey.stop()
             answer = await client.put(f"/users/{user_id}/preferences", json={"email": False})

@@ -92,7 +92,7 @@ async def test_concurrent_requests_store_one_user(
     async with AsyncExitStack() as open_ones:
         clients = []
         for _ in range(PROCESSES):
-            app = await open_ones.enter_async_context(open_app(users_settings))
+            app = await open_ones.enter_async_context(open_app(users_settings, background=False))
             client = client_of(app, partial(service_token, "users"))
             clients.append(await open_ones.enter_async_context(client))
         answers = await asyncio.gather(*(ids_of(one, *named) for one in clients for _ in range(3)))

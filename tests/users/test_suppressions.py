@@ -345,7 +345,10 @@ async def test_suppression_while_redis_is_down(
     address = fresh_address()
     user_id = await add_user(email=address)
     try:
-        async with open_app(settings) as app, client_of(app, service_token("users")) as client:
+        async with (
+            open_app(settings, background=False) as app,
+            client_of(app, service_token("users")) as client,
+        ):
             assert await why_suppressed(client, user_id) is None
             valkey.stop()
             await suppress(client, email=address, reason="complaint")

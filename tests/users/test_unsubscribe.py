@@ -27,7 +27,7 @@ async def browser(users_settings: UsersSettings) -> AsyncIterator[httpx.AsyncCli
     settings = msgspec.structs.replace(
         users_settings, service_secret=NEW_SECRET, old_service_secrets=("x" * 32, SERVICE_SECRET)
     )
-    async with open_app(settings) as app, client_of(app) as client:
+    async with open_app(settings, background=False) as app, client_of(app) as client:
         yield client
 
 

@@ -79,7 +79,7 @@ async def test_switches_for_optional_channels(
     """If the installation has an in-app inbox or text messages, recipients can choose what they get there."""
     here = "http://127.0.0.1:1"
     settings = msgspec.structs.replace(users_settings, inbox_url=here, sms_url=here)
-    async with open_app(settings) as app, client_of(app) as visitor:
+    async with open_app(settings, background=False) as app, client_of(app) as visitor:
         page = await opened(visitor, path)
         await visitor.post(path, data=page.form(marketing_inbox=False, marketing_sms=False))
     assert "In the app" in page.words

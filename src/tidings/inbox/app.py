@@ -31,8 +31,11 @@ from tidings.kit.listener import listening
 
 
 @asynccontextmanager
-async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
-    """The application, with the channel's consumers and all background work, as long as the block runs."""
+async def open_inbox(settings: InboxSettings, *, background: bool = True) -> AsyncIterator[Litestar]:
+    """The application, with the channel's consumers and all background work, as long as the block runs.
+
+    Without `background`, it still consumes its queues, but `app.state.jobs` only run on request.
+    """
     async with (
         open_database(
             settings.database_url,
@@ -52,7 +55,7 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
         production = settings.environment == "production"
         async with (
             open_runtime(InboxChannel(given.renderer, provider), providers, given) as runtime,
-            jobs.running(),
+            jobs.running(loops=background),
             open_channel_app(
                 runtime,
                 API,

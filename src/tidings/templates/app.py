@@ -35,7 +35,8 @@ from tidings.templates.settings import TemplatesSettings
 
 
 @asynccontextmanager
-async def open_app(settings: TemplatesSettings) -> AsyncIterator[Litestar]:
+async def open_app(settings: TemplatesSettings, *, background: bool = True) -> AsyncIterator[Litestar]:
+    """The application. Without `background`, `app.state.jobs` only run on request."""
     tokens = ServiceTokens("templates", *settings.service_secrets)
     async with (
         open_credential_checks(settings.gateway_url, partial(tokens.sign, "gateway")) as checks,
@@ -43,7 +44,6 @@ async def open_app(settings: TemplatesSettings) -> AsyncIterator[Litestar]:
         open_storage("templates", settings) as database,
         open_redis(settings.cache_url) as redis,
         open_processes() as processes,
-        Jobs("templates", [audit_retention(database, settings.audit_retention_days)]).running(),
     ):
         store, partial_store = TemplateStore(database), PartialStore(database)
         cache = Cache(redis, f"templates:{await store.installation()}:")
@@ -62,7 +62,7 @@ async def open_app(settings: TemplatesSettings) -> AsyncIterator[Litestar]:
                 ),
             ],
         )
-        yield build_app(
+        app = build_app(
             API if trials else API_WITHOUT_TRIALS,
             authenticator=Authenticator(tokens, checks.key, checks.access_token),
             checks={"postgresql": database.ping},
@@ -81,6 +81,10 @@ async def open_app(settings: TemplatesSettings) -> AsyncIterator[Litestar]:
                 Previews(versions, partial_store, processes),
             ],
         )
+        jobs = Jobs("templates", [audit_retention(database, settings.audit_retention_days)])
+        app.state.jobs = jobs
+        async with jobs.running(loops=background):
+            yield app
 
 
 SERVICE = Service("templates", TemplatesSettings, serving(open_app))
