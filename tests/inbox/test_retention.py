@@ -112,6 +112,10 @@ async def test_erased_user_leaves_no_messages(inboxes, user_id, person, database
     await inboxes.jobs.run("erasures")
     assert await database.fetchval(COUNT, [user_id]) == 0
     assert await titles(person) == []
-    await change(database, "update erased set look_again_at = now() where user_id = $1", user_id)
+    await change(
+        database, "update erased set look_again_at = now() - interval '5 hours' where user_id = $1", user_id
+    )
     await inboxes.jobs.drain()
     assert await database.fetch("select from inboxes where user_id = $1", user_id) == []
+    due = await database.fetch("select from erased where user_id = $1 and look_again_at < now()", user_id)
+    assert due == [], "One check replaces all that were missed"

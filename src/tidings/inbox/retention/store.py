@@ -142,7 +142,7 @@ on conflict do nothing
 """
 _NOTE_RECEIVED = "update erasures_read set number = greatest(number, $1)"
 _LOOK_AGAIN = """
-update erased set look_again_at = look_again_at + $2
+update erased set look_again_at = $1::timestamptz + $2::interval
 where user_id = any(array(
     select user_id from erased where look_again_at <= $1
     order by look_again_at limit $3 for update skip locked
