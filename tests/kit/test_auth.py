@@ -121,7 +121,7 @@ async def test_changed_token_is_rejected(position: int, replacement: str) -> Non
 async def test_metrics_and_schema_need_scope_from_other_machines(app: Litestar, service_token: Sign) -> None:
     """They are open on loopback, and need `metrics:read` from other machines."""
     near, far = (httpx.ASGITransport(app, client=(host, 1)) for host in ("127.0.0.1", "203.0.113.9"))
-    for path in ("/metrics", "/schema/openapi.json"):
+    for path in ("/metrics", "/metrics/jobs", "/schema/openapi.json"):
         async with httpx.AsyncClient(transport=near, base_url="http://service.test") as client:
             assert (await client.get(path)).status_code == 200
         async with httpx.AsyncClient(transport=far, base_url="http://service.test") as client:

@@ -13,7 +13,7 @@ from tidings.kit.database import Database
 from tidings.kit.database_urls import create_pool
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
-from tidings.kit.jobs import Job, Jobs, Look, Wakeup
+from tidings.kit.jobs import Job, Jobs, Look, Wakeup, read_job_states
 
 NEVER = 3600
 
@@ -128,3 +128,76 @@ async def test_blocked_query_delays_no_other_job(database, postgres_admin_url):
         with capture_logs() as lines:
             async with Jobs("test", listed, Look(database, 0.001)).running():
                 await eventually(lambda: other.runs > len(lines) + 1)  # a look that fails also runs it
+
+
+async def test_state_of_a_waiting_step():
+    """A job is running while its step waits, and has no work while it only waits for its interval."""
+    started = asyncio.Event()
+    released = asyncio.Event()
+    finish = Step(True, True)
+
+    async def step():
+        started.set()
+        await released.wait()
+        return await finish()
+
+    jobs = Jobs("test", [Job("slow", step, every=NEVER, waits="waits")])
+    async with jobs.running():
+        await started.wait()
+        [during] = await jobs.read_states()
+        released.set()
+        await eventually(lambda: finish.runs > 0)
+        [after] = await jobs.read_states()
+    assert (during.name, during.is_running, during.steps) == ("test.slow", True, 0)
+    assert (after.is_running, after.due_at, after.steps) == (False, None, 2)
+
+
+async def test_state_has_the_earliest_time(database):
+    """A job is due at its next row or wake-up, whichever is first. Reading that runs no job."""
+    deleted = []
+    job = deleting(database, deleted)
+    jobs = Jobs("test", [job], Look(database, NEVER))
+
+    async def read_hours_left():
+        [state] = await jobs.read_states()
+        return state.due_at and round((state.due_at - now()) / timedelta(hours=1))
+
+    async with jobs.running(loops=False):
+        assert await read_hours_left() is None
+        await database.execute("insert into times values (now() + interval '2 hours')")
+        assert await read_hours_left() == 2
+        job.wakeup.wake_in(3600)
+        assert await read_hours_left() == 1
+        job.wakeup.wake()
+        assert await read_hours_left() == 0
+        await database.execute("insert into times values (now() - interval '1 hour')")
+        assert await read_hours_left() == -1
+    assert deleted == []
+
+
+async def test_state_of_a_failed_poll():
+    """After an error, a job is due at its retry, which is not a poll."""
+    step = Step(ConnectionError())
+    jobs = Jobs("test", [Job("poll", step, every=NEVER, polls=True, waits="waits")])
+    [before] = await jobs.read_states()
+    async with jobs.running():
+        await eventually(lambda: step.runs > 0)
+        [after] = await jobs.read_states()
+    assert (before.is_polling, after.is_polling, after.is_running) == (True, False, False)
+    assert round((after.due_at - now()) / timedelta(seconds=NEVER)) == 1
+
+
+async def test_states_of_the_process():
+    """A process reports the jobs of each service while their loops run, except for endless jobs."""
+
+    def build_jobs(service):
+        endless = Job("own_endless", Step(), endless=True, waits="waits")
+        return Jobs(service, [Job("own", Step(), waits="waits"), endless])
+
+    async def read_names():
+        return {state.name for state in await read_job_states() if ".own" in state.name}
+
+    async with build_jobs("first").running():
+        async with build_jobs("second").running():
+            assert await read_names() == {"first.own", "second.own"}
+        assert await read_names() == {"first.own"}

@@ -33,7 +33,7 @@ async def test_metrics_token_is_accepted() -> None:
     async with running(trusted_proxies=HERE, metrics_token=token) as (_, client):
         client.headers["X-Forwarded-For"] = ELSEWHERE
         for shown, status in {token: 200, f"{token}.": 401, "none": 401, "é": 401}.items():
-            for path in ("/metrics", "/schema/openapi.json"):
+            for path in ("/metrics", "/metrics/jobs", "/schema/openapi.json"):
                 answer = await client.get(path, headers={"Authorization": f"Bearer {shown}".encode()})
                 assert answer.status_code == status, (path, shown)
 

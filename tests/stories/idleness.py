@@ -7,7 +7,8 @@ from collections.abc import Collection
 from contextlib import suppress
 from time import monotonic
 
-PATIENCE_SECONDS = 300.0
+from support.timeouts import TIMEOUT
+
 FIRST_PAUSE, LONGEST_PAUSE = 0.002, 0.05
 
 _PARENT = re.compile(rb"\nPPid:\t(\d+)")
@@ -23,9 +24,9 @@ class ProcessTree:
 
     async def until_idle(self) -> None:
         """Return when no thread has run between two looks. No request or statement is under way then."""
-        pause, limit = FIRST_PAUSE, monotonic() + PATIENCE_SECONDS
+        pause, limit = FIRST_PAUSE, monotonic() + TIMEOUT
         while (first := self._sleepers()) is None or first != self._sleepers():
-            assert monotonic() < limit, f"The installation is still working after {PATIENCE_SECONDS:g} s"
+            assert monotonic() < limit, f"The installation is still working after {TIMEOUT:g} s"
             await asyncio.sleep(pause)
             pause = min(pause * 1.3, LONGEST_PAUSE)
 

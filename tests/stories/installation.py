@@ -34,7 +34,6 @@ from tidings.cli.up.environment import Engines, service_environment
 from tidings.outbox.table import table_sql
 
 OWN_SOURCE = Path(tidings.__file__).parents[1]
-READY_SECONDS = 300.0
 RETRY_DELAYS = (timedelta(minutes=10), timedelta(hours=1))
 """These delays are so long that no retry becomes due unless a test brings the clock forward."""
 MAX_ATTEMPTS = 3
@@ -93,7 +92,7 @@ async def open_installation(
         async def run(name: str, code: Path, *services: str) -> int:
             log = home.log_file(name)
             process = stack.enter_context(_running(name, environment | {"PYTHONPATH": str(code)}, log))
-            await eventually(lambda: _are_ready(process, log, ports, services), within=READY_SECONDS)
+            await eventually(lambda: _are_ready(process, log, ports, services))
             return process.pid
 
         # The simulator comes first, because it writes the credentials of the push service.

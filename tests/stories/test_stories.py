@@ -11,8 +11,6 @@ from stories.table import played_cells
 RANDOM_STORIES = 60
 STORIES = [*played_cells().values(), *RULES, *FAULTS, *map(invent, range(RANDOM_STORIES))]
 
-pytestmark = pytest.mark.timeout(1_800)  # seconds; the first test waits for all stories
-
 
 @pytest.fixture(scope="module")
 async def result():

@@ -10,8 +10,10 @@ import random
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import KW_ONLY, dataclass, field
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
+import msgspec
 import structlog
 from prometheus_client import Counter
 
@@ -28,10 +30,15 @@ START_GAP: Final = 0.03
 SHORTEST_LOOK: Final = 0.05
 """The least time between two looks for due jobs."""
 LOOK_LIMIT: Final = 3.0
+REPORTED_SECONDS: Final = 12 * 3600
+"""How far a job's state looks ahead. It is less than the day that a look returns for a job without rows."""
 
 RUNS = Counter("tidings_job_runs_total", "Runs of background jobs, by outcome", ["name", "outcome"])
 
 log = structlog.get_logger(__name__)
+
+_looping: set["Jobs"] = set()
+"""The runners whose loops run. Like the metrics, their state is reported for the whole process."""
 
 
 class Wakeup:
@@ -41,16 +48,27 @@ class Wakeup:
         self._woken = asyncio.Event()
         self._timer: asyncio.TimerHandle | None = None
         self._at = math.inf
+        self._requested_at = math.inf
 
     @property
     def is_woken(self) -> bool:
         return self._woken.is_set()
+
+    @property
+    def requested_at(self) -> float:
+        """The event loop's time at which a run is wanted, apart from intervals; infinite if none is."""
+        return asyncio.get_running_loop().time() if self.is_woken else self._requested_at
 
     def wake(self) -> None:
         self._woken.set()
 
     def wake_in(self, seconds: float) -> None:
         """Start the job after this time at the latest."""
+        self._requested_at = min(self._requested_at, asyncio.get_running_loop().time() + seconds)
+        self.start_interval(seconds)
+
+    def start_interval(self, seconds: float) -> None:
+        """Like `wake_in`, but no work is known to wait for that run."""
         loop = asyncio.get_running_loop()
         if (at := loop.time() + seconds) < self._at:
             self._stop_timer()
@@ -62,6 +80,7 @@ class Wakeup:
     def clear(self) -> None:
         """Forget all wake-ups so far, because a run begins."""
         self._woken.clear()
+        self._requested_at = math.inf
         self._stop_timer()
 
     def _stop_timer(self) -> None:
@@ -96,6 +115,31 @@ class Job:
     """Stores the work that waits in memory, when the service stops."""
     endless: bool = False
     """The step follows a connection, and only ends if that is lost."""
+    polls: bool = False
+    """The job becomes due again and again while it waits for a change. A `pause` implies this."""
+
+
+class JobState(msgspec.Struct, frozen=True, kw_only=True):
+    """Whether a job has work, now or later."""
+
+    name: str
+    is_running: bool
+    """Also while its step waits, such as for a timer or a lock."""
+    due_at: datetime | None
+    """The time of its next row, wake-up or retry within `REPORTED_SECONDS`. Intervals do not count."""
+    is_polling: bool
+    """Its next run may only look for a change, and make it due again. A retry is not a poll."""
+    steps: int
+    """The number of its steps that have returned True."""
+
+
+@dataclass(slots=True)
+class _Progress:
+    """The results of a job's runs so far. `paused_until` is a time of the event loop."""
+
+    steps: int = 0
+    has_failed: bool = False
+    paused_until: float = -math.inf
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +160,7 @@ class Jobs:
         self._service = service
         self._jobs = {job.name: job for job in jobs}
         self._locks = {job.name: asyncio.Lock() for job in jobs}
+        self._progress = {job.name: _Progress() for job in jobs}
         self._timed = [job for job in jobs if job.due is not None]
         self._look = look
         self._look_again = Wakeup()
@@ -131,11 +176,13 @@ class Jobs:
             works = [self._loop(job) for job in self._jobs.values()]
             works += [self._keep_looking(self._look)] if self._look else []
             for place, job in enumerate(job for job in self._jobs.values() if job.every is not None):
-                job.wakeup.wake_in(place * START_GAP)
+                job.wakeup.start_interval(place * START_GAP)
+            _looping.add(self)
         try:
             async with background(*works):
                 yield
         finally:
+            _looping.discard(self)
             for job in self._jobs.values():
                 job.wakeup.clear()
                 try:
@@ -169,8 +216,35 @@ class Jobs:
             if not ready:
                 return
 
+    async def read_states(self) -> list[JobState]:
+        """The state of each job that is not endless. This runs the `due` queries, but starts no job."""
+        rows_due = {}
+        if self._look:
+            [(_, *times)] = await self._look.database.fetch(self._statement, limit=LOOK_LIMIT)
+            rows_due = {job.name: at for job, at in zip(self._timed, times, strict=True)}
+        return [
+            self._describe_job(job, rows_due.get(job.name)) for job in self._jobs.values() if not job.endless
+        ]
+
+    def _describe_job(self, job: Job, row_due_at: datetime | None) -> JobState:
+        progress = self._progress[job.name]
+        moment = now()
+        loop_time = asyncio.get_running_loop().time()
+        seconds = job.wakeup.requested_at - loop_time
+        if row_due_at is not None:
+            seconds = min(seconds, (row_due_at - moment).total_seconds())
+        seconds = max(seconds, progress.paused_until - loop_time)
+        return JobState(
+            name=f"{self._service}.{job.name}",
+            is_running=self._locks[job.name].locked(),
+            due_at=moment + timedelta(seconds=seconds) if seconds < REPORTED_SECONDS else None,
+            is_polling=(job.polls or job.pause > 0) and not progress.has_failed,
+            steps=progress.steps,
+        )
+
     async def _loop(self, job: Job) -> None:
         done = RUNS.labels(f"{self._service}.{job.name}", "done")
+        progress = self._progress[job.name]
         while True:
             await job.wakeup.wait()
             pause = job.pause
@@ -178,14 +252,17 @@ class Jobs:
                 await self._work(job)
             except Exception as error:  # noqa: BLE001 - a loop that ended might only be noticed weeks later
                 self._report(job, error)
+                progress.has_failed = True
                 pause = max(pause, job.retry or job.every or RETRY_SECONDS)
                 job.wakeup.wake()
             else:
                 done.inc()
+                progress.has_failed = False
                 if job.every is not None:
                     # The variation keeps jobs with the same interval apart.
-                    job.wakeup.wake_in(job.every * random.uniform(0.95, 1))  # noqa: S311 - not a secret
+                    job.wakeup.start_interval(job.every * random.uniform(0.95, 1))  # noqa: S311 - not a secret
             if pause:
+                progress.paused_until = asyncio.get_running_loop().time() + pause
                 await asyncio.sleep(pause)
 
     async def _work(self, job: Job) -> bool:
@@ -195,6 +272,7 @@ class Jobs:
             repeated = False
             while await job.step():
                 repeated = True
+                self._progress[job.name].steps += 1
                 if job.due is not None:
                     self._look_again.wake()  # the step may have changed the times of any job
         return repeated
@@ -246,3 +324,8 @@ class Jobs:
         # A job with a pause may be due all the time, and could not run sooner.
         is_busy = any(not job.pause for job in due)
         return due, min([look.seconds / 2 if is_busy else look.seconds, *ahead])
+
+
+async def read_job_states() -> list[JobState]:
+    """The state of the jobs that run in loops, in all services of this process."""
+    return [state for jobs in tuple(_looping) for state in await jobs.read_states()]

@@ -75,6 +75,8 @@ def event_streams(feed: Feed, url: str) -> list[Job]:
             wakeup=feed.listener,
             is_wanted=feed.has_streams,
         ),
-        Job("events", feed.hand_out, wakeup=feed.wakeup, waits="events_not_read", outages=outages),
+        Job(
+            "events", feed.hand_out, wakeup=feed.wakeup, polls=True, waits="events_not_read", outages=outages
+        ),
         Job("event_readers", feed.check_readers, every=3, waits="readers_not_checked"),
     ]

@@ -64,7 +64,13 @@ def dispatching(dispatcher: NotificationDispatcher) -> list[Job]:
     marks, publish, sweep = dispatcher.marks, dispatcher.publish_due, dispatcher.sweep
     return [
         *(
-            Job(f"publish.{queue}", partial(publish, queue), wakeup=backlog.wakeup, waits="dispatch_failed")
+            Job(
+                f"publish.{queue}",
+                partial(publish, queue),
+                wakeup=backlog.wakeup,
+                polls=True,
+                waits="dispatch_failed",
+            )
             for queue, backlog in dispatcher.backlogs.items()
         ),
         *(

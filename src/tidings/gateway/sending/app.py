@@ -102,7 +102,7 @@ def build_sending(
         jobs=[
             _schedule_job(connections, resolver, access.limits, acceptance),
             *_digest_and_time_zone_jobs(connections, notifications, digests),
-            Job("removals", removals.look_again, due=NEXT_REMOVAL, waits="removals_wait"),
+            Job("removals", removals.look_again, due=NEXT_REMOVAL, polls=True, waits="removals_wait"),
             *broadcasts.jobs,
             *letters.jobs,
         ],

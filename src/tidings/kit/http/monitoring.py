@@ -1,4 +1,4 @@
-"""The routes of every service for monitoring: health and metrics."""
+"""The routes of every service for monitoring: health, metrics and the state of jobs."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -16,6 +16,7 @@ from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.diagnosis.findings import Finding
 from tidings.kit.diagnosis.reports import DATA_FORMAT
 from tidings.kit.http.routes import Routes
+from tidings.kit.jobs import JobState, read_job_states
 
 CHECK_TIMEOUT = 2.0
 
@@ -79,6 +80,12 @@ async def metrics(request: Request[Any, Any, Any]) -> Response[bytes]:
         return Response(page.encode(), headers={"Content-Type": CONTENT_TYPE_LATEST})
     await asyncio.gather(*(reading() for reading in request.app.state.readings))
     return Response(generate_latest(), headers={"Content-Type": CONTENT_TYPE_LATEST})
+
+
+@routes.get("/metrics/jobs", guards=[from_this_machine], include_in_schema=False)
+async def list_jobs() -> list[JobState]:
+    """The background jobs of this process, for callers that may read its metrics."""
+    return await read_job_states()
 
 
 # There is no guard, because the intake and the relay, which add this route, do not have the service secret.

@@ -1,5 +1,6 @@
 """Sets up broadcasts in a gateway: their jobs, and the objects that routes and other parts need."""
 
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 
@@ -30,7 +31,7 @@ from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.database import Database
-from tidings.kit.jobs import Job
+from tidings.kit.jobs import Job, Wakeup
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,17 +67,12 @@ def build_broadcasts(
     retrier = BroadcastRetrier(database, states, resolver.recipients)
     add_up = partial(add_up_counts, database)
     jobs = [
-        *(
-            Job(name, step, due=due, wakeup=wakeup, waits=f"{name}_waits", failed=f"{name}_failed")
-            for name, step, due, wakeup in (
-                ("broadcast_listing", lister.work, NEXT_LISTING, states.add_wakeup()),
-                ("broadcast_sending", sender.work, NEXT_SENDING, states.add_wakeup()),
-                ("broadcast_halting", halter.work, NEXT_HALTING, states.add_wakeup()),
-                ("broadcast_dry_run", dry_runs.work, NEXT_DRY_RUN, dry_runs.wakeup),
-                ("broadcast_replacing", replacer.work, NEXT_REPLACING, states.add_wakeup()),
-                ("broadcast_retrying", retrier.work, NEXT_RETRY, states.add_wakeup()),
-            )
-        ),
+        _build_job("broadcast_listing", lister.work, NEXT_LISTING, states.add_wakeup()),
+        _build_job("broadcast_sending", sender.work, NEXT_SENDING, states.add_wakeup(), polls=True),
+        _build_job("broadcast_halting", halter.work, NEXT_HALTING, states.add_wakeup(), polls=True),
+        _build_job("broadcast_dry_run", dry_runs.work, NEXT_DRY_RUN, dry_runs.wakeup),
+        _build_job("broadcast_replacing", replacer.work, NEXT_REPLACING, states.add_wakeup(), polls=True),
+        _build_job("broadcast_retrying", retrier.work, NEXT_RETRY, states.add_wakeup()),
         Job(
             "broadcast_counts",
             add_up,
@@ -86,7 +82,9 @@ def build_broadcasts(
             retry=1,
             waits="broadcast_counts_wait",
         ),
-        Job("broadcast_receivers", receivers.work, due=NEXT_COPY, waits="broadcast_receivers_wait"),
+        Job(
+            "broadcast_receivers", receivers.work, due=NEXT_COPY, polls=True, waits="broadcast_receivers_wait"
+        ),
         Job("broadcast_watch", watch.look, due=WHILE_RUNNING, pause=2, waits="broadcast_watch_waits"),
     ]
     provides = [
@@ -101,3 +99,11 @@ def build_broadcasts(
         retrier,
     ]
     return BroadcastParts(jobs=jobs, provides=provides, needs=BroadcastNeeds(database), receivers=receivers)
+
+
+def _build_job(
+    name: str, step: Callable[[], Awaitable[bool]], due: str, wakeup: Wakeup, *, polls: bool = False
+) -> Job:
+    return Job(
+        name, step, due=due, wakeup=wakeup, polls=polls, waits=f"{name}_waits", failed=f"{name}_failed"
+    )
