@@ -1,5 +1,6 @@
 """Users that an earlier release stored twice, and changes that it makes beside this one."""
 
+import msgspec
 import pytest
 
 from tidings.kit.ids import now
@@ -12,6 +13,12 @@ ADDRESS = "ada@example.com"
 def release():
     """The last release in which PUT stores a second user for an address."""
     return FOURTH_FORMAT
+
+
+@pytest.fixture
+def users_settings(users_settings):
+    """The operator has turned takeovers on, which are off for the data of that release."""
+    return msgspec.structs.replace(users_settings, take_over_guests=True)
 
 
 async def test_pairs_of_an_earlier_release(users_service, earlier_users_service):
@@ -53,7 +60,8 @@ async def test_pairs_of_an_earlier_release(users_service, earlier_users_service)
         assert await send(client, after_upgrade, **older) == "bo@newest.example.com"
         assert await send(client, now(), **older) == "bo@old.example.com"
 
-        await earlier.post("/users", json={"email": "cy@example.com"})
+        guest = (await earlier.post("/users", json={"email": "cy@example.com"})).json()["id"]
         cy = (await client.put("/users/external/cy", json={"email": "cy@example.com"})).json()["id"]
+        assert cy == guest
         assert (await client.get(f"/users/{cy}/contact")).is_success
         assert (await earlier.get(f"/users/{cy}/contact")).json()["external_id"] == "cy"

@@ -115,13 +115,13 @@ async def test_concurrent_takeovers(users, name):
     assert first in [one["id"] for one in found]
 
 
-@pytest.mark.parametrize(("store", "locale"), [(by_put, None), (by_post, "de")])
-async def test_response_to_a_takeover(users, store, name, locale):
-    """The status is 201, as for every new id. Only PUT clears the fields that it leaves out."""
+@pytest.mark.parametrize("store", [by_put, by_post])
+async def test_response_to_a_takeover(users, store, name):
+    """The status is 201, as for every new id. Fields that the request leaves out stay."""
     address = fresh()
     (first,) = await ids_of(users, {"email": address, "locale": "de"})
     answer = await store(users, name, email=address)
-    assert (answer.status_code, answer.json()["locale"]) == (201, locale)
+    assert (answer.status_code, answer.json()["locale"]) == (201, "de")
     assert answer.headers["Location"].endswith(first)
 
 

@@ -75,7 +75,9 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         gateway = settings.gateway_url and ServiceHttp(
             session, settings.gateway_url, partial(tokens.sign, "gateway"), seconds=CLOSING_SECONDS
         )
-        takeovers = Takeovers(gateway or None, has_inbox=Channel.INBOX in settings.channels)
+        takeovers = Takeovers(
+            gateway or None, has_inbox=Channel.INBOX in settings.channels, enabled=settings.take_over_guests
+        )
         people = UserStore(database, forget, opt_outs, takeovers)
         centre = PreferenceCentre(
             settings.service_secrets,

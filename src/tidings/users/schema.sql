@@ -137,6 +137,11 @@ CREATE TABLE followers (
 CREATE INDEX followers_by_user ON followers (user_id, topic);
 
 
+CREATE TABLE guest_takeovers (
+    by_default boolean NOT NULL
+);
+
+
 CREATE TABLE migrations (
     number text NOT NULL,
     run_at timestamptz DEFAULT now() NOT NULL,
@@ -341,6 +346,7 @@ CREATE TABLE users (
     taken_over_at timestamptz,
     set_at jsonb,
     former_addresses text[],
+    inherited_details text[],
     CONSTRAINT users_external_id_key UNIQUE (external_id),
     CONSTRAINT users_pkey PRIMARY KEY (id)
 );

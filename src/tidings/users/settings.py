@@ -32,6 +32,14 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
             "GB",
         ),
     ] = None
+    take_over_guests: Annotated[
+        bool | None,
+        about(
+            "whether a new `external_id` in `PUT` or `POST` takes over the user who is stored by its address "
+            "alone; if it is not set, it does, unless you upgraded directly from a build before 1.0",
+            "false",
+        ),
+    ] = None
     max_devices: Annotated[
         int,
         about(

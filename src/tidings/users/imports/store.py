@@ -36,6 +36,7 @@ from tidings.users.imports.formats import Row
 from tidings.users.imports.overlaps import ImportForecast, Overlaps, at_former_addresses, replaced_details
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.identities import LOCK, attach_ids, find_ids
+from tidings.users.people.inherited import details_of, unmark_inherited
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, outgrows_limit
 from tidings.users.people.store import Forget
@@ -200,6 +201,8 @@ class ImportStore:
         people = sorted((one.person for one in by_key.values()), key=lambda one: one.external_id or "")
         await attach_ids(connection, people, gives_way=True)
         ids = await self._with_external_id(connection, proposed, by_key)
+        given = {one: details_of(by_key[key].person) for key, one in ids.items() if one not in proposed}
+        await unmark_inherited(connection, given)
         ids |= await self._with_address(connection, proposed, by_key)
         known = set(ids.values()).difference(proposed)
         owners = await self._refuse_at_addresses(connection, _rejected(rows))

@@ -13,6 +13,7 @@ from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now, uuid_of
 from tidings.kit.session_limits import lock_wait
 from tidings.users.addresses import NAMING_TYPES, address_columns, given_rows, is_meant, naming_columns
+from tidings.users.people.inherited import mark_inherited
 from tidings.users.people.set_times import note_set_times
 
 _BY_ADDRESS = ", ".join(
@@ -142,6 +143,7 @@ async def attach_ids(
         if one.external_id not in taken and (not prepare or await prepare(connection, row, one))
     }
     await connection.execute(_ATTACH, list(attached), [one.external_id for one in attached.values()])
+    await mark_inherited(connection, [row for row in rows if row["id"] in attached])
     # The id gets these addresses at this moment, although the row has had them for longer.
     times = {user_id: {kind.name: now() for kind in one.addresses} for user_id, one in attached.items()}
     await note_set_times(connection, times)

@@ -32,7 +32,7 @@ def shown_to(caller: Principal, user: User, sent: NewUser | UserPatch) -> User:
         updated_at=user.updated_at,
         preferences=Preferences(),
         attributes={name: value for name, value in user.attributes.items() if name in known},
-        **{name: getattr(user, name) for name in TEXT_FIELDS if name in given},
+        **{name: getattr(user, name) for name in TEXT_FIELDS if given.get(name) is not None},
     )
 
 

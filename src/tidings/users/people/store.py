@@ -30,6 +30,7 @@ from tidings.users.pairs import PAIRED, paired_with, related_to
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.erasures import ADD_ERASURE, IN_ORDER
 from tidings.users.people.identities import LOCK, attach_ids, find_ids, find_users, taken_ids
+from tidings.users.people.inherited import details_of, unmark_inherited, with_inherited
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, merged, outgrows_limit
 from tidings.users.people.set_times import details_in, note_set_times
@@ -74,13 +75,15 @@ _NAMED = f"select coalesce((select id from users where id = $2), ({KNOWN_AS}))"
 SELECT_USER = f"select {_USER} from users where id = $1"
 
 LOCK_USER = "select * from users where id = $1 for no key update"
+_LOCK_KNOWN = "select * from users where external_id = $1 for no key update"
 
 UPDATE_USER = f"update users set {_SET_FIELDS} where id = $1"
 
 ERASE_USER = f"""
     update users set
         {", ".join(f"{name} = null" for name in TEXT_FIELDS)},
-        attributes = '{{}}', preferences = '{{}}', erased_at = now(), updated_at = now()
+        attributes = '{{}}', preferences = '{{}}', inherited_details = null,
+        erased_at = now(), updated_at = now()
     where id = $1
 """
 ERASE_DEVICES = "delete from push_tokens where user_id = $1"
@@ -171,14 +174,22 @@ class UserStore:
     async def put_user(self, new: NewUser, *, actor: str) -> tuple[User, bool]:
         """Store a user, or replace the fields of the user with this external id; returns whether it is new.
 
-        Preferences and devices do not change.
+        Preferences, devices and details that were inherited from a guest stay.
+
+        Raises:
+            Unprocessable: the attributes would be too large.
         """
         proposed = new_id()
         async with self._storing(new) as (connection, taken_over):
-            known = await connection.fetchval(KNOWN_AS, new.external_id)
+            known = await connection.fetchrow(_LOCK_KNOWN, new.external_id)
+            whole = new
             if known is not None:
-                await self.opt_outs.take_over(connection, [known])
-            stored: UUID = await connection.fetchval(PUT_USER, proposed, *astuple(new))
+                await self.opt_outs.take_over(connection, [known["id"]])
+                whole = with_inherited(new, known)
+                if outgrows_limit(new.attributes, whole.attributes):
+                    raise invalid_fields([TOO_MANY_ATTRIBUTES])
+                await unmark_inherited(connection, {known["id"]: details_of(new)})
+            stored: UUID = await connection.fetchval(PUT_USER, proposed, *astuple(whole))
             if stored != proposed:
                 await note_set_times(connection, {stored: dict.fromkeys(details_in(asdict(new)), now())})
                 await self.opt_outs.spread(connection, [stored])
@@ -190,6 +201,10 @@ class UserStore:
     @asynccontextmanager
     async def _storing(self, new: NewUser) -> AsyncIterator[tuple[Connection, UUID | None]]:
         """A transaction that stores a user with unconfirmed addresses, and the user whom the id took over."""
+        if not await self.takeovers.are_enabled(self.database):
+            async with self.database.transaction() as connection:
+                yield connection, None
+            return
         limit = DATABASE_TIMEOUT
         if new.external_id and new.addresses:
             async with self.database.connection() as connection:
@@ -297,6 +312,7 @@ class UserStore:
         async with self.opt_outs.moving(connection, [user_id] if is_moving else []):
             await connection.execute(UPDATE_USER, user_id, *astuple(fields))
             await note_set_times(connection, {user_id: times})
+            await unmark_inherited(connection, {user_id: times.keys()})
         if changed or also:
             await record(connection, actor, "user.changed", str(user_id), {"fields": [*also, *changed]})
         await self.forget(connection, [user_id])

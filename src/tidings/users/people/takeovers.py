@@ -12,7 +12,7 @@ from asyncpg import Record
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
-from tidings.kit.database import DATABASE_TIMEOUT, Connection
+from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.ids import now
 from tidings.users.pairs import paired_with
 
@@ -39,12 +39,19 @@ _CLOSE = """
 log = structlog.get_logger(__name__)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Takeovers:
     """Prepares takeovers. Without a `gateway`, no inbox can be closed."""
 
     gateway: ServiceHttp | None = None
     has_inbox: bool = False
+    enabled: bool | None = None
+
+    async def are_enabled(self, database: Database) -> bool:
+        """Whether `PUT` and `POST` take over guests. Without a setting, the origin of the data decides."""
+        if self.enabled is None:
+            self.enabled = bool(await database.fetchval("select by_default from guest_takeovers"))
+        return self.enabled
 
     async def prepare(self, connection: Connection, user: Record, new: NewUser) -> bool:
         """Close what a locked user has. Returns False and changes nothing if `new` may not take over.

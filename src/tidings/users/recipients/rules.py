@@ -18,6 +18,7 @@ from tidings.kit.ids import now
 from tidings.users.addresses import FIELDS, TEXT_FIELDS
 from tidings.users.destinations.rules import CheckedDestination, checked_destination
 from tidings.users.devices.rules import Device, checked_device
+from tidings.users.people.inherited import details_of
 from tidings.users.people.set_times import details_in, last_set
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.validation import fit_user
@@ -112,7 +113,16 @@ def takes_over(stored: Mapping[str, Any], named: Named) -> bool:
 def is_up_to_date(stored: Mapping[str, Any], named: Named) -> bool:
     """Whether nothing has to be stored for a request."""
     is_newer = any(moment != last_set(stored, name) for name, moment in newer_times(stored, named).items())
-    return not (is_newer or takes_over(stored, named) or changes(stored, named))
+    return not (
+        is_newer or takes_over(stored, named) or changes(stored, named) or claimed_details(stored, named)
+    )
+
+
+def claimed_details(stored: Mapping[str, Any], named: Named) -> set[str]:
+    """The details that a stored user has inherited from a guest, and that a request sets itself."""
+    if not stored["inherited_details"] or not _may_change(stored, named):
+        return set()
+    return set(stored["inherited_details"]).intersection(details_of(named.person))
 
 
 def newer_times(stored: Mapping[str, Any], named: Named) -> dict[str, datetime]:

@@ -22,6 +22,7 @@ from tidings.users.destinations.store import DestinationStore
 from tidings.users.devices.store import DeviceStore
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.identities import LOCK, attach_ids, find_rows, take_turns
+from tidings.users.people.inherited import unmark_inherited
 from tidings.users.people.placeholders import add_placeholders, placeholders_among, settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, outgrows_limit
 from tidings.users.people.set_times import note_set_times
@@ -32,6 +33,7 @@ from tidings.users.recipients.rules import (
     Named,
     as_new,
     changes,
+    claimed_details,
     each_once,
     is_up_to_date,
     newer_times,
@@ -169,6 +171,8 @@ class RecipientStore:
                 changed.setdefault(row["id"], key)
         added = await self._add(connection, new, wanted)
         await self._change(connection, changed, rows, wanted)
+        claimed = {user_id: claimed_details(rows[user_id], wanted[key]) for user_id, key in changed.items()}
+        await unmark_inherited(connection, claimed)
         times = {user_id: newer_times(rows[user_id], wanted[key]) for user_id, key in changed.items()}
         await note_set_times(
             connection, times | {user_id: wanted[key].times for key, user_id in added.items()}
