@@ -1,5 +1,6 @@
 """Batches of the client for applications: defaults, and notifications that the client itself refuses."""
 
+from datetime import timedelta
 from math import nan
 
 import msgspec
@@ -7,6 +8,7 @@ import pytest
 
 from client.remote import Remote, Reply
 from clients.conftest import Both
+from tidings.kit.ids import now
 from tidings_client import Refused, tidings
 from tidings_client.testing import fake_tidings
 
@@ -43,6 +45,12 @@ OWN = {"email": {"subject": "Own", "text": "Own"}}
         ),
         (NEWS | {"variables": {"a": 1}}, HELLO, HELLO),
         (HELLO | {"category": "orders"}, NEWS, NEWS),
+        (HELLO | {"category": "news"}, {"category": None}, HELLO | {"category": "news"}),
+        (HELLO | {"category": "news"}, {"category": "general"}, HELLO | {"category": "general"}),
+        (HELLO | {"category": "news"}, NEWS | {"category": None}, NEWS),
+        (NEWS | {"category": "news"}, {"category": None}, NEWS),
+        (HELLO | {"confidential": True}, {"confidential": None}, HELLO | {"confidential": True}),
+        (HELLO | {"confidential": True}, {"confidential": False}, HELLO | {"confidential": False}),
         (HELLO, {"text": "Own"}, HELLO | {"text": "Own"}),
         ({"text": "Common"}, {"subject": "Hello"}, HELLO),
         (HELLO | {"html": "<p>Common"}, {"html": None}, HELLO),
@@ -67,6 +75,20 @@ def test_defaults_are_merged_as_options(defaults: dict, own: dict, alone: dict) 
         tidings.send_many([{"to": ADA} | own], **defaults)
     single, item = (one | {"id": None} for one in fake.sent)
     assert item == single
+
+
+@pytest.mark.parametrize("name", ["send_at", "send_at_local", "expires_at", "topic", "actor"])
+def test_removed_restriction_is_logged(name: str, caplog: pytest.LogCaptureFixture) -> None:
+    """None removes such a default, with one warning for the batch. Without a default, nothing is logged."""
+    later = now() + timedelta(days=1)
+    times = {"send_at": later, "send_at_local": later.replace(tzinfo=None), "expires_at": later}
+    items = [{"to": ADA, name: None}, {"to": ADA, name: None}, {"to": ADA}]
+    with fake_tidings() as fake:
+        tidings.send_many(items, **NEWS | {name: times.get(name, "other")})
+        assert [name in one for one in fake.sent] == [False, False, True]
+        tidings.send_many(items, **NEWS)
+    (logged,) = caplog.messages
+    assert f"`{name}` from 2 of" in logged
 
 
 async def test_defaults_are_sent_once(ask: Both, remote: Remote) -> None:

@@ -58,7 +58,10 @@ export type Message = Options & Content;
 
 type Item = Options & Optional<Texts & { to: Recipients; template_id: string; variables: Variables }>;
 
-/** A notification in a batch, or the defaults of the batch. In a notification, `null` removes a default. */
+/**
+ * A notification in a batch, or the defaults of the batch. In a notification, `null` removes a default, except for
+ * `category` and `confidential`.
+ */
 export type BatchItem = { [Name in keyof Item]: Item[Name] | null } & Abortable;
 
 /** The arguments that follow the recipient. */
@@ -81,6 +84,8 @@ export type WhatToBroadcast =
 const ID = /^[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}$/i;
 const TEXTS = ["subject", "text", "html"] as const;
 const CONTENT = ["content", ...TEXTS] as const;
+/** `null` counts as not given for these options. The API's defaults would skip opt-outs, and show secrets. */
+const PROTECTIONS = ["category", "confidential"] as const;
 
 /** The arguments of a send method as one object. */
 export function asItem([first, ...others]: What | WhatToBroadcast): BatchItem {
@@ -101,6 +106,8 @@ export function asNotification(own: BatchItem, defaults: BatchItem = {}): Json {
   const fields: Json = { ...asFields(own), channel };
   // The gateway replaces a default `email` or `content` whole, but several options make up each of them.
   if (own.email !== undefined || own.sender !== undefined) fields.email = email;
+  // A template decides these itself.
+  for (const name of content ? PROTECTIONS : []) if (defaults[name] != null) fields[name] ??= undefined;
   const shared = asDefaults(defaults).content;
   const differs = CONTENT.some((name) => all[name] !== defaults[name]) || all.channel !== (defaults.channel ?? "email");
   if (differs || !shared) fields.content = content ?? (shared && !own.template_id ? null : undefined);

@@ -115,7 +115,8 @@ class AsyncTidings:
     ) -> Batch:
         """Send up to 1,000 notifications. Each is accepted or rejected alone: see the `problem` of its item.
 
-        `defaults` apply to each notification that does not give the option. None removes a default.
+        `defaults` apply to each notification that does not give the option. None removes a default, except
+        for `category` and `confidential`.
 
         With `all_or_nothing`, up to 100 are accepted together. One rejected notification raises its error.
         """

@@ -1,5 +1,6 @@
 """Batches: each notification is merged with the defaults first, and then becomes fields of the API."""
 
+import logging
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -9,6 +10,11 @@ from tidings_client.answers import Batch, Sent
 from tidings_client.errors import Fault, Refused, invalid
 from tidings_client.options import MERGED_BY_NAME, as_notification, as_request, needs_channel, with_defaults
 from tidings_client.values import as_json
+
+_RESTRICTIONS = ("send_at", "send_at_local", "expires_at", "topic", "actor")
+"""Options that hold a notification back. Only None can remove their defaults, but it may be a mistake."""
+
+_log = logging.getLogger("tidings_client")
 
 
 class BatchRequest:
@@ -35,6 +41,7 @@ class BatchRequest:
                 self._refused.append(Sent(index=index, problem=error.problem))
             else:
                 self._indexes.append(index)
+        _warn_of_removed_restrictions(self._items)
         # Builds before 1.0 left a false value out, and a repeated request must stay the same.
         mode = {"all_or_nothing": True} if all_or_nothing else {}
         self.body = {"notifications": self._items, "defaults": shared, **mode}
@@ -65,6 +72,17 @@ def of_whole_batch(index: int, error: Refused) -> Refused:
     errors = [Fault(place + one.field.removeprefix("$"), one.message) for one in faults]
     detail = f"{errors[0].field}: {errors[0].message}"
     return Refused(msgspec.structs.replace(problem, detail=detail, errors=errors))
+
+
+def _warn_of_removed_restrictions(items: list[dict[str, Any]]) -> None:
+    for name in _RESTRICTIONS:
+        if count := sum(name in item and item[name] is None for item in items):
+            _log.warning(
+                "None removes the default `%s` from %d of a batch's notifications. "
+                "To keep the default, leave the option out",
+                name,
+                count,
+            )
 
 
 def _shared(defaults: Mapping[str, Any]) -> dict[str, Any]:

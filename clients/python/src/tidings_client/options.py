@@ -203,6 +203,8 @@ _REPLACED_BY = {
 }
 """The defaults that do not apply to a notification with one of these options or fields."""
 MERGED_BY_NAME = ("variables", "metadata")
+PROTECTIONS = ("category", "confidential")
+"""None counts as not given for these options. The API's defaults would skip opt-outs, and show secrets."""
 _OF_BROADCAST = (
     "name",
     "send_at",
@@ -243,6 +245,8 @@ def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict
         Refused: `invalid_request`: the recipient or its own id is None, so others could get it.
     """
     fields = with_defaults(own, _fitting(defaults, own))
+    if fields.keys().isdisjoint(_TEMPLATE):  # a template decides these itself
+        fields = _given({name: defaults.get(name) for name in PROTECTIONS}) | fields
     if "topic" in fields and _NAMING.isdisjoint(fields) and not _NAMING.isdisjoint({*own, *defaults}):
         raise invalid("`to` is None. For the followers of a topic, use `send_to_followers`")
     _check_unknown(own, defaults)
