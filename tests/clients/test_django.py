@@ -632,3 +632,29 @@ async def test_confidential_that_is_none(given, is_hidden):
     with fake_tidings() as fake:
         await send(EmailBackend, message, confidential=True)
     assert [bool(one.get("confidential")) for one in fake.sent] == [is_hidden]
+
+
+@both_backends
+@pytest.mark.parametrize("place", ["setting", "mailer", "message"])
+async def test_separate_emails(remote: Remote, backend: type, place: str) -> None:
+    """Several recipients in `to` see no other address. None in a later place does not undo the option."""
+    remote.replies(BATCH)
+    options = {"setting": {}, "mailer": {}, "message": {"separate_emails": None}}
+    options[place] = {"separate_emails": True}
+    message = mail.EmailMessage("Hello", "Hi", to=["a@example.com", "b@example.com"], cc=["c@example.com"])
+    message.tidings = options["message"]
+    with override_settings(TIDINGS_EMAIL=options["setting"]):
+        await send(backend, message, **options["mailer"])
+    (asked,) = remote.asked
+    assert [one["to"] for one in asked.body["notifications"]] == message.recipients()
+    assert len({one["request_id"] for one in asked.body["notifications"]}) == 3
+    assert "@example.com" not in str(asked.body["defaults"])
+    assert "separate_emails" not in str(asked.body)
+
+
+async def test_separate_emails_show_the_copy_of_one_recipient(remote: Remote) -> None:
+    """A message with one address in `to` keeps its `Cc`."""
+    remote.replies(BATCH)
+    message = mail.EmailMessage("Hello", "Hi", to=["a@example.com"], cc=["c@example.com"])
+    await send(EmailBackend, message, separate_emails=True)
+    assert remote.asked[0].body["defaults"]["email"]["shown_cc"] == [{"address": "c@example.com"}]

@@ -1,5 +1,7 @@
 """The Django backends repeat rules of the API and the SMTP intake. These tests compare them."""
 
+import subprocess
+import sys
 from base64 import b64decode
 from uuid import uuid4
 
@@ -210,3 +212,32 @@ def test_other_email_with_a_used_key_in_the_relay(relay_table):
         assert RelayEmailBackend().send_messages([EmailMessage(**common | fields)]) == 1
     rows = relay_table.execute("select request from tidings_outbox").fetchall()
     assert len({msgspec.json.decode(text)["dedupe_key"] for (text,) in rows}) == 5
+
+
+SEND_SEVERAL = """
+import sys
+from django.conf import settings
+from django.core.mail import EmailMessage
+from tidings_client.django import EmailBackend
+from tidings_client.testing import fake_tidings
+
+settings.configure()
+both = ["a@example.com", "b@example.com"]
+shown = EmailMessage("Hello", "Hi", to=both)
+with fake_tidings():
+    for choice in (True, False):
+        EmailBackend(separate_emails=choice).send_messages([shown])
+    EmailBackend().send_messages([EmailMessage("Hello", "Hi", to=both[:1], cc=both[1:])])
+    EmailBackend().send_messages([EmailMessage("Hello", "Hi", to=both, headers={"To": "all@example.com"})])
+    print("undecided", file=sys.stderr)
+    EmailBackend().send_messages([shown, shown])
+"""
+
+
+def test_shown_recipients_are_logged_once():
+    """A process warns only if several in `to` see each other, and `separate_emails` is not set."""
+    log = subprocess.run(
+        [sys.executable, "-c", SEND_SEVERAL], capture_output=True, text=True, check=True
+    ).stderr
+    assert [part.count("separate_emails") for part in log.split("undecided")] == [0, 1]
+    assert "example.com" not in log

@@ -1,6 +1,8 @@
 """Django's messages as notifications."""
 
+import logging
 from email.utils import getaddresses, quote
+from functools import cache
 from typing import Any, cast
 from uuid import uuid4
 
@@ -13,7 +15,14 @@ from tidings_client.django.files import attachment_of, file_of
 from tidings_client.django.headers import accepted, on_one_line, options_in
 from tidings_client.django.parts import first_key, recipients_of
 from tidings_client.django.senders import addresses_in, one_or_all, with_from
-from tidings_client.options import TIDINGS_ID, Attachment, EmailOptions, NewNotification, ShownAddress
+from tidings_client.options import (
+    PROTECTIONS,
+    TIDINGS_ID,
+    Attachment,
+    EmailOptions,
+    NewNotification,
+    ShownAddress,
+)
 from tidings_client.values import as_json
 
 MAX_SHOWN = 1_000
@@ -22,6 +31,10 @@ MAX_TEXT_CHARS = 500_000
 MAX_FILES = 20
 MAX_FILE_BYTES = 10 * 1024 * 1024
 MAX_REPLY_TO = 20
+SEPARATE = "separate_emails"
+"""The option that hides several recipients in `to` from each other. It is not sent to the API."""
+
+_log = logging.getLogger("tidings_client")
 
 
 def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotification:
@@ -32,8 +45,7 @@ def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotifica
     """
     options: dict[str, Any] = {"category": "transactional"}
     for given in (getattr(settings, "TIDINGS_EMAIL", None), of_mailer, getattr(message, "tidings", None)):
-        # None would give these options the API's defaults: `general`, and readable by colleagues.
-        kept = {name: options[name] for name in options.keys() & {"category", "confidential"}}
+        kept = {name: options[name] for name in options.keys() & {*PROTECTIONS, SEPARATE}}
         options.update(given or {})
         options |= {name: value for name, value in kept.items() if options[name] in {None, ""}}
     return options_in(_headers(message), cast("NewNotification", options))
@@ -50,6 +62,12 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
     text, files = _content(message)
     shown: EmailOptions = {"shown_to": _shown(message, "to", to), "shown_cc": _shown(message, "cc", cc)}
     email = options_of(message, of_mailer) | text
+    is_separate = cast("dict[str, Any]", email).pop(SEPARATE, None)
+    if len(to) > 1:
+        if is_separate:
+            shown = {"shown_to": [], "shown_cc": []}
+        elif is_separate is None and len(shown["shown_to"]) > 1:
+            _warn_once_of_shown_recipients()
     email["email"] = _merged(email.get("email") or {}, _options(message, files)) | shown
     email["to"] = str(everyone[0]) if len(everyone) == 1 else list(map(str, everyone))
     key = str(email.get("request_id") or uuid4())
@@ -89,6 +107,14 @@ def can_arrive(email: NewNotification) -> bool:
 def as_row(request: object) -> str:
     """The JSON for a table. Values that JSON does not have, such as lazy translations, become text."""
     return as_json(msgspec.to_builtins(request, enc_hook=lambda value: str.__str__(str(value)))).decode()
+
+
+@cache
+def _warn_once_of_shown_recipients() -> None:
+    _log.warning(
+        "An email has several addresses in `to`, so its recipients see each other. To hide them, set "
+        "`separate_emails` to True in TIDINGS_EMAIL or the mailer's OPTIONS. False turns this warning off"
+    )
 
 
 def _recipients(message: EmailMessage) -> list[list[Mailbox]]:
