@@ -26,7 +26,9 @@ SECOND_FORMAT = "e590bf7"
 """The last commit that stores data in the second format."""
 THIRD_FORMAT = "cc78712"
 FOURTH_FORMAT = "ec478a4"
-"""The previous release. Older ones are stopped before the current one starts."""
+"""The oldest release that can run beside the current one. Older ones are stopped before that starts."""
+FIFTH_FORMAT = "f75ddc97"
+"""Release 1.0.0."""
 DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 """Tests store it, and send nothing there."""
 ROWS = Path(__file__).with_name("first_release") / "rows.sql"
@@ -71,7 +73,7 @@ def valkey_url(valkey):
 
 @pytest.fixture
 def release():
-    """The release whose processes run beside the current ones: the previous one."""
+    """The release whose processes run beside the current ones: the oldest that can."""
     return FOURTH_FORMAT
 
 
@@ -82,16 +84,24 @@ def process_of_then(tmp_path_factory, release):
 
 
 def process_of_release(tmp_path_factory, release):
-    """Starts a service with an earlier release's code. Tests share its files, so that these compile once."""
+    """Starts a service with an earlier release's code."""
+    source = extract_release(tmp_path_factory, release) / "src"
+    if release in {RELEASE, SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT}:
+        return process_of(source, "from tidings.{}.app import main; main()")
+    return process_of(source)
+
+
+def extract_release(tmp_path_factory, release):
+    """The folder with an earlier release's files. Tests share them, so that they compile once."""
     folder = tmp_path_factory.getbasetemp() / release
     if not folder.exists():
-        command = [require_program("git"), "archive", release, "src"]
+        command = [require_program("git"), "archive", release]
         archive = subprocess.run(command, cwd=PACKAGE.parents[1], capture_output=True, check=False)
         if archive.returncode:
             pytest.skip(f"this clone lacks the commit {release}: {archive.stderr.decode()}")
         folder.mkdir()
         subprocess.run(["tar", "--extract", "--directory", folder], input=archive.stdout, check=True)
-    return process_of(folder / "src", "from tidings.{}.app import main; main()")
+    return folder
 
 
 def process_of(source, program="from tidings.cli.run import run_service; run_service('{}')"):

@@ -1,32 +1,34 @@
-"""A rolling upgrade from the previous release under load and back, and upgrades from stopped older ones."""
+"""Rolling upgrades under load and back, and upgrades from the stored data of each release."""
 
 import asyncio
 from collections import Counter
-from contextlib import AsyncExitStack
 from datetime import timedelta
 from functools import partial
 
 import httpx
-import msgspec
 import pytest
 
-from support.load_balancer import load_balancer
 from support.polling import eventually
-from support.ports import free_port
 from support.rabbitmq import RabbitNode
-from support.servers import PATIENCE, SERVICE_SECRET, provision
-from support.serving import SERVICE_PROCESSES, service_process
+from support.servers import provision
+from support.serving import SERVICE_PROCESSES
 from support.timeouts import TIMEOUT
-from tidings.email.settings import EmailSettings
-from tidings.gateway.settings import GatewaySettings
 from tidings.kit.ids import now
-from tidings.push.settings import PushSettings
-from tidings.templates.settings import TemplatesSettings
-from tidings.users.settings import UsersSettings
-from upgrades.conftest import DESTINATION, RELEASE, SECOND_FORMAT, THIRD_FORMAT, first_database
+from upgrades.conftest import (
+    DESTINATION,
+    FIFTH_FORMAT,
+    FOURTH_FORMAT,
+    RELEASE,
+    SECOND_FORMAT,
+    THIRD_FORMAT,
+    first_database,
+)
+from upgrades.installation import API_KEY, open_installation
 from upgrades.third_format import assert_whole, call, has, stock, use, within
 
-API_KEY = "tdg_live_" + "o" * 32
+RABBITMQ = pytest.param("rabbitmq", marks=[pytest.mark.rabbitmq, pytest.mark.long])
+STOPPED_FIRST = (RELEASE, SECOND_FORMAT, THIRD_FORMAT)
+RUNNING_BESIDE = (FOURTH_FORMAT, FIFTH_FORMAT)
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
 ORDERS = {
@@ -46,109 +48,23 @@ async def database(postgres_admin_url):
 
 
 @pytest.fixture
-def rabbit():
-    """A RabbitMQ node for this test alone."""
+def rabbit_url(broker):
+    """The URL of a RabbitMQ node for this test alone; None if PostgreSQL is the `broker`."""
+    if broker == "postgres":
+        yield None
+        return
     node = RabbitNode()
     node.start()
-    yield node
+    yield node.url
     node.remove()
 
 
-class Installation:
-    """The processes of each service, behind a load balancer."""
-
-    def __init__(self, settings, balancers):
-        self.gateway = balancers["gateway"].url
-        self._settings = settings
-        self._balancers = balancers
-        self._running = {service: [] for service in settings}
-
-    async def replace_all(self, start, order):
-        """Replace all processes in order. Old and new share their work while the next service starts."""
-        replaced = []
-        for service in order:
-            await self._add(service, start)
-            replaced.append((service, self._running[service][0]))
-            if len(replaced) > 1:
-                await self._remove(*replaced.pop(0))
-        await self._remove(*replaced.pop())
-
-    async def start(self, start, *services):
-        """Start one process of these services, by default of each."""
-        for service in services or self._running:
-            await self._add(service, start)
-
-    async def stop(self, *services):
-        """Stop the processes of these services, by default of all."""
-        for service in services or self._running:
-            for one in [*self._running[service]]:
-                await self._remove(service, one)
-
-    async def _add(self, service, start):
-        port = free_port()
-        settings = msgspec.structs.replace(self._settings[service], port=port)
-        process = service_process(service, settings, start)
-        await process.__aenter__()
-        self._running[service].append((port, process))
-        self._balancers[service].targets.append(port)
-
-    async def _remove(self, service, one):
-        port, process = one
-        self._balancers[service].targets.remove(port)
-        await process.__aexit__(None, None, None)
-        self._running[service].remove(one)
-
-
 @pytest.fixture
-async def installation(database, rabbit, valkey, simulator):
-    """The settings of five services that are not running yet."""
-    ports = {service: free_port() for service in ("users", "templates", "gateway", "email", "push")}
-    async with AsyncExitStack() as stack:
-        balancers = {
-            service: await stack.enter_async_context(load_balancer(port)) for service, port in ports.items()
-        }
-        shared = {"port": 0, "environment": "development", "service_secret": SERVICE_SECRET}
-        engines = {"broker_url": rabbit.url, "cache_url": valkey.url}
-        neighbours = {f"{service}_url": balancers[service].url for service in ("users", "templates")}
-        stored = {"database_seconds": PATIENCE, "gateway_url": balancers["gateway"].url}
-        url = str(simulator.http.base_url).rstrip("/")
-        settings = {
-            "users": UsersSettings(
-                **shared, **stored, cache_url=valkey.url, database_url=await provision(database, "users")
-            ),
-            "templates": TemplatesSettings(
-                **shared, **stored, cache_url=valkey.url, database_url=await provision(database, "templates")
-            ),
-            "gateway": GatewaySettings(
-                **shared,
-                **engines,
-                **neighbours,
-                database_seconds=PATIENCE,
-                database_url=await provision(database, "gateway"),
-                email_url=balancers["email"].url,
-                push_url=balancers["push"].url,
-            ),
-            "email": EmailSettings(
-                **shared,
-                **engines,
-                **neighbours,
-                gateway_url=balancers["gateway"].url,
-                sender="Tidings <hello@mail.example.com>",
-                smtp_host="127.0.0.1",
-                smtp_port=simulator.smtp_port,
-                smtp_tls="none",
-            ),
-            "push": PushSettings(
-                **shared,
-                **engines,
-                **neighbours,
-                fcm_credentials_file=str(simulator.account_file),
-                fcm_url=f"{url}/fcm",
-            ),
-        }
-        installation = Installation(settings, balancers)
+async def installation(database, rabbit_url, valkey, simulator):
+    """Five services that are not running yet."""
+    broker_url = rabbit_url or await provision(database, "broker")
+    async with open_installation(database, broker_url, valkey, simulator) as installation:
         yield installation
-        await installation.stop()
 
 
 async def add(http, path, body):
@@ -260,8 +176,8 @@ async def assert_sent_once(http, simulator, ids, others):
     assert await arrived(simulator) == dict.fromkeys([*ids, *others], 1)
 
 
-@pytest.mark.long
-@pytest.mark.rabbitmq
+@pytest.mark.parametrize("broker", [RABBITMQ])
+@pytest.mark.parametrize("release", RUNNING_BESIDE)
 @pytest.mark.parametrize("order", ORDERS.values(), ids=ORDERS)
 async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, http, order):
     """All processes are replaced twice under load, with a sender and chat in between: each arrives once."""
@@ -285,14 +201,13 @@ async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of
     await assert_sent_once(http, simulator, [task.result() for task in sent], others)
 
 
-@pytest.mark.long
-@pytest.mark.rabbitmq
-@pytest.mark.parametrize("release", [RELEASE, SECOND_FORMAT, THIRD_FORMAT])
+@pytest.mark.parametrize("broker", ["postgres", RABBITMQ])
+@pytest.mark.parametrize("release", [*STOPPED_FIRST, *RUNNING_BESIDE])
 async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, *, release, capsys):
-    """An older release's data opens whole, and its queued messages arrive once. It is noticed if it runs."""
+    """A release's data opens whole, and its queued messages arrive once. An outdated process is noticed."""
     await installation.start(process_of_then)
     user_id = await add_grace(http, "upgrade")
-    stored = await stock(http, user_id) if release == THIRD_FORMAT else None
+    stored = None if release in {RELEASE, SECOND_FORMAT} else await stock(http, user_id)
     await installation.stop("email", "push")
     body = {"user_id": user_id, "template_id": "upgrade", "variables": {"name": "Ada"}}
     requests = [body | {"channel": one, "request_id": f"waiting-{one}"} for one in ("email", "push")]
@@ -316,8 +231,12 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     others = []
     if stored:
         await assert_whole(http, stored)
-        others = await use(http, stored, has_recipient=False)
+        others = await use(http, stored, has_recipient=release != THIRD_FORMAT)
     await assert_sent_once(http, simulator, ids, others)
+    account = await call(http, "PUT", "users/external/grace", {"email": "grace@example.com"})
+    assert (account["id"] == user_id) == (release == FIFTH_FORMAT), "PUT keeps the effect that it had"
+    if release in RUNNING_BESIDE:
+        return
 
     await installation.stop("email")
     await installation.start(process_of_then, "email")
