@@ -116,7 +116,9 @@ def version_from_git(constraints, folder):
     pin = read_commands("install.md", "COMMIT=")
     command = read_commands("install.md", "git+")
     client = read_commands("python.md", "git+")
-    steps = ("cd clone", pin, "cd ..", command, ENTER_APPLICATION, client, "rm -rf clone")
+    # Git 2.39 starts processes without end when pip reads a shallow clone, so stop before that.
+    require_history = "test ! -f .git/shallow || { echo 'The clone is still shallow'; exit 1; }"
+    steps = ("cd clone", pin, require_history, "cd ..", command, ENTER_APPLICATION, client, "rm -rf clone")
     return run_commands(folder, *steps, PIP_CONSTRAINT=constraints).splitlines()[0]
 
 
