@@ -81,9 +81,7 @@ async def test_proof_of_all_channels_on_rabbitmq(folder: Path) -> None:
     assert all(report["summary"] in place for place in (shown, (folder / "report.html").read_text()))
 
 
-@pytest.mark.parametrize(
-    "broker", ["PostgreSQL", pytest.param("RabbitMQ", marks=[pytest.mark.long, pytest.mark.rabbitmq])]
-)
+@pytest.mark.parametrize("broker", ["PostgreSQL", pytest.param("RabbitMQ", marks=pytest.mark.rabbitmq)])
 async def test_proof_of_a_broadcast(folder: Path, broker: str) -> None:
     """With every process killed, each user of a broadcast gets the email, and no other."""
     arguments = ("--broadcast", "120", "--rate", "30", "--kills", "1")

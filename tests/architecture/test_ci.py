@@ -1,0 +1,80 @@
+"""`.ci/run`, in a project whose stages take no time."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from support.programs import require_program
+
+ROOT = Path(__file__).parents[2]
+USUAL = ["packages", "check", "test", "test-system"]
+PASSED = '<testcase file="tests/test_slow.py" time="7"/>'
+FAILED = '<testcase file="tests/test_wrong.py" time="1"><failure/></testcase>'
+SKIPPED = '<testcase file="tests/test_absent.py" time="0"><skipped/></testcase>'
+
+
+def reporting(tests):
+    """A recipe that writes a report of these tests."""
+    return f"echo '<testsuite>{tests}</testsuite>' > $(subst --junitxml=,,$(firstword $(ARGS)))"
+
+
+def run_ci(folder, *options, test=None, check="true"):
+    """Run the script with these recipes. Returns its exit code, the stages that ran, and its output."""
+    require_program("python3")
+    for name in (".ci/run", "scripts/ci_summary.py"):
+        (folder / name).parent.mkdir()
+        shutil.copy(ROOT / name, folder / name)
+    passing = reporting(PASSED)
+    recipes = {"packages": "true", "check": check, "test": test or passing, "test-%": passing}
+    rules = [f"{target}:\n\t@echo $@ >> ran; {recipe}\n" for target, recipe in recipes.items()]
+    (folder / "Makefile").write_text("".join(rules))
+    (folder / "ran").touch()
+    done = subprocess.run(["bash", folder / ".ci/run", *options], capture_output=True, text=True, check=False)
+    return done.returncode, (folder / "ran").read_text().split(), done.stdout + done.stderr
+
+
+def test_usual_run(tmp_path):
+    """It leaves out the long tests, and prints the slowest files."""
+    code, stages, shown = run_ci(tmp_path)
+    assert (code, stages) == (0, USUAL), shown
+    assert "14 s  tests/test_slow.py" in shown
+    assert "\nCI: 2 passed, 0 failed\n" in shown
+
+
+def test_workflow_runs_all_stages(tmp_path):
+    """GitHub runs the same targets as `--all`. Each of them installs its packages."""
+    workflow = yaml.safe_load((ROOT / ".github/workflows/checks.yml").read_text())
+    code, stages, _ = run_ci(tmp_path, "--all")
+    assert (code, stages) == (0, [*USUAL, "test-newest-python", "test-long"])
+    assert workflow["jobs"]["make"]["strategy"]["matrix"]["target"] == stages[1:]
+
+
+@pytest.mark.parametrize(
+    ("stage", "recipe", "result"),
+    [
+        ("check", "false", "0 passed, 1 failed"),
+        ("test", f"{reporting(PASSED + 2 * FAILED)}; false", "1 passed, 2 failed"),
+        ("test", f"{reporting(PASSED)}; false", "1 passed, 1 failed"),
+        ("test", "false", "0 passed, 1 failed"),
+    ],
+    ids=["check", "tests", "after-the-report", "without-a-report"],
+)
+def test_run_stops_at_a_failed_stage(tmp_path, stage, recipe, result):
+    """No stage is repeated, and no later one starts."""
+    code, stages, shown = run_ci(tmp_path, "--all", **{stage: recipe})
+    assert (code, stages) == (1, USUAL[: USUAL.index(stage) + 1])
+    assert f"\nCI: {result}\n" in shown
+
+
+def test_stage_that_runs_no_test_fails(tmp_path):
+    """Skipped tests prove nothing."""
+    code, _, shown = run_ci(tmp_path, test=reporting(SKIPPED))
+    assert (code, "make test: failed" in shown) == (1, True)
+
+
+def test_unknown_option(tmp_path):
+    """A mistyped `--all` does not start the shorter run."""
+    assert run_ci(tmp_path, "-all") == (2, [], "Usage: .ci/run [--all]\n")
