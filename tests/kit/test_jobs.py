@@ -201,3 +201,16 @@ async def test_states_of_the_process():
         async with build_jobs("second").running():
             assert await read_names() == {"first.own", "second.own"}
         assert await read_names() == {"first.own"}
+
+
+async def test_interval_continues_after_a_requested_run():
+    """A job that `run` has started beside its loop keeps running at its interval."""
+    runs = []
+
+    async def count_run():
+        runs.append(None)
+
+    jobs = Jobs("test", [Job("counting", count_run, every=0.05, waits="counting_waits")])
+    async with jobs.running():
+        await jobs.run("counting")
+        await eventually(lambda: len(runs) >= 3)

@@ -258,9 +258,6 @@ class Jobs:
             else:
                 done.inc()
                 progress.has_failed = False
-                if job.every is not None:
-                    # The variation keeps jobs with the same interval apart.
-                    job.wakeup.start_interval(job.every * random.uniform(0.95, 1))  # noqa: S311 - not a secret
             if pause:
                 progress.paused_until = asyncio.get_running_loop().time() + pause
                 await asyncio.sleep(pause)
@@ -275,6 +272,9 @@ class Jobs:
                 self._progress[job.name].steps += 1
                 if job.due is not None:
                     self._look_again.wake()  # the step may have changed the times of any job
+            if job.every is not None and self in _looping:
+                # The variation keeps jobs with the same interval apart.
+                job.wakeup.start_interval(job.every * random.uniform(0.95, 1))  # noqa: S311 - not a secret
         return repeated
 
     async def _flush(self, job: Job) -> None:
