@@ -9,7 +9,7 @@ import pytest
 from hypothesis import assume, given
 from hypothesis import strategies as st
 
-from gateway.conftest import API_KEY, TEST_API_KEY, settings, user_id, world  # noqa: F401 - fixtures
+from gateway.conftest import API_KEY, TEST_API_KEY, settings, shared_world, user_id, world  # noqa: F401 - fixtures
 from support.ports import free_port
 from support.serving import BESIDE_EXAMPLES, serving
 from tidings.gateway.app import open_app

@@ -1,8 +1,12 @@
-"""The gateway with the real user and template services, used over HTTP."""
+"""The gateway with the real user and template services, used over HTTP.
+
+Each test module has its own database for the gateway and the broker, so no other module's rows or jobs reach
+it. Jobs only run on `drain` and `run`, unless the module has the mark `background_jobs`.
+"""
 
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import count
 from typing import Any
 from uuid import UUID, uuid4
@@ -15,7 +19,7 @@ from litestar import Litestar
 
 from delivery.situations import add_templates
 from support.migrated import create_migrated_database
-from support.servers import PATIENCE, SERVICE_SECRET, provision
+from support.servers import PATIENCE, SERVICE_SECRET, drop_database, provision
 from support.world import World, fresh_address, open_world
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent, StatusReport
@@ -33,9 +37,16 @@ TEST_API_KEY = "tdg_test_" + "k" * 32
 class Gateway(httpx.AsyncClient):
     """A client of a gateway in this process, which can also run its background jobs."""
 
-    def __init__(self, app: Litestar, key: str = API_KEY) -> None:
+    def __init__(
+        self,
+        app: Litestar,
+        key: str = API_KEY,
+        *,
+        url: str = "http://service.test",
+        transport: httpx.AsyncBaseTransport | None = None,
+    ) -> None:
         headers = {"Authorization": f"Bearer {key}"}
-        super().__init__(transport=httpx.ASGITransport(app), base_url="http://service.test", headers=headers)
+        super().__init__(transport=transport or httpx.ASGITransport(app), base_url=url, headers=headers)
         self.drain = app.state.jobs.drain
         self.run = app.state.jobs.run
 
@@ -79,26 +90,34 @@ def step(
 
 
 @pytest.fixture(scope="session")
-async def world(postgres_admin_url: str, service_token: Callable[..., str]) -> AsyncIterator[World]:
-    """The broker, the cache and the services for users and templates, which all tests share."""
+async def shared_world(postgres_admin_url: str, service_token: Callable[..., str]) -> AsyncIterator[World]:
+    """The cache and the services for users and templates, which all tests share."""
     async with open_world(postgres_admin_url, service_token) as world:
         yield world
 
 
 @pytest.fixture(scope="module")
+async def world(shared_world: World, postgres_admin_url: str) -> AsyncIterator[World]:
+    """The shared services, with a database for the gateway and the broker of this test module."""
+    url = await create_migrated_database(postgres_admin_url)
+    yield replace(shared_world, database_url=url, broker_url=await provision(url, "broker"))
+    await drop_database(postgres_admin_url, url)
+
+
+@pytest.fixture(scope="module")
 async def module_database(postgres_admin_url: str) -> str:
-    """The superuser's DSN of a database that this test module has to itself, with empty tables."""
+    """The superuser's DSN of a second database of this test module, which `gateway` does not use."""
     return await create_migrated_database(postgres_admin_url)
 
 
 @pytest.fixture(scope="session")
-async def written_world(world: World) -> World:
-    """The same, with the templates that the test situations need."""
-    await add_templates(world)
-    return world
+async def written_world(shared_world: World) -> World:
+    """The shared services, with the templates that the test situations need."""
+    await add_templates(shared_world)
+    return shared_world
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def settings(world: World) -> GatewaySettings:
     """The gateway's settings, as the environment would set them."""
     return GatewaySettings(
@@ -117,15 +136,15 @@ async def settings(world: World) -> GatewaySettings:
     )
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def open_gateway(settings: GatewaySettings) -> OpenGateway:
     """Opens another gateway, optionally with other settings; yields a client with the API key.
 
-    With `background=False`, it is cheaper: it consumes no queues, and only works on `drain` and `run`.
+    With `background=True`, it runs its jobs and consumes its queues.
     """
 
     @asynccontextmanager
-    async def open_it(*, background: bool = True, **changed: object) -> AsyncIterator[Gateway]:
+    async def open_it(*, background: bool = False, **changed: object) -> AsyncIterator[Gateway]:
         async with (
             open_app(msgspec.structs.replace(settings, **changed), background=background) as app,
             Gateway(app) as client,
@@ -135,38 +154,44 @@ def open_gateway(settings: GatewaySettings) -> OpenGateway:
     return open_it
 
 
-@pytest.fixture(scope="session")
-async def shared_app(settings: GatewaySettings) -> AsyncIterator[Litestar]:
-    """The gateway that all tests share. No other gateway on its database outlives its test module."""
-    async with open_app(settings) as app:
+@pytest.fixture(scope="module")
+def background(request: pytest.FixtureRequest) -> bool:
+    """Whether the test module asks for gateways that run their jobs and consume their queues."""
+    return request.node.get_closest_marker("background_jobs") is not None
+
+
+@pytest.fixture(scope="module")
+async def gateway_app(settings: GatewaySettings, background: bool) -> AsyncIterator[Litestar]:
+    """The gateway that the tests of a module share."""
+    async with open_app(settings, background=background) as app:
         yield app
 
 
-@pytest.fixture(scope="session")
-async def gateway(shared_app: Litestar) -> AsyncIterator[Gateway]:
+@pytest.fixture(scope="module")
+async def gateway(gateway_app: Litestar) -> AsyncIterator[Gateway]:
     """A client of the shared gateway with an API key."""
-    async with Gateway(shared_app) as client:
+    async with Gateway(gateway_app) as client:
         yield client
 
 
 @pytest.fixture(scope="module")
-async def second_gateway(open_gateway: OpenGateway) -> AsyncIterator[Gateway]:
-    """Another gateway on the same database, which also accepts, tracks and sweeps."""
-    async with open_gateway() as gateway:
+async def second_gateway(open_gateway: OpenGateway, background: bool) -> AsyncIterator[Gateway]:
+    """Another gateway on the same database."""
+    async with open_gateway(background=background) as gateway:
         yield gateway
 
 
-@pytest.fixture(scope="session")
-async def trying(shared_app: Litestar) -> AsyncIterator[Gateway]:
+@pytest.fixture(scope="module")
+async def trying(gateway_app: Litestar) -> AsyncIterator[Gateway]:
     """A client of the shared gateway with a test key."""
-    async with Gateway(shared_app, TEST_API_KEY) as client:
+    async with Gateway(gateway_app, TEST_API_KEY) as client:
         yield client
 
 
 @pytest.fixture(scope="session")
-async def user_id(world: World) -> str:
+async def user_id(shared_world: World) -> str:
     """The id of a user with an address."""
-    return await world.add_user(email=fresh_address())
+    return await shared_world.add_user(email=fresh_address())
 
 
 @pytest.fixture(scope="session")
@@ -188,10 +213,18 @@ def new_body(user_id: str) -> NewBody:
     return make
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def admin(world: World) -> AsyncIterator[asyncpg.Connection]:
     """A superuser's connection to the gateway's schema."""
     connection = await asyncpg.connect(world.database_url, server_settings={"search_path": "gateway"})
+    yield connection
+    await connection.close()
+
+
+@pytest.fixture(scope="session")
+async def users_admin(shared_world: World) -> AsyncIterator[asyncpg.Connection]:
+    """A superuser's connection to the database of the user service."""
+    connection = await asyncpg.connect(shared_world.database_url)
     yield connection
     await connection.close()
 

@@ -103,7 +103,7 @@ async def caller(
 ) -> AsyncIterator[httpx.AsyncClient]:
     """A client of the gateway that knows the email service, and counts limits."""
     known = {"email_url": email_service.url, "cache_url": engines.cache_url, "limit_patience": PATIENCE}
-    async with open_gateway(**known) as client:
+    async with open_gateway(background=True, **known) as client:
         yield client
 
 

@@ -13,6 +13,7 @@ import asyncpg
 import httpx
 import pytest
 
+from support.locks import end_waiting, until_waiting
 from support.polling import eventually
 from support.ports import free_port
 from support.programs import require_program
@@ -23,9 +24,7 @@ pytestmark = pytest.mark.journey
 
 PROGRAMS = Path(__file__).parent / "mail_programs"
 RECIPIENTS = ("taro@example.com", "grace@example.com")
-WAITING = """
-select pid from pg_stat_activity where application_name = 'tidings-gateway' and wait_event_type = 'Lock'
-"""
+COMMIT = "insert into idempotency_keys"
 
 
 def port_of(stack: Stack) -> int:
@@ -179,12 +178,12 @@ async def test_killed_before_the_reply(stack: Stack, *, committed: bool) -> None
     async with admin.transaction():
         await admin.execute("lock table gateway.idempotency_keys in exclusive mode")
         sending = asyncio.create_task(asyncio.to_thread(send))
-        await eventually(lambda: admin.fetchval(WAITING))
+        await until_waiting(admin, COMMIT)
         stack.kill("intake")
         with pytest.raises(smtplib.SMTPServerDisconnected):
             await sending
         if not committed:
-            await admin.execute("select pg_terminate_backend($1)", await admin.fetchval(WAITING))
+            assert await end_waiting(admin, COMMIT)
     await admin.close()
     await eventually(lambda: stack.service_pid("intake") != before)
     await eventually(lambda: stack.is_up("intake"))

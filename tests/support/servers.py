@@ -36,6 +36,16 @@ async def create_database(admin_url: str, *, template: str = "template1") -> str
     return _dsn(admin_url, user="postgres", database=name)
 
 
+async def drop_database(admin_url: str, database_url: str) -> None:
+    """Drop a database, and end its connections."""
+    name = httpx.URL(database_url).path.lstrip("/")
+    connection = await asyncpg.connect(admin_url)
+    try:
+        await connection.execute(f'drop database "{name}" with (force)')
+    finally:
+        await connection.close()
+
+
 async def provision(database_url: str, service: str) -> str:
     """Create a role `tidings_<service>` that only sees its schema `<service>`. Returns its DSN."""
     role = f"tidings_{service}"

@@ -2,15 +2,11 @@
 
 import asyncio
 
-from support.polling import eventually
+from support.locks import until_waiting
 from support.servers import SERVICE_SECRET
 from tidings.kit.auth import ServiceTokens
 from tidings.kit.database_urls import connected
 from tidings.kit.fair_queuing import Flow
-
-SEVEN_WAIT = """
-select count(*) >= 7 from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'
-"""
 
 
 async def test_changes_of_a_locked_user_leave_connections_for_others(users, users_settings, add_user):
@@ -22,7 +18,7 @@ async def test_changes_of_a_locked_user_leave_connections_for_others(users, user
         async with holder.transaction():
             await holder.execute("select from users.users where id = $1 for update", locked)
             changes = [asyncio.create_task(users.patch(f"/users/{locked}", **request)) for _ in range(12)]
-            await eventually(lambda: watcher.fetchval(SEVEN_WAIT))
+            await until_waiting(watcher, "for no key update", sessions=7)
             assert (await users.get(f"/users/{other}")).is_success
         assert all(response.is_success for response in await asyncio.gather(*changes))
 
@@ -35,6 +31,6 @@ async def test_service_has_a_flow_for_each_caller(users, users_settings, add_use
         async with holder.transaction():
             await holder.execute("select from users.users where id = $1 for update", locked)
             changes = [asyncio.create_task(users.patch(f"/users/{locked}", **request)) for _ in range(12)]
-            await eventually(lambda: watcher.fetchval(SEVEN_WAIT))
+            await until_waiting(watcher, "for no key update", sessions=7)
             assert (await users.get(f"/users/{other}", headers=Flow(source="Zoë").headers())).is_success
         assert all(response.is_success for response in await asyncio.gather(*changes))

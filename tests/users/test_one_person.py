@@ -11,14 +11,13 @@ import msgspec
 import pytest
 
 from support.answering import answering
-from support.polling import eventually
+from support.locks import until_waiting
 from support.ports import free_port
 from support.servers import client_of
 from tidings.users.app import open_app
 from users.conftest import fresh_phone
 from users.test_recipients import BY_ADDRESS, fresh, ids_of, people_at, person
 
-IS_AWAITED = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
 ROOM = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 
 
@@ -331,7 +330,7 @@ async def test_erasure_during_a_takeover(users, users_settings, name):
     async with other.transaction():
         await other.execute("update users.users set external_id = $2 where id = $1", alone, f"{name}-2")
         erasing = asyncio.create_task(users.delete(f"/users/{name}", params={"include_paired": True}))
-        await eventually(lambda: other.fetchval(IS_AWAITED))
+        await until_waiting(other, "order by id for")
     await other.close()
     assert (await erasing).status_code == 204
     assert not (await person(users, alone))["erased_at"]

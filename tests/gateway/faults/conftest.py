@@ -44,7 +44,7 @@ def stopped_rabbit() -> Iterator[RabbitNode]:
     node.remove()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def start_gateway(settings: GatewaySettings, full_size: bool) -> StartGateway:
     """Starts another gateway, optionally with other settings; at full size with the usual time limits."""
 

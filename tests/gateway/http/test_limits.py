@@ -114,12 +114,12 @@ async def test_attributes_cannot_grow_beyond_their_limit(gateway, new_body):
     await gateway.delete(path)
 
 
-async def test_stored_user_beyond_the_limits(gateway, new_body, admin, person):
+async def test_stored_user_beyond_the_limits(gateway, new_body, users_admin, person):
     """A user with larger attributes and a longer locale can be changed, read and notified."""
     change = "update users.users set attributes = $2::jsonb, locale = $3 where id = $1"
-    async with admin.transaction():
-        await admin.execute("set local search_path = users")
-        await admin.execute(change, UUID(person), json.dumps({"a": "x" * 3 * MIB}), STORED_LOCALE)
+    async with users_admin.transaction():
+        await users_admin.execute("set local search_path = users")
+        await users_admin.execute(change, UUID(person), json.dumps({"a": "x" * 3 * MIB}), STORED_LOCALE)
 
     changed = await gateway.patch(f"/v1/users/{person}", json={"attributes": {"plan": "gold"}})
     assert (changed.json()["attributes"]["plan"], changed.json()["locale"]) == ("gold", STORED_LOCALE)

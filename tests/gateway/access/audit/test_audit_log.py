@@ -93,7 +93,7 @@ async def test_audit_log_during_an_outage(
     made = await new_key("users:read")
     await gateway.post("/v1/users", json={})
     wanted = {"service": "all", "partial": "true", "subject": made["id"]}
-    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}", background=False) as alone:
+    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as alone:
         page = (await alone.get(LOG, params=wanted)).json()
         refused = [await alone.get(LOG, params={"service": one}) for one in ("users", "all")]
     assert [entry["action"] for entry in page["entries"]] == ["api_key.created"]

@@ -15,7 +15,7 @@ NewKey = Callable[..., Awaitable[Made]]
 NewToken = Callable[..., Awaitable[str]]
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def new_key(gateway: httpx.AsyncClient) -> NewKey:
     """Creates an API key, which by default can read and manage keys."""
 
@@ -28,7 +28,7 @@ def new_key(gateway: httpx.AsyncClient) -> NewKey:
     return make
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def new_token(gateway: httpx.AsyncClient) -> NewToken:
     """Exchanges a key for an access token, with the given body."""
 
@@ -49,7 +49,7 @@ async def fresh_url(postgres_admin_url: str) -> str:
 @pytest.fixture
 async def fresh(open_gateway: OpenGateway, fresh_url: str) -> AsyncIterator[httpx.AsyncClient]:
     """A separate gateway with a first live key and a first test key."""
-    async with open_gateway(database_url=fresh_url, background=False) as client:
+    async with open_gateway(database_url=fresh_url) as client:
         yield client
 
 

@@ -22,15 +22,18 @@ from tidings.users.settings import UsersSettings
 
 
 @pytest.fixture(scope="module")
-async def users(settings: GatewaySettings, world: World) -> AsyncIterator[httpx.AsyncClient]:
+async def users(settings: GatewaySettings, shared_world: World) -> AsyncIterator[httpx.AsyncClient]:
     """A user service that checks tokens with a gateway on a real port."""
     port = free_port()
-    async with open_app(msgspec.structs.replace(settings, port=port)) as app, serving(app, port):
+    async with (
+        open_app(msgspec.structs.replace(settings, port=port), background=False) as app,
+        serving(app, port),
+    ):
         others = UsersSettings(
             port=0,
             service_secret=SERVICE_SECRET,
-            database_url=await provision(world.database_url, "users"),
-            cache_url=world.cache_url,
+            database_url=await provision(shared_world.database_url, "users"),
+            cache_url=shared_world.cache_url,
             database_seconds=PATIENCE,
             gateway_url=f"http://127.0.0.1:{port}",
         )
@@ -104,7 +107,7 @@ async def test_token_of_test_key_is_sandboxed(
 async def test_token_works_at_another_gateway(open_gateway: OpenGateway, new_token: NewToken) -> None:
     """All gateways share the signing keys."""
     headers = bearer(await new_token(API_KEY, scopes=["notifications:read"]))
-    async with open_gateway(background=False) as other:
+    async with open_gateway() as other:
         assert (await other.get("/v1/notifications", headers=headers)).status_code == 200
 
 

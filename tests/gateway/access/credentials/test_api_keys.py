@@ -84,12 +84,12 @@ async def test_rotation_without_overlap(gateway: httpx.AsyncClient, new_key: New
 
 async def test_rotated_first_key_does_not_return(open_gateway: OpenGateway, fresh_url: str) -> None:
     """Restarting with the old first key in the environment does not make it valid again."""
-    async with open_gateway(database_url=fresh_url, background=False) as gateway:
+    async with open_gateway(database_url=fresh_url) as gateway:
         first = next(key for key in (await gateway.get(KEYS)).json()["api_keys"] if key["mode"] == "live")
         path = f"{KEYS}/{first['id']}/rotate"
         key = (await gateway.post(path, json={"overlap_seconds": 0})).json()["key"]
         await gateway.post(path, json={"overlap_seconds": 0}, headers=bearer(key))
-    async with open_gateway(database_url=fresh_url, background=False) as gateway:
+    async with open_gateway(database_url=fresh_url) as gateway:
         assert status_and_code(await gateway.get(KEYS)) == (401, "unknown_api_key")
 
 
@@ -99,7 +99,7 @@ async def test_revoked_key_ends_immediately(
     """The gateway that revokes a key rejects it and its tokens immediately, others soon after."""
     made = await new_key()
     token = await new_token(made["key"])
-    async with open_gateway(background=False) as other:
+    async with open_gateway() as other:
         for credential in (made["key"], token):
             assert await opens(gateway, credential)
             assert await opens(other, credential)
@@ -141,7 +141,7 @@ async def test_last_use_of_a_key_is_stored(
     """Uses are stored together, at the latest when the gateway stops."""
     used, unused = await new_key(), await new_key()
     before = now()
-    async with open_gateway(background=False) as other:
+    async with open_gateway() as other:
         assert await opens(other, used["key"])
     last = [(await gateway.get(f"{KEYS}/{made['id']}")).json()["last_used_at"] for made in (used, unused)]
     assert last[1] is None
@@ -181,9 +181,9 @@ async def test_table_contains_no_api_keys(gateway: httpx.AsyncClient, admin: asy
 
 async def test_first_key_is_stored_once(open_gateway: OpenGateway, admin: asyncpg.Connection) -> None:
     """Restarting with the same first key adds no second one."""
-    async with open_gateway(background=False):
+    async with open_gateway():
         before = await admin.fetchval("select count(*) from api_keys")
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         assert (await gateway.get("/v1/notifications")).status_code == 200
     assert await admin.fetchval("select count(*) from api_keys") == before
 
@@ -196,7 +196,7 @@ async def test_revoked_key_is_rejected(
     headers = {"Authorization": f"Bearer {key}"}
     assert (await gateway.get("/v1/notifications", headers=headers)).status_code == 200
     await admin.execute("update api_keys set revoked_at = now() where digest = sha256($1)", key.encode())
-    async with open_gateway(background=False) as fresh:
+    async with open_gateway() as fresh:
         answer = await fresh.get("/v1/notifications", headers=headers)
     assert (answer.status_code, answer.json()["code"]) == (401, "unknown_api_key")
 

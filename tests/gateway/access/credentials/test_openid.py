@@ -34,7 +34,7 @@ async def gateway(
 ) -> AsyncIterator[httpx.AsyncClient]:
     """A gateway that trusts the provider. Requests to sign in contain no API key."""
     settings = {"openid_client_id": CLIENT, "openid_roles_claim": "groups", "openid_roles": ROLES}
-    async with open_gateway(openid_issuer=provider.url, **settings, background=False) as gateway:
+    async with open_gateway(openid_issuer=provider.url, **settings) as gateway:
         del gateway.headers["Authorization"]
         yield gateway
 
@@ -183,7 +183,7 @@ async def test_expired_id_token(open_gateway: OpenGateway) -> None:
     """It is rejected, although the provider has signed it."""
     async with (
         openid_provider("--token-max-age=-120") as provider,
-        open_gateway(openid_issuer=provider.url, openid_client_id=CLIENT, background=False) as gateway,
+        open_gateway(openid_issuer=provider.url, openid_client_id=CLIENT) as gateway,
     ):
         answer = await sign_in(gateway, await provider.id_token("ada"))
     assert status_and_code(answer) == (401, "invalid_id_token")
@@ -194,9 +194,9 @@ async def test_provider_is_down(open_gateway: OpenGateway, provider: OpenIdProvi
     """If the provider is down, signing in returns 503; without a provider, it returns 404."""
     token = await provider.id_token("ada")
     away = f"http://127.0.0.1:{free_port()}"
-    async with open_gateway(openid_issuer=away, openid_client_id=CLIENT, background=False) as gateway:
+    async with open_gateway(openid_issuer=away, openid_client_id=CLIENT) as gateway:
         assert status_and_code(await sign_in(gateway, token)) == (503, "openid_unavailable")
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         assert status_and_code(await sign_in(gateway, token)) == (404, "no_openid_provider")
 
 

@@ -86,11 +86,11 @@ async def test_sessions_of_the_previous_release(
 
 async def test_session_expires(open_gateway: OpenGateway, admin: asyncpg.Connection, new_key: NewKey) -> None:
     """A session ends after its hours, or with its key if that expires earlier."""
-    async with open_gateway(session_hours=0.5, background=False) as gateway:
+    async with open_gateway(session_hours=0.5) as gateway:
         key = await new_key()
         ada = await signed_in(gateway, key["key"])
         await admin.execute("update sessions set ends_at = now() where api_key_id = $1", key["id"])
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         assert status_and_code(await gateway.get(CURRENT, headers=ada)) == (401, "unknown_api_key")
 
 
@@ -155,7 +155,7 @@ async def test_busy_session_ends_at_every_gateway(
 ) -> None:
     """Using a session again and again does not keep it in the cache of another gateway."""
     ada = await signed_in(gateway, API_KEY)
-    async with open_gateway(background=False) as other:
+    async with open_gateway() as other:
 
         async def is_refused() -> bool:
             return (await other.get("/v1/limits", headers=ada)).status_code == 401

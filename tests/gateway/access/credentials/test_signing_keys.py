@@ -82,11 +82,11 @@ async def test_signing_key_is_replaced_after_30_days(
     open_gateway: OpenGateway, fresh_url: str, fresh_admin: asyncpg.Connection
 ) -> None:
     """A gateway that finds an old key creates a new one before it signs."""
-    async with open_gateway(database_url=fresh_url, background=False) as gateway:
+    async with open_gateway(database_url=fresh_url) as gateway:
         old = await token_of(gateway)
     for age, same in ((timedelta(days=29), True), (timedelta(days=31), False)):
         await fresh_admin.execute("update signing_keys set created_at = $1", now() - age)
-        async with open_gateway(database_url=fresh_url, background=False) as gateway:
+        async with open_gateway(database_url=fresh_url) as gateway:
             assert (signed_with(await token_of(gateway)) == signed_with(old)) is same
             assert await works(gateway, old)
 
@@ -94,8 +94,8 @@ async def test_signing_key_is_replaced_after_30_days(
 async def test_concurrent_gateways_use_one_signing_key(open_gateway: OpenGateway, fresh_url: str) -> None:
     """If two gateways create the first key at the same time, both use the same one."""
     async with (
-        open_gateway(database_url=fresh_url, background=False) as one,
-        open_gateway(database_url=fresh_url, background=False) as two,
+        open_gateway(database_url=fresh_url) as one,
+        open_gateway(database_url=fresh_url) as two,
     ):
         tokens = await asyncio.gather(*(token_of(client) for client in (one, two) * 3))
         assert {signed_with(token) for token in tokens} == set(await published(one))
@@ -117,7 +117,6 @@ async def test_signing_key_after_changed_service_secret(
         database_url=fresh_url,
         service_secret="n" * 32,
         old_service_secrets=(SERVICE_SECRET,),
-        background=False,
     ) as changed:
         assert signed_with(await token_of(changed)) == signed_with(old)
 
@@ -128,7 +127,7 @@ async def test_signing_keys_are_stored_encrypted(
     """Only the service secret decrypts them. With another secret, a gateway creates a new key."""
     old = await token_of(fresh)
     async with open_gateway(
-        database_url=fresh_url, service_secret="another secret, of as many characters", background=False
+        database_url=fresh_url, service_secret="another secret, of as many characters"
     ) as changed:
         new = await token_of(changed)
         assert signed_with(new) != signed_with(old)

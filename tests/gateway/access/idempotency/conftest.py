@@ -18,7 +18,7 @@ def new_key() -> str:
     return str(uuid4())
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def write(gateway: httpx.AsyncClient) -> Write:
     """Sends a request with an idempotency key; by default it creates an API key."""
 

@@ -14,6 +14,7 @@ from gateway.access.credentials.conftest import status_and_code
 from gateway.access.idempotency.conftest import Write, is_replay
 from gateway.conftest import API_KEY, OpenGateway
 from support.answering import Answering, answering, http
+from support.locks import end_waiting
 from support.polling import eventually
 from support.ports import free_port
 from support.serving import service_process
@@ -36,18 +37,6 @@ async def end_lease(admin: asyncpg.Connection, key: str) -> None:
 async def leased(admin: asyncpg.Connection, key: str) -> bool:
     """Whether a running request holds the key."""
     return bool(await admin.fetchval("select leased_until > now() from kept_answers where key = $1", key))
-
-
-async def cut_off(admin: asyncpg.Connection) -> bool:
-    """End the connection that waits to renew a key; returns whether there was one."""
-    return bool(
-        await admin.fetch(
-            """
-            select pg_terminate_backend(pid) from pg_stat_activity
-            where wait_event_type = 'Lock' and query like '%update kept_answers k set leased_until%'
-            """
-        )
-    )
 
 
 @asynccontextmanager
@@ -101,7 +90,7 @@ async def test_long_write_keeps_its_key(
     done = http(201, '{"id": "long"}', Content_Type="application/json")
     async with (
         answering(done) as slow,
-        open_gateway(users_url=slow.url, background=False) as first,
+        open_gateway(users_url=slow.url) as first,
     ):
         slow.speak.clear()
         running = asyncio.create_task(write(new_key, "/v1/users", json=PERSON, through=first))
@@ -126,13 +115,13 @@ async def test_write_continues_while_database_is_down(
     done = http(201, '{"id": "kept"}', Content_Type="application/json")
     async with (
         answering(done) as slow,
-        open_gateway(users_url=slow.url, idempotency_lease_seconds=1) as first,
+        open_gateway(background=True, users_url=slow.url, idempotency_lease_seconds=1) as first,
     ):
         slow.speak.clear()
         running = asyncio.create_task(write(new_key, "/v1/users", json=PERSON, through=first))
         await eventually(lambda: was_asked(slow))
         async with held_back(world.database_url, new_key):
-            await eventually(lambda: cut_off(admin))
+            await eventually(lambda: end_waiting(admin, "update kept_answers k set leased_until"))
         slow.speak.set()
         answer = await running
         again = await write(new_key, "/v1/users", json=PERSON)
@@ -147,7 +136,7 @@ async def test_renewal_is_retried_after_error(
     done = http(201, '{"id": "renewed"}', Content_Type="application/json")
     async with (
         answering(done) as slow,
-        open_gateway(users_url=slow.url, idempotency_lease_seconds=1) as first,
+        open_gateway(background=True, users_url=slow.url, idempotency_lease_seconds=1) as first,
     ):
         slow.speak.clear()
         running = asyncio.create_task(write(new_key, "/v1/users", json=PERSON, through=first))
@@ -166,7 +155,7 @@ async def test_lost_key_belongs_to_new_request(
     """A request that lost its key gets its response, but does not renew the key or store the response."""
     async with (
         answering(http(201, '{"id": "late"}', Content_Type="application/json")) as slow,
-        open_gateway(users_url=slow.url, idempotency_lease_seconds=3600, background=False) as first,
+        open_gateway(users_url=slow.url, idempotency_lease_seconds=3600) as first,
     ):
         slow.speak.clear()
         running = asyncio.create_task(write(new_key, "/v1/users", json=PERSON, through=first))
@@ -185,7 +174,7 @@ async def test_repeating_a_running_request(
 ) -> None:
     """The same request gets a 409 at every gateway, and another one with its key is rejected."""
     done = http(201, '{"id": "first"}', Content_Type="application/json")
-    async with answering(done) as slow, open_gateway(users_url=slow.url, background=False) as first:
+    async with answering(done) as slow, open_gateway(users_url=slow.url) as first:
         slow.speak.clear()
         running = asyncio.create_task(write(new_key, "/v1/users", json=PERSON, through=first))
         await eventually(lambda: was_asked(slow))
@@ -234,7 +223,7 @@ async def test_failure_releases_the_key(
     """After a 5xx or a 429, the next request runs."""
     async with (
         answering(http(status, "{}")) as failing,
-        open_gateway(users_url=failing.url, background=False) as through,
+        open_gateway(users_url=failing.url) as through,
     ):
         failed = await write(new_key, "/v1/users", json=PERSON, through=through)
     retried = await write(new_key, "/v1/users", json=PERSON)

@@ -75,7 +75,7 @@ async def test_concurrent_writes_with_one_key(
 ) -> None:
     """Of 40 requests at two gateways, one runs. The others get a 409 or its response."""
     named = {**SHOP, "name": f"at once {new_key}"}
-    async with open_gateway(background=False) as second:
+    async with open_gateway() as second:
         answers = await asyncio.gather(
             *(write(new_key, json=named, through=one) for _ in range(20) for one in (gateway, second))
         )
@@ -171,7 +171,7 @@ async def test_idempotency_key_expires(
     write: Write, open_gateway: OpenGateway, new_key: str, admin: asyncpg.Connection
 ) -> None:
     """After the configured time, the same key runs a new request."""
-    async with open_gateway(idempotency_hours=2, background=False) as gateway:
+    async with open_gateway(idempotency_hours=2) as gateway:
         first = await write(new_key, through=gateway)
         kept = "select expires_at - now() from kept_answers where key = $1"
         assert 7_100 < (await admin.fetchval(kept, new_key)).total_seconds() <= 7_200
@@ -190,7 +190,7 @@ async def test_expired_responses_are_deleted(
     async def is_gone() -> bool:
         return await admin.fetchval("select 1 from kept_answers where key = $1", new_key) is None
 
-    async with open_gateway():
+    async with open_gateway(background=True):
         await eventually(is_gone)
 
 
@@ -210,7 +210,7 @@ async def test_response_under_unknown_secret(
     """If the response cannot be decrypted, the error says that the request has run."""
     await write(new_key)
     await admin.execute("update kept_answers set sealed = sealed || '\\x00' where key = $1", new_key)
-    async with open_gateway(background=False) as other:
+    async with open_gateway() as other:
         assert status_and_code(await write(new_key, through=other)) == (409, "answer_not_kept")
 
 
@@ -219,9 +219,7 @@ async def test_response_after_changed_service_secret(
 ) -> None:
     """A gateway with the new service secret can read responses under the old one."""
     first = await write(new_key)
-    async with open_gateway(
-        service_secret="n" * 32, old_service_secrets=(SERVICE_SECRET,), background=False
-    ) as other:
+    async with open_gateway(service_secret="n" * 32, old_service_secrets=(SERVICE_SECRET,)) as other:
         assert (await write(new_key, through=other)).json() == first.json()
 
 

@@ -16,14 +16,14 @@ from support.world import World
 OpenCaller = Callable[..., AbstractAsyncContextManager[httpx.AsyncClient]]
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def open_caller(open_gateway: OpenGateway, admin: asyncpg.Connection, world: World) -> OpenCaller:
     """Opens a gateway with the given limits; yields a client with a new key, or with `key`."""
 
     @asynccontextmanager
     async def open_it(key: str | None = None, **changed: Any) -> AsyncIterator[httpx.AsyncClient]:
         limiting = {"cache_url": world.cache_url, "limit_patience": PATIENCE, **changed}
-        async with open_gateway(**limiting, background=False) as gateway:
+        async with open_gateway(**limiting) as gateway:
             gateway.headers["Authorization"] = f"Bearer {key or await add_key(admin, '*')}"
             yield gateway
 

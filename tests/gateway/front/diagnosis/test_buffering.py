@@ -12,9 +12,9 @@ from tidings.client.http import open_session
 from tidings.gateway.front.diagnosis.buffering import PROBE_PATH, look_at_stream
 
 
-async def test_stream_behind_a_proxy_that_buffers(shared_app):
+async def test_stream_behind_a_proxy_that_buffers(gateway_app):
     """The gateway's own stream is fine. The same response in one piece is a warning."""
-    async with serving(shared_app, free_port()) as url, open_session() as session:
+    async with serving(gateway_app, free_port()) as url, open_session() as session:
 
         async def passes():
             return [one.severity for one in await look_at_stream(session, url).examine()] == ["ok"]

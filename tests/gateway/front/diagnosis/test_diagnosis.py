@@ -35,7 +35,7 @@ async def test_services_are_checked(open_gateway):
     """The diagnosis reports a service that is down as an error, and one without an address as unknown."""
     down = f"http://127.0.0.1:{free_port()}"
     async with open_gateway(
-        environment="development", email_url=down, inbox_url=down, intake_url=down, background=False
+        environment="development", email_url=down, inbox_url=down, intake_url=down
     ) as gateway:
         diagnoses = []
 
@@ -83,9 +83,7 @@ async def test_worker_with_another_setting(open_gateway, world):
 
         async def noticed():
             # The diagnosis is cached for ten seconds, so each look needs its own gateway.
-            async with open_gateway(
-                cache_url=world.cache_url, email_url=email_url, background=False
-            ) as gateway:
+            async with open_gateway(cache_url=world.cache_url, email_url=email_url) as gateway:
                 found = [one for one in (await diagnosis_of(gateway)).findings if one.subject == "public_url"]
             return any("staging.acme.com" in one.detail and len(one.processes) == 1 for one in found)
 
@@ -94,7 +92,7 @@ async def test_worker_with_another_setting(open_gateway, world):
 
 async def test_postgresql_without_fsync(open_gateway):
     """A commit may then be lost: this is an error, but not in development."""
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         found = [one for one in (await diagnosis_of(gateway)).findings if "gateway" in one.services]
     (server,) = [one for one in found if one.subject == "postgresql" and one.area == "database"]
     assert (server.severity, "fsync" in server.detail, "fsync = on" in server.remedy) == ("error", True, True)
@@ -107,7 +105,7 @@ async def test_templates_with_unmarked_secrets(open_gateway, world):
     for name, mark in marks.items():
         schema = {"properties": {"code": {"type": "string"} | mark}}
         await world.templates.add("/templates", {"id": name, "content": content, "schema": schema})
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         found = await finding(gateway, "secret variables")
     assert (found.severity, found.services) == ("warning", ["templates"])
     named = found.detail.partition(" links of ")[2].split(", ")
@@ -117,7 +115,7 @@ async def test_templates_with_unmarked_secrets(open_gateway, world):
 
 async def test_schema_without_a_migration(open_gateway, admin):
     """After a restore from an older backup, the diagnosis names the command that updates the schema."""
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         last = await admin.fetchval("select max(number) from migrations")
         await admin.execute("delete from migrations where number = $1", last)
         try:
@@ -130,7 +128,7 @@ async def test_schema_without_a_migration(open_gateway, admin):
 
 async def test_settings_that_are_unsafe_in_production(open_gateway):
     """The diagnosis contains the warnings of `/health/ready`, with separate advice."""
-    async with open_gateway(service_secret="please-change-me-please-change-me", background=False) as gateway:
+    async with open_gateway(service_secret="please-change-me-please-change-me") as gateway:
         found = [one for one in (await diagnosis_of(gateway)).findings if one.subject == "service_secret"]
         refused = await finding(gateway, "users")
     assert [(one.severity, one.services) for one in found] == [("error", ["gateway"])]
@@ -141,7 +139,7 @@ async def test_settings_that_are_unsafe_in_production(open_gateway):
 async def test_scrape_starts_a_diagnosis(open_gateway):
     """The findings are then up to date for the next scrape."""
     done = {"name": "gateway.diagnosis", "outcome": "done"}
-    async with open_gateway() as gateway:
+    async with open_gateway(background=True) as gateway:
         before = REGISTRY.get_sample_value("tidings_job_runs_total", done) or 0
         await gateway.get("/metrics")
         await eventually(lambda: (REGISTRY.get_sample_value("tidings_job_runs_total", done) or 0) > before)
@@ -149,7 +147,7 @@ async def test_scrape_starts_a_diagnosis(open_gateway):
 
 async def test_findings_are_metrics(open_gateway):
     """Scrapes show the errors of the last diagnosis, so that alerts see them. The intake is watched, too."""
-    async with open_gateway(intake_url=f"http://127.0.0.1:{free_port()}", background=False) as gateway:
+    async with open_gateway(intake_url=f"http://127.0.0.1:{free_port()}") as gateway:
         await gateway.run("diagnosis")
 
         async def are_shown():
@@ -164,7 +162,7 @@ async def test_findings_are_metrics(open_gateway):
 
 async def test_diagnosis_is_cached(open_gateway):
     """Frequent requests get the same diagnosis, without new checks."""
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         assert (await diagnosis_of(gateway)).checked_at == (await diagnosis_of(gateway)).checked_at
 
 

@@ -11,7 +11,7 @@ from tidings.outbox.settings import OutboxSettings
 from tidings.outbox.table import table_sql
 
 
-async def test_relays_are_told_apart(open_gateway, shared_app, postgres_admin_url):
+async def test_relays_are_told_apart(open_gateway, gateway_app, postgres_admin_url):
     """One relay is dead, and another one is stuck with a rejected key. Each finding names its relay."""
     url = await create_database(postgres_admin_url)
     shop = await asyncpg.connect(url)
@@ -28,7 +28,7 @@ async def test_relays_are_told_apart(open_gateway, shared_app, postgres_admin_ur
         f"outbox API key at 127.0.0.1:{stuck}": "error",
         f"outbox at 127.0.0.1:{dead}": "error",
     }
-    async with open_gateway(outbox_url=urls, background=False) as gateway:
+    async with open_gateway(outbox_url=urls) as gateway:
 
         async def are_found():
             findings = (await gateway.get("/v1/diagnosis")).json()["findings"]
@@ -36,7 +36,7 @@ async def test_relays_are_told_apart(open_gateway, shared_app, postgres_admin_ur
             is_down = f'tidings_service_answers{{service="outbox at 127.0.0.1:{dead}"}} 0.0'
             return found == expected and is_down in (await gateway.get("/metrics")).text
 
-        async with serving(shared_app, free_port()) as gateway_url:
+        async with serving(gateway_app, free_port()) as gateway_url:
             settings = OutboxSettings(database_url=url, api_key="tdg_live_unknown", gateway_url=gateway_url)
             async with open_app(settings, background=False) as relay, serving(relay, stuck):
                 await eventually(are_found)

@@ -211,9 +211,7 @@ async def test_internal_paths_are_not_forwarded(gateway: httpx.AsyncClient, up: 
 )
 async def test_forwarding_while_service_is_down(open_gateway: OpenGateway, path: str, service: str) -> None:
     """The response is a 503 that names the service, with Retry-After."""
-    async with open_gateway(
-        **{f"{service}_url": f"http://127.0.0.1:{free_port()}"}, background=False
-    ) as gateway:
+    async with open_gateway(**{f"{service}_url": f"http://127.0.0.1:{free_port()}"}) as gateway:
         answer = await gateway.get(path)
     assert (answer.status_code, answer.json()["code"]) == (503, f"{service}_unavailable")
     assert int(answer.headers["Retry-After"]) >= 1
@@ -221,7 +219,7 @@ async def test_forwarding_while_service_is_down(open_gateway: OpenGateway, path:
 
 async def test_service_url_with_trailing_slash(open_gateway: OpenGateway, world: World) -> None:
     """The address of a service can end with a slash."""
-    async with open_gateway(templates_url=f"{world.templates.url}/", background=False) as gateway:
+    async with open_gateway(templates_url=f"{world.templates.url}/") as gateway:
         assert (await gateway.get("/v1/templates/welcome")).status_code == 200
 
 

@@ -23,7 +23,7 @@ ONE_CLICK = {"List-Unsubscribe": "One-Click"}
 @pytest.fixture(scope="module")
 async def recipient(open_gateway: OpenGateway) -> AsyncIterator[httpx.AsyncClient]:
     """A client that has no API key."""
-    async with open_gateway(background=False) as client:
+    async with open_gateway() as client:
         del client.headers["Authorization"]
         yield client
 
@@ -113,7 +113,7 @@ async def test_limit_on_form_size(recipient: httpx.AsyncClient, person: UUID) ->
 
 async def test_pages_while_user_service_is_down(open_gateway: OpenGateway, person: UUID) -> None:
     """The recipient is asked to try again later. An email program gets a 503 and can retry."""
-    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}", background=False) as gateway:
+    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as gateway:
         answer = await gateway.post(unsubscribe_path(SERVICE_SECRET, person, None), data=ONE_CLICK)
     assert answer.status_code == 503
     assert int(answer.headers["retry-after"]) >= 1

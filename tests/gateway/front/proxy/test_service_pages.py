@@ -38,7 +38,7 @@ async def test_root_address_leads_to_the_api_page(gateway: httpx.AsyncClient) ->
 
 async def test_description_while_service_is_down(open_gateway: OpenGateway) -> None:
     """The service's page says that it is not responding, and the whole description says what it lacks."""
-    async with open_gateway(users_url=NOBODY, background=False) as gateway:
+    async with open_gateway(users_url=NOBODY) as gateway:
         assert_problem(await gateway.get("/schema/users"), 503, "users_unavailable")
         assert (await gateway.get("/schema/templates")).status_code == 200
         assert (await gateway.get("/schema")).status_code == 200

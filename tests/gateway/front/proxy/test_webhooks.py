@@ -55,7 +55,7 @@ async def far_side() -> AsyncIterator[FarSide]:
 @asynccontextmanager
 async def provider(open_gateway: OpenGateway, email_url: str | None) -> AsyncIterator[httpx.AsyncClient]:
     """A client without an API key, for a gateway that knows this email service."""
-    async with open_gateway(email_url=email_url, background=False) as client:
+    async with open_gateway(email_url=email_url) as client:
         del client.headers["Authorization"]
         yield client
 
@@ -97,7 +97,7 @@ async def test_each_channel_gets_its_webhooks(open_gateway: OpenGateway, far_sid
     phones = FarSide()
     async with (
         phones.answering(),
-        open_gateway(email_url=far_side.url, sms_url=phones.url, background=False) as client,
+        open_gateway(email_url=far_side.url, sms_url=phones.url) as client,
     ):
         for path in ("twilio", "email/ses", "sms/twilio?id=1"):
             assert (await client.post(f"/webhooks/{path}", content=b"{}")).status_code == 200

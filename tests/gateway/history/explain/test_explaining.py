@@ -193,7 +193,7 @@ async def test_explaining_an_unchecked_request(
 ) -> None:
     """If the template service was down when the request was accepted, the worker's check comes first."""
     assert email_service.url
-    async with open_gateway(templates_url=f"http://127.0.0.1:{free_port()}") as cut_off:
+    async with open_gateway(background=True, templates_url=f"http://127.0.0.1:{free_port()}") as cut_off:
         notification_id = await accept(cut_off, body)
         explanation = await explained(cut_off, notification_id)
     at_acceptance, of_the_worker = steps_of(explanation, "template")

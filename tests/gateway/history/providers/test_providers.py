@@ -8,7 +8,7 @@ from tidings.contracts.providers import ProviderStates
 
 async def test_channel_service_is_down(open_gateway):
     """A service that is down is shown as a gap, not as an error; a channel without an address is left out."""
-    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}", background=False) as gateway:
+    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}") as gateway:
         answer = await gateway.get("/v1/providers")
     assert answer.is_success, answer.text
     (email,) = msgspec.json.decode(answer.content, type=ProviderStates).channels

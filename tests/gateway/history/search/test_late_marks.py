@@ -6,11 +6,14 @@ from uuid import UUID
 
 import asyncpg
 import httpx
+import pytest
 
 from gateway.conftest import Workers, step
 from support.polling import eventually
 from tidings.contracts.codes import Status
 from tidings.kit.ids import now
+
+pytestmark = pytest.mark.background_jobs
 
 
 async def test_late_mark_changes_nothing(

@@ -10,6 +10,9 @@ from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import ResultLabels, StatusEvent
 from tidings.kit.ids import now
 
+pytestmark = pytest.mark.background_jobs
+
+
 PUSH = {"push": {"title": "News"}}
 
 

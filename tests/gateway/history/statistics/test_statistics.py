@@ -18,6 +18,9 @@ from tidings.kit.broker.port import Message
 from tidings.kit.ids import now
 from tidings.kit.wall_clock import zone_named
 
+pytestmark = pytest.mark.background_jobs
+
+
 HOUR = timedelta(hours=1)
 
 

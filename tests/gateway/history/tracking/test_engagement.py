@@ -26,7 +26,7 @@ def path_of(push_id: UUID, device_id: UUID | None = None, *, age: timedelta = ti
 @pytest.fixture(scope="module")
 async def browser(open_gateway: OpenGateway) -> AsyncIterator[httpx.AsyncClient]:
     """A client that has no API key."""
-    async with open_gateway(background=False) as client:
+    async with open_gateway() as client:
         del client.headers["Authorization"]
         yield client
 

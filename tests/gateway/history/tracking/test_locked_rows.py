@@ -7,6 +7,8 @@ from gateway.conftest import step
 from support.polling import eventually
 from tidings.contracts.codes import Status
 
+pytestmark = pytest.mark.background_jobs
+
 
 @pytest.mark.parametrize("column", ["id", "fallback_of"])
 async def test_locked_notification_delays_no_other(workers, admin, column):

@@ -24,6 +24,9 @@ from tidings.contracts.queues import STATUS_QUEUE, topology
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
 
+pytestmark = pytest.mark.background_jobs
+
+
 START = datetime(2026, 1, 31, 12, tzinfo=UTC)
 
 # Reports about one notification in their real order, each with its attempt.

@@ -218,7 +218,7 @@ async def hooks() -> AsyncIterator[Hooks]:
     await runner.cleanup()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def impatient(settings: GatewaySettings, hooks: Hooks) -> GatewaySettings:
     """Settings with short delays that permit callbacks to the server of these tests."""
     return msgspec.structs.replace(
@@ -230,7 +230,7 @@ def impatient(settings: GatewaySettings, hooks: Hooks) -> GatewaySettings:
     )
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def open_own_gateway(
     impatient: GatewaySettings, postgres_admin_url: str, new_body: NewBody
 ) -> OpenOwnGateway:
@@ -257,7 +257,7 @@ def open_own_gateway(
     return open_it
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def own_gateway(open_own_gateway: OpenOwnGateway) -> AsyncIterator[OwnGateway]:
     """The gateway that these tests share."""
     async with open_own_gateway() as own_gateway:

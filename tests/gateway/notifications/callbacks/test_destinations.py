@@ -56,7 +56,7 @@ async def own(postgres_admin_url, service_token, open_gateway):
     async with open_world(postgres_admin_url, service_token) as world:
         settings = {"broker_url": world.broker_url, "users_url": world.users.url}
         settings["database_url"] = await provision(world.database_url, "gateway")
-        async with open_gateway(background=False, **settings) as gateway:
+        async with open_gateway(**settings) as gateway:
             admin = await asyncpg.connect(world.database_url)
             yield Installation(world, gateway, admin)
             await admin.close()

@@ -4,6 +4,7 @@ from itertools import product
 
 import asyncpg
 import httpx
+import pytest
 
 from gateway.conftest import NewBody, OpenGateway
 from gateway.queues import taking
@@ -11,6 +12,9 @@ from support.polling import eventually
 from support.world import World
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import work_queue
+
+pytestmark = pytest.mark.background_jobs
+
 
 Posted = dict[str, str]
 CHANNELS = [channel for channel in Channel if not channel.is_optional]
@@ -29,12 +33,12 @@ async def test_sweeper_uses_queue_of_priority(
     open_gateway: OpenGateway, world: World, new_body: NewBody, admin: asyncpg.Connection
 ) -> None:
     """Notifications that are published later also go to the queue of their channel and priority."""
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         posted = await post_to_each(gateway, new_body)
     await admin.execute(
         "update notifications set dispatch_at = now() where id = any($1::uuid[])", list(posted.values())
     )
-    async with open_gateway():
+    async with open_gateway(background=True):
         await eventually(lambda: have_left(admin, posted))
     await assert_each_in_its_queue(world, posted)
 

@@ -4,10 +4,14 @@ from datetime import timedelta
 
 import asyncpg
 import httpx
+import pytest
 
 from gateway.conftest import NewBody
 from support.polling import eventually
 from tidings.kit.ids import now
+
+pytestmark = pytest.mark.background_jobs
+
 
 LATER = (now() + timedelta(days=30)).isoformat()
 

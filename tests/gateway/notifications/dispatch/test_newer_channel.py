@@ -7,10 +7,14 @@ from uuid import UUID
 
 import asyncpg
 import httpx
+import pytest
 
 from gateway.conftest import NewBody
 from support.polling import eventually
 from tidings.kit.ids import now
+
+pytestmark = pytest.mark.background_jobs
+
 
 MOVE = """
 update notifications

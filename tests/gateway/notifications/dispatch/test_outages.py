@@ -33,7 +33,7 @@ async def on_own_postgres(
 ) -> AsyncIterator[httpx.AsyncClient]:
     """A gateway on that server."""
     url = await provision(own_postgres.admin_dsn, "gateway")
-    async with open_gateway(database_url=url) as gateway:
+    async with open_gateway(background=True, database_url=url) as gateway:
         yield gateway
 
 
@@ -206,7 +206,7 @@ async def test_postgresql_hangs(
     """A PostgreSQL that accepts connections without responding leads to a 503, until it works again."""
     url = await provision(own_database, "gateway")
     # Long enough for a start on a slow machine, and shorter than the outage.
-    async with open_gateway(database_url=url, database_seconds=5) as gateway:
+    async with open_gateway(background=True, database_url=url, database_seconds=5) as gateway:
 
         async def taken() -> bool:
             return (await gateway.post("/v1/notifications", json=new_body())).status_code == 202
@@ -235,7 +235,7 @@ async def test_requests_while_the_broker_is_down(
     """Notifications are accepted, and the sweeper publishes each of them when the broker is back."""
     broker_url, node = stopped_broker
     database_url = await provision(own_database, "gateway")
-    async with open_gateway(database_url=database_url, broker_url=broker_url) as gateway:
+    async with open_gateway(background=True, database_url=database_url, broker_url=broker_url) as gateway:
         bodies = [new_body() for _ in range(20)]
         answers = await asyncio.gather(*(gateway.post("/v1/notifications", json=body) for body in bodies))
         assert {answer.status_code for answer in answers} == {202}
@@ -257,11 +257,15 @@ async def test_concurrent_sweepers_publish_once(
     open_gateway: OpenGateway, new_body: NewBody, admin: asyncpg.Connection, world: World
 ) -> None:
     """If several gateways sweep, only one of them publishes each due notification."""
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         batch = {"notifications": [new_body() for _ in range(300)]}
         answer = await gateway.post("/v1/notifications/batch", json=batch)
     ids = {item["id"] for item in answer.json()["items"]}
-    async with taking(world.broker_url, "email.queue") as taken, open_gateway(), open_gateway():
+    async with (
+        taking(world.broker_url, "email.queue") as taken,
+        open_gateway(background=True),
+        open_gateway(background=True),
+    ):
         await make_due(admin)
         # Leases of a gateway that has ended expire after half a minute.
         await eventually(lambda: none_is_due(admin))

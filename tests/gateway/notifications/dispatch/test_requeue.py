@@ -4,6 +4,7 @@ from collections.abc import Collection
 
 import asyncpg
 import httpx
+import pytest
 
 from gateway.conftest import NewBody
 from gateway.queues import taking
@@ -13,6 +14,8 @@ from support.polling import eventually
 from support.world import World
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.ids import new_id
+
+pytestmark = pytest.mark.background_jobs
 
 
 async def test_requeueing_lost_messages(

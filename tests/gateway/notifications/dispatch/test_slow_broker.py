@@ -52,7 +52,7 @@ async def test_late_confirms_are_marked_first(
     open_gateway: OpenGateway, new_body: NewBody, admin: asyncpg.Connection, settings: GatewaySettings
 ) -> None:
     """Under load, notifications are marked as queued before a sweeper would publish them again."""
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         answers = await asyncio.gather(
             *(gateway.post("/v1/notifications", json=new_body()) for _ in range(MANY + 2))
         )

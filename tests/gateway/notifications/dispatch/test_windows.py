@@ -41,9 +41,7 @@ async def broker_url(database):
 async def opened(open_gateway, database, broker_url):
     """Opens a gateway with small windows. It has no workers, and shares no table with other tests."""
     url = await provision(database, "gateway")
-    return partial(
-        open_gateway, background=False, database_url=url, broker_url=broker_url, window_size=WINDOW
-    )
+    return partial(open_gateway, database_url=url, broker_url=broker_url, window_size=WINDOW)
 
 
 @pytest.fixture

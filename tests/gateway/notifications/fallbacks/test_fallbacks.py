@@ -18,6 +18,9 @@ from tidings.kit.broker.deadletters import DETAIL, QUEUE, REASON
 from tidings.kit.broker.port import Message
 from tidings.kit.ids import now
 
+pytestmark = pytest.mark.background_jobs
+
+
 Sign = tuple[Status, Reason | None, int]
 
 SENT: Sign = (Status.SENT, None, 1)

@@ -10,7 +10,7 @@ import asyncpg
 import httpx
 import pytest
 
-from gateway.conftest import NewBody, OpenGateway
+from gateway.conftest import Gateway, NewBody, OpenGateway
 from gateway.http.test_refusals import assert_problem
 from gateway.keys import add_key
 from gateway.queues import taking
@@ -33,7 +33,7 @@ async def read(gateway: httpx.AsyncClient, notification_id: str) -> dict[str, An
     return dict((await gateway.get(f"/v1/notifications/{notification_id}")).json())
 
 
-async def test_sending_on_two_channels(gateway: httpx.AsyncClient, world: World, new_body: NewBody) -> None:
+async def test_sending_on_two_channels(gateway: Gateway, world: World, new_body: NewBody) -> None:
     """Both notifications are queued with their own id, channel and content, and share a group."""
     body = new_body(channel="push", also=["email"], variables=BOTH)
     async with (
@@ -42,6 +42,7 @@ async def test_sending_on_two_channels(gateway: httpx.AsyncClient, world: World,
     ):
         accepted = await post(gateway, body)
         (other,) = accepted["others"]
+        await gateway.drain()
         await eventually(lambda: bool(pushes.of(accepted["id"]) and emails.of(other["id"])))
     assert (other["channel"], other["status"]) == ("email", "accepted")
     first, second = [await read(gateway, one) for one in (accepted["id"], other["id"])]

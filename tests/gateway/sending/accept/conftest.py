@@ -11,7 +11,7 @@ import pytest
 from litestar import Litestar
 from yarl import URL
 
-from gateway.conftest import API_KEY, TEST_API_KEY, OpenGateway
+from gateway.conftest import API_KEY, TEST_API_KEY, Gateway, OpenGateway
 from support.ports import free_port
 from support.serving import serving
 from tidings.gateway.app import open_app
@@ -36,43 +36,41 @@ class _Connections(httpx.AsyncBaseTransport):
         await self._session.close()
 
 
-def _client(url: str, key: str = API_KEY) -> httpx.AsyncClient:
-    return httpx.AsyncClient(
-        base_url=url, headers={"Authorization": f"Bearer {key}"}, transport=_Connections()
-    )
+def _client(app: Litestar, url: str, key: str = API_KEY) -> Gateway:
+    return Gateway(app, key, url=url, transport=_Connections())
 
 
 @pytest.fixture(scope="module")
-async def gateway_url(shared_app: Litestar) -> AsyncIterator[str]:
+async def gateway_url(gateway_app: Litestar) -> AsyncIterator[str]:
     """The address of the shared gateway."""
-    async with serving(shared_app, free_port()) as url:
+    async with serving(gateway_app, free_port()) as url:
         yield url
 
 
 @pytest.fixture(scope="module")
-async def gateway(gateway_url: str) -> AsyncIterator[httpx.AsyncClient]:
+async def gateway(gateway_app: Litestar, gateway_url: str) -> AsyncIterator[Gateway]:
     """A client of the shared gateway with an API key."""
-    async with _client(gateway_url) as client:
+    async with _client(gateway_app, gateway_url) as client:
         yield client
 
 
 @pytest.fixture(scope="module")
-async def trying(gateway_url: str) -> AsyncIterator[httpx.AsyncClient]:
+async def trying(gateway_app: Litestar, gateway_url: str) -> AsyncIterator[Gateway]:
     """A client of the shared gateway with a test key."""
-    async with _client(gateway_url, TEST_API_KEY) as client:
+    async with _client(gateway_app, gateway_url, TEST_API_KEY) as client:
         yield client
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def open_gateway(settings: GatewaySettings) -> OpenGateway:
     """Opens another gateway, by default without `background` work; yields a client with the API key."""
 
     @asynccontextmanager
-    async def open_it(*, background: bool = False, **changed: object) -> AsyncIterator[httpx.AsyncClient]:
+    async def open_it(*, background: bool = False, **changed: object) -> AsyncIterator[Gateway]:
         async with (
             open_app(msgspec.structs.replace(settings, **changed), background=background) as app,
             serving(app, free_port()) as url,
-            _client(url) as client,
+            _client(app, url) as client,
         ):
             yield client
 

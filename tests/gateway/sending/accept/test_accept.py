@@ -10,7 +10,7 @@ import httpx
 import msgspec
 import pytest
 
-from gateway.conftest import NewBody, OpenGateway
+from gateway.conftest import Gateway, NewBody, OpenGateway
 from gateway.queues import taking
 from support.polling import eventually
 from support.ports import free_port
@@ -37,17 +37,14 @@ async def test_accepted_notification_is_committed(
     assert await admin.fetchval("select count(*) from notifications where id = $1", UUID(accepted["id"])) == 1
 
 
-async def test_notification_shows_state_and_timeline(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
+async def test_notification_shows_state_and_timeline(gateway: Gateway, new_body: NewBody) -> None:
     """The address in `Location` shows the state, and a timeline in which `queued` follows `accepted`."""
     expires_at = datetime.now(UTC) + timedelta(hours=1)
     body = new_body(locale="pt-BR", priority="critical", metadata={"order": "7"}, expires_at=str(expires_at))
     accepted = await gateway.post("/v1/notifications", json=body)
-
-    async def queued() -> bool:
-        return bool((await gateway.get(accepted.headers["Location"])).json()["status"] == "queued")
-
-    await eventually(queued)
+    await gateway.drain()
     found = (await gateway.get(accepted.headers["Location"])).json()
+    assert found["status"] == "queued"
     assert {
         name: found[name] for name in ("id", "channel", "user_id", "template_id", "locale", "priority")
     } == {
@@ -64,7 +61,7 @@ async def test_notification_shows_state_and_timeline(gateway: httpx.AsyncClient,
 
 
 async def test_channel_queue_gets_the_whole_message(
-    gateway: httpx.AsyncClient, world: World, new_body: NewBody
+    gateway: Gateway, world: World, new_body: NewBody
 ) -> None:
     """The queue of the channel gets the request with the ids for tracing."""
     body = new_body(
@@ -73,6 +70,7 @@ async def test_channel_queue_gets_the_whole_message(
     async with taking(world.broker_url, "push.queue") as taken:
         headers = {"X-Correlation-ID": "order-7", "traceparent": TRACEPARENT}
         accepted = await gateway.post("/v1/notifications", json=body, headers=headers)
+        await gateway.drain()
         await eventually(lambda: accepted.json()["id"] in taken.ids)
         delivery = taken.of(accepted.json()["id"])[0]
 

@@ -10,7 +10,7 @@ from prometheus_client import REGISTRY
 
 from gateway.conftest import API_KEY
 from gateway.sending.accept.crowds import PATH
-from gateway.sending.accept.test_event_outages import blocked
+from support.locks import until_waiting
 from support.polling import eventually
 from support.ports import free_port
 from support.serving import serving
@@ -26,7 +26,7 @@ def finished(route, status):
 
 
 @pytest.fixture
-def leave(shared_app, admin):
+def leave(gateway_app, admin, users_admin):
     """Posts a body, disconnects while the request waits for a table, and waits for its end."""
 
     async def post(
@@ -37,14 +37,15 @@ def leave(shared_app, admin):
         before, forwarded_before = count(), forwarded()
         head = f"Host: test\r\nAuthorization: Bearer {API_KEY}\r\nContent-Type: {media_type}\r\n"
         head += f"Idempotency-Key: {key}\r\n" if key else ""
-        async with serving(shared_app, port):
-            async with admin.transaction():
-                await admin.execute(f"lock table {table}")
+        holder = users_admin if table.startswith("users.") else admin
+        async with serving(gateway_app, port):
+            async with holder.transaction():
+                await holder.execute(f"lock table {table}")
                 reader, writer = await asyncio.open_connection("127.0.0.1", port)
                 writer.write(
                     f"POST {path} HTTP/1.1\r\n{head}Content-Length: {len(body)}\r\n\r\n{body}".encode()
                 )
-                await eventually(partial(blocked, admin, waits or STATEMENTS.get(table, table)))
+                await until_waiting(holder, waits or STATEMENTS.get(table, table))
                 writer.write_eof()
                 await reader.read()  # ends when the gateway has closed its side too
                 writer.close()
@@ -77,21 +78,25 @@ async def test_dry_run_stops(leave, new_body):
     )
 
 
-async def test_import_stops(leave, admin):
+async def test_import_stops(leave, users_admin):
     """The user service stops an import whose caller has left the gateway, although it has the whole file."""
     name = uuid4().hex[:8]
     rows = "external_id\n" + "".join(f"{name}{number}\n" for number in range(4_000))
     path = "/users/import"
     await leave(f"/v1{path}", rows, table="users.users", status="2xx", media_type="text/csv", route=path)
-    stored = await admin.fetchval("select count(*) from users.users where starts_with(external_id, $1)", name)
+    stored = await users_admin.fetchval(
+        "select count(*) from users.users where starts_with(external_id, $1)", name
+    )
     assert stored in range(500, 4_000, 500)
 
 
-async def test_import_with_a_key_is_finished(leave, admin):
+async def test_import_with_a_key_is_finished(leave, users_admin):
     """Repeats get the stored response, so the first request has to import all rows."""
     name = uuid4().hex[:8]
     rows = "external_id\n" + "".join(f"{name}{number}\n" for number in range(1_600))
     options = {"media_type": "text/csv", "route": "/v1/users/{rest}", "key": name}
     await leave("/v1/users/import", rows, table="users.users", status="2xx", **options)
-    stored = await admin.fetchval("select count(*) from users.users where starts_with(external_id, $1)", name)
+    stored = await users_admin.fetchval(
+        "select count(*) from users.users where starts_with(external_id, $1)", name
+    )
     assert stored == 1_600

@@ -12,7 +12,7 @@ import httpx
 import msgspec
 import pytest
 
-from gateway.conftest import NewBody
+from gateway.conftest import Gateway, NewBody
 from gateway.http.test_refusals import assert_problem
 from gateway.queues import taking
 from support.polling import eventually
@@ -58,9 +58,7 @@ async def test_email_options_in_other_spellings(gateway: httpx.AsyncClient, new_
     assert (await gateway.post("/v1/notifications/batch", json=batch)).json()["accepted"] == 1
 
 
-async def test_message_contains_email_options(
-    gateway: httpx.AsyncClient, world: World, new_body: NewBody
-) -> None:
+async def test_message_contains_email_options(gateway: Gateway, world: World, new_body: NewBody) -> None:
     """The message contains all options, with normalised addresses. It refers to files, so it stays small."""
     email = {
         "reply_to": ["Ada@EXAMPLE.com", "help@example.com", "Ada@example.com"],
@@ -78,6 +76,7 @@ async def test_message_contains_email_options(
     }
     async with taking(world.broker_url, "email.queue") as taken:
         notification_id = await send(gateway, new_body(email=email))
+        await gateway.drain()
         await eventually(lambda: notification_id in taken.ids)
         delivery = taken.of(notification_id)[0]
 

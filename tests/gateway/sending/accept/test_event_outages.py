@@ -1,7 +1,6 @@
 """Events that lose their transaction, wait too long, or are too many."""
 
 import asyncio
-from functools import partial
 from uuid import uuid4
 
 import asyncpg
@@ -10,6 +9,7 @@ import pytest
 from gateway.conftest import Gateway
 from gateway.sending.accept.crowds import PATH, accepted, add_crowd, sent_for
 from support.flows import in_flow
+from support.locks import end_waiting, until_waiting
 from support.polling import eventually
 from support.timeouts import TIMEOUT
 from support.world import World
@@ -18,30 +18,14 @@ from tidings.kit.errors import ContentTooLarge, Overloaded
 from tidings.kit.fair_queuing import FairSemaphore, Flow
 
 
-async def blocked(admin: asyncpg.Connection, statement: str) -> list[int]:
-    """The database processes whose statement waits for a lock of `admin`."""
-    await admin.execute("select pg_stat_clear_snapshot()")
-    rows = await admin.fetch(
-        "select pid from pg_stat_activity"
-        " where pg_backend_pid() = any(pg_blocking_pids(pid)) and strpos(query, $1) > 0",
-        statement,
-    )
-    return [row["pid"] for row in rows]
-
-
 async def test_transaction_is_lost(gateway: Gateway, world: World, admin: asyncpg.Connection) -> None:
     """An event that is lost after its last row leaves no row and no key, and its repeat reaches everyone."""
     crowd = await add_crowd(world, 9)
     body = crowd.event(also=["push"], dedupe_key=str(uuid4()))
-
-    async def disconnected() -> bool:
-        waiting = await blocked(admin, "insert into stored_responses")
-        return bool(await admin.fetch("select pg_terminate_backend(pid) from unnest($1::int[]) pid", waiting))
-
     async with admin.transaction():
         await admin.execute("lock table stored_responses in exclusive mode")
         sending = asyncio.create_task(gateway.post(PATH, json=body))
-        await eventually(disconnected)
+        await eventually(lambda: end_waiting(admin, "insert into stored_responses"))
         lost = await sending
     assert (lost.status_code, lost.json()["code"]) == (503, "database_unavailable")
     assert await sent_for(gateway, body) == []
@@ -60,7 +44,7 @@ async def test_busy(gateway: Gateway, world: World, admin: asyncpg.Connection) -
     async with admin.transaction():
         await admin.execute("select from dedupe_keys where key = $1 for update", key)
         sending = asyncio.create_task(gateway.post(PATH, json=stuck, timeout=TIMEOUT))
-        await eventually(partial(blocked, admin, "insert into dedupe_keys"))
+        await until_waiting(admin, "insert into dedupe_keys")
         await accepted(gateway, crowd.event())
         busy = await gateway.post(PATH, json=late, timeout=TIMEOUT)
     assert (busy.status_code, busy.json()["code"], busy.headers["retry-after"]) == (429, "busy", "5")

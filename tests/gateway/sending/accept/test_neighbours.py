@@ -8,6 +8,7 @@ import pytest
 from client.remote import Reply, problem, running_server
 from gateway.keys import add_key
 from gateway.sending.accept.crowds import PATH
+from support.locks import end_waiting
 from support.polling import eventually
 from tidings.gateway.sending.batches.acceptance import IN_WORK
 
@@ -44,7 +45,7 @@ async def test_failed_look_ups_of_one_key_stop_no_other(open_gateway, admin, use
     async def is_stopped():
         return "are paused" in (await send()).json()["detail"]
 
-    async with open_gateway(background=False, users_url=users.url) as gateway:
+    async with open_gateway(users_url=users.url) as gateway:
         users.replies(problem(503, "database_unavailable"))
         await eventually(is_stopped)
         users.replies(Reply({"recipients": [{"errors": [{"field": "$", "message": "was looked up"}]}]}))
@@ -54,7 +55,7 @@ async def test_failed_look_ups_of_one_key_stop_no_other(open_gateway, admin, use
 async def test_code_passes_the_look_ups_of_a_batch(open_gateway, users):
     """The look-ups of a bulk batch wait in the gateway, where a critical request passes them."""
     users.replies(Reply({}, seconds=1))
-    async with open_gateway(background=False, users_url=users.url) as gateway:
+    async with open_gateway(users_url=users.url) as gateway:
         events = [email(topic="news", priority="bulk") for _ in range(500)]
         batch = asyncio.create_task(gateway.post(f"{PATH}/batch", json={"notifications": events}))
         await eventually(lambda: "news" in topics_of(users))
@@ -70,14 +71,10 @@ async def test_batch_ends_when_the_database_is_down(open_gateway, admin, users):
     events = [email(topic="news") for _ in range(IN_WORK + 50)]
 
     async def has_ended():
-        await admin.execute("select pg_stat_clear_snapshot()")
-        await admin.execute(
-            "select pg_terminate_backend(pid) from pg_stat_activity"
-            " where pg_backend_pid() = any(pg_blocking_pids(pid))"
-        )
+        await end_waiting(admin, "idempotency_keys")
         return batch.done()
 
-    async with open_gateway(background=False, users_url=users.url) as gateway, admin.transaction():
+    async with open_gateway(users_url=users.url) as gateway, admin.transaction():
         await admin.execute("lock table idempotency_keys in exclusive mode")  # commits wait for it
         batch = asyncio.create_task(gateway.post(f"{PATH}/batch", json={"notifications": events}))
         await eventually(has_ended)

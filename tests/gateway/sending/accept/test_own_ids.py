@@ -85,7 +85,7 @@ async def test_own_ids_need_the_user_service(gateway, open_gateway, world, new_b
     ids = [await world.add_user(external_id=name, email=fresh_address()) for name in names]
     earlier = new_body(user_id=names[0])
     first = await gateway.post(PATH, json=earlier)
-    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}", background=False) as alone:
+    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as alone:
         assert (await alone.post(PATH, json=earlier)).json()["id"] == first.json()["id"]
         assert (await alone.get(PATH, params={"user_id": ids[1]})).json()["notifications"] == []
         for name, user_id in zip(names, ids, strict=True):
@@ -128,7 +128,7 @@ async def test_user_service_of_an_earlier_release(open_gateway, world, new_body)
 
     async with (
         RawTestServer(earlier) as server,
-        open_gateway(users_url=str(server.make_url("")), background=False) as gateway,
+        open_gateway(users_url=str(server.make_url(""))) as gateway,
     ):
         for to in (fresh_address(), [fresh_address()]):
             response = await gateway.post(PATH, json=new_body(user_id=None, to=to))

@@ -11,6 +11,7 @@ import msgspec
 from structlog.testing import capture_logs
 
 from gateway.conftest import API_KEY, NewBody, OpenGateway
+from support.locks import end_waiting
 from support.polling import eventually
 from support.timeouts import TIMEOUT
 from support.world import fresh_address
@@ -163,15 +164,10 @@ async def test_database_connection_lost_during_the_commit(
     """If the connection is lost, only requests that were not committed get 503, and can be repeated."""
     bodies = [new_body() for _ in range(TOGETHER)]
     await gateway.post("/v1/notifications", json=new_body())  # the user and the template are known
-
-    async def disconnected() -> bool:
-        await admin.execute("select pg_stat_clear_snapshot()")
-        return bool(await admin.fetch(_DISCONNECT))
-
     async with admin.transaction():
         await admin.execute("lock table idempotency_keys in exclusive mode")  # commits wait for it
         sending = asyncio.create_task(send_together(gateway, bodies))
-        await eventually(disconnected)
+        await eventually(lambda: end_waiting(admin, "insert into idempotency_keys"))
     answers = await sending
     refused = [body for body, answer in zip(bodies, answers, strict=True) if answer.status_code == 503]
     assert refused
@@ -181,13 +177,6 @@ async def test_database_connection_lost_during_the_commit(
     repeated = await send_together(gateway, refused)
     assert {answer.status_code for answer in repeated} == {202}
     assert await stored(admin, bodies) == {body["request_id"]: 1 for body in bodies}
-
-
-_DISCONNECT = """
-select pg_terminate_backend(pid) from pg_stat_activity
-where datname = current_database() and wait_event_type = 'Lock'
-    and query like '%insert into idempotency_keys%'
-"""
 
 
 async def test_first_content_type_counts(gateway_url: str, new_body: NewBody) -> None:

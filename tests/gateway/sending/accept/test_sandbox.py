@@ -6,7 +6,7 @@ import asyncpg
 import httpx
 import msgspec
 
-from gateway.conftest import API_KEY, TEST_API_KEY, NewBody
+from gateway.conftest import API_KEY, TEST_API_KEY, Gateway, NewBody
 from gateway.queues import taking
 from support.polling import eventually
 from support.world import World
@@ -23,10 +23,11 @@ async def test_notification_shows_sandbox(
         assert (await client.get(accepted.headers["Location"])).json()["sandbox"] is marked
 
 
-async def test_message_contains_sandbox(trying: httpx.AsyncClient, world: World, new_body: NewBody) -> None:
+async def test_message_contains_sandbox(trying: Gateway, world: World, new_body: NewBody) -> None:
     """Each message tells the worker whether it was sent with a test key."""
     async with taking(world.broker_url, "email.queue") as taken:
         accepted = await trying.post("/v1/notifications", json=new_body())
+        await trying.drain()
         await eventually(lambda: accepted.json()["id"] in taken.ids)
         delivery = taken.of(accepted.json()["id"])[0]
     assert msgspec.json.decode(delivery.message.body, type=DeliveryMessage).sandbox is True

@@ -11,7 +11,6 @@ import pytest
 from gateway.conftest import Gateway, OpenGateway
 from gateway.keys import add_key
 from gateway.sending.accept.crowds import PATH, accepted, add_crowd, reasons, sent_for
-from support.polling import eventually
 from support.ports import free_port
 from support.world import World, fresh_address
 
@@ -79,10 +78,8 @@ async def test_followers_with_fallbacks(gateway: Gateway, world: World) -> None:
         assert (push["fallback_id"], email["fallback_of"]) == (email["id"], push["id"])
         assert push["user_id"] == email["user_id"]
 
-    async def published() -> bool:
-        return [one["status"] for one in await sent_for(gateway, body)] == ["queued", "scheduled"] * 20
-
-    await eventually(published)
+    await gateway.drain()
+    assert [one["status"] for one in await sent_for(gateway, body)] == ["queued", "scheduled"] * 20
 
 
 async def test_muted(gateway: Gateway, world: World) -> None:
@@ -141,10 +138,10 @@ async def test_repeat(gateway: Gateway, world: World, open_gateway: OpenGateway)
     """Repeats get the first response: at the same time, after a change, and without the user service."""
     crowd = await add_crowd(world, 3)
     body = crowd.event(actor=crowd.names[0])
-    async with open_gateway(background=False) as other:
+    async with open_gateway() as other:
         first, *same = await asyncio.gather(*(accepted(one, body) for one in (gateway, other, gateway)))
     await crowd.mute(1)
-    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}", background=False) as alone:
+    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as alone:
         assert [*same, await accepted(gateway, body), await accepted(alone, body)] == [first] * 4
         for changed in ({}, {"to": crowd.to(1)}, {"user_id": crowd.ids[1], "actor": crowd.names[0]}):
             answer = await alone.post(PATH, json=crowd.event(**changed))
@@ -247,10 +244,12 @@ async def test_too_large(gateway: Gateway, world: World) -> None:
     assert "128 MiB" in answer.json()["detail"]
 
 
-async def test_large_events(gateway: Gateway, world: World, admin: asyncpg.Connection) -> None:
+async def test_large_events(
+    gateway: Gateway, world: World, admin: asyncpg.Connection, users_admin: asyncpg.Connection
+) -> None:
     """Events for more than 1,000 followers are committed whole, one after the other."""
     crowd = await add_crowd(world, 0)
-    added = await admin.fetch(
+    added = await users_admin.fetch(
         "insert into users.users (id) select gen_random_uuid() from generate_series(1, 1100)"
         " returning id::text"
     )

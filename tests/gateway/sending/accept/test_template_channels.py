@@ -79,7 +79,7 @@ async def test_template_service_is_down(
     """The channels of an unknown template are not guessed, but a repeat gets its response."""
     body = new_body(channel=None, template_id=await add_choosing_template(world, channels=["email"]))
     response = await accepted(gateway, body)
-    async with open_gateway(templates_url=f"http://127.0.0.1:{free_port()}", background=False) as alone:
+    async with open_gateway(templates_url=f"http://127.0.0.1:{free_port()}") as alone:
         assert await accepted(alone, body) == response
         answer = await alone.post(PATH, json=body | {"request_id": str(uuid4())})
     assert (answer.status_code, answer.json()["code"]) == (503, "templates_unavailable")

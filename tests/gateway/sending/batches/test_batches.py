@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from litestar import Litestar
 
-from gateway.conftest import API_KEY, NewBody
+from gateway.conftest import API_KEY, Gateway, NewBody
 from gateway.http.test_refusals import assert_problem
 from gateway.queues import taking
 from support.polling import eventually
@@ -69,7 +69,7 @@ async def test_batch_with_nulls_for_a_long_template(
 
 
 async def test_batch_of_a_thousand(
-    gateway: httpx.AsyncClient, world: World, new_body: NewBody, admin: asyncpg.Connection
+    gateway: Gateway, world: World, new_body: NewBody, admin: asyncpg.Connection
 ) -> None:
     """A full batch is committed in few transactions, and each notification is queued once."""
     bodies = [new_body() for _ in range(1_000)]
@@ -79,6 +79,7 @@ async def test_batch_of_a_thousand(
         ids = ids_of(batch)
         assert len(set(ids)) == 1_000
         assert [item["request_id"] for item in batch["items"]] == [body["request_id"] for body in bodies]
+        await gateway.drain()
         await eventually(lambda: set(ids) <= taken.ids.keys())
         counts = {taken.ids[one] for one in ids}
         # On a slow machine, the sweeper may also publish notifications that take longer than that.
@@ -314,7 +315,7 @@ async def test_attachments_in_a_batch(
     assert [names[one] for one in ids_of(batch)] == ["own.txt"] + ["shared.txt"] * 9
 
 
-async def test_batch_from_python(shared_app: Litestar, new_body: NewBody) -> None:
+async def test_batch_from_python(gateway_app: Litestar, new_body: NewBody) -> None:
     """The client sends notifications and defaults, and returns the outcome of each notification."""
     shared = new_body(request_id=None)
     user_id = shared.pop("user_id")
@@ -323,7 +324,7 @@ async def test_batch_from_python(shared_app: Litestar, new_body: NewBody) -> Non
         defaults=msgspec.convert(shared, BatchDefaults),
         notifications=[{"user_id": user_id}, whole, {"user_id": "nobody"}],
     )
-    async with serving(shared_app, free_port()) as url, Tidings(url, API_KEY) as tidings:
+    async with serving(gateway_app, free_port()) as url, Tidings(url, API_KEY) as tidings:
         answer = await tidings.notifications.send_batch(batch)
         assert (answer.accepted, answer.refused) == (2, 1)
         first, second, third = answer.items

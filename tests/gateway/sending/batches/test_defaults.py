@@ -26,8 +26,8 @@ both_modes = pytest.mark.parametrize("together", [False, True], ids=["apart", "a
 
 
 @pytest.fixture(scope="module")
-async def url(shared_app):
-    async with serving(shared_app, free_port()) as url:
+async def url(gateway_app):
+    async with serving(gateway_app, free_port()) as url:
         yield url
 
 

@@ -120,7 +120,7 @@ async def test_outage_is_named(open_gateway: OpenGateway, caster: Caster, audien
     broadcast_id = await caster.send(audience)
     await caster.report((await caster.created(broadcast_id, 2))[:1])
     assert (await caster.wait_for(broadcast_id, sent=1, complete=True))["progress"]["ends_at"]
-    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}", background=False) as gateway:
+    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}") as gateway:
         found = (await gateway.get(f"/v1/broadcasts/{broadcast_id}")).json()
     assert found["waiting_because"] == "the email service is not responding"
     assert found["progress"]["ends_at"] is None

@@ -5,9 +5,13 @@ from collections import Counter
 
 import httpx
 import msgspec
+import pytest
 
 from gateway.sending.broadcasts.conftest import Audience, Caster, people
 from support.world import World
+
+pytestmark = pytest.mark.background_jobs
+
 
 MANY = 1_100
 """More than a gateway creates in one step."""

@@ -42,7 +42,7 @@ async def test_restored_work_is_paused(
     users = await audience.join(*people(3))
     notification = {"channel": "email", "user_id": users[0], "template_id": "welcome"}
     notification["variables"] = {"name": "Ada"}
-    async with open_gateway(database_url=url, cache_url=world.cache_url) as http:
+    async with open_gateway(background=True, database_url=url, cache_url=world.cache_url) as http:
         before = Caster(http, caster.broker)
         running, stopped = await before.send(audience), await before.send(audience)
         scheduled = await before.send(audience, send_at=TOMORROW)
@@ -68,7 +68,7 @@ async def test_restored_work_is_paused(
     left = await admin.fetch("select request_id from notifications where status <> 'cancelled'")
     assert [row["request_id"] for row in left] == ["single"]
 
-    async with open_gateway(database_url=url, cache_url=world.cache_url) as http:
+    async with open_gateway(background=True, database_url=url, cache_url=world.cache_url) as http:
         after = Caster(http, caster.broker)
         entries = (await http.get("/v1/audit-log", params={"actor": "tidings"})).json()["entries"]
         # The gateway also audits the erasures of other tests, which share the user service.

@@ -6,6 +6,7 @@ from uuid import UUID
 
 from gateway.sending.broadcasts.conftest import Audience, Caster, people
 from gateway.sending.broadcasts.test_editing import FIXED, MESSAGE
+from support.locks import until_waiting
 from support.polling import eventually
 from support.world import World
 from tidings.contracts.codes import Reason, Status
@@ -140,11 +141,10 @@ async def test_retry_locks_in_the_order_of_erasures(caster: Caster, audience: Au
     """While a retry waits for a notification, it has not locked its dead letter, so they cannot deadlock."""
     broadcast_id, failed = await failed_one(caster, audience)
     await admin.execute(DEAD_LETTER, failed, failed.bytes)
-    waits = "select count(*) from pg_locks where not granted and transactionid = xid(pg_current_xact_id())"
     async with admin.transaction():
         await admin.execute("select from notifications where id = $1 for update", failed)
         retry = asyncio.create_task(caster.change(broadcast_id, "retry"))
-        await eventually(lambda: admin.fetchval(waits))
+        await until_waiting(admin, "select from notifications where id = any")
         await admin.execute("select from dead_letters where id = $1 for update nowait", failed)
     assert (await retry)["recipients"] == 1
 

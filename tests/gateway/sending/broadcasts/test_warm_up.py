@@ -44,7 +44,7 @@ async def test_limit_grows_to_its_maximum(
 ):
     """Two gateways together send each day's limit, and days without sending save up nothing."""
     await audience.fill(*people(13))
-    async with open_gateway(cache_url=world.cache_url):
+    async with open_gateway(background=True, cache_url=world.cache_url):
         broadcast_id = await caster.send(audience, warm_up=DOUBLING)
         await caster.report(await waiting(caster, broadcast_id, 2))
         found = await caster.wait_for(broadcast_id, "running", sent=2, waiting=11, complete=True)

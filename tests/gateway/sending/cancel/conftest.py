@@ -79,7 +79,7 @@ async def report(broker: Broker, *events: StatusEvent) -> None:
     await broker.publish(STATUS_QUEUE, [Message(str(uuid4()), body)])
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def ledger(world: World) -> AsyncIterator[Ledger]:
     """The delivery ledger, as a worker uses it."""
     async with open_redis(world.cache_url) as redis, open_ledger(redis) as ledger:
@@ -92,14 +92,14 @@ async def caller(
 ) -> AsyncIterator[Caller]:
     """A caller of a gateway that shares Redis with the workers."""
     del ledger  # marks the ledger as used by a worker
-    async with open_gateway(cache_url=world.cache_url) as http:
+    async with open_gateway(background=True, cache_url=world.cache_url) as http:
         yield Caller(http, new_body)
 
 
 @pytest.fixture(scope="module")
 async def other_caller(open_gateway: OpenGateway, world: World, new_body: NewBody) -> AsyncIterator[Caller]:
     """A caller of a second gateway on the same database and Redis."""
-    async with open_gateway(cache_url=world.cache_url) as http:
+    async with open_gateway(background=True, cache_url=world.cache_url) as http:
         yield Caller(http, new_body)
 
 

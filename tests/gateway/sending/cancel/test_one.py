@@ -7,7 +7,7 @@ import asyncpg
 import httpx
 import pytest
 
-from gateway.conftest import NewBody, OpenGateway
+from gateway.conftest import Gateway, NewBody, OpenGateway
 from gateway.queues import taking
 from gateway.sending.cancel.conftest import Caller, in_a_while, report
 from support.polling import eventually
@@ -161,7 +161,10 @@ async def test_cancelling_queued_without_redis(
     open_gateway: OpenGateway, own_valkey: ValkeyNode, new_body: NewBody, ledger: Ledger
 ) -> None:
     """Without Redis, cancelling returns 503 and changes nothing; it works once Redis is back."""
-    async with open_gateway(cache_url=own_valkey.url) as http, open_redis(own_valkey.url) as redis:
+    async with (
+        open_gateway(background=True, cache_url=own_valkey.url) as http,
+        open_redis(own_valkey.url) as redis,
+    ):
         caller = Caller(http, new_body)
         sent = await caller.send_queued()
         own_valkey.stop()
@@ -177,10 +180,13 @@ async def test_cancelling_queued_without_redis(
     assert await ledger.history(sent) == {}  # the ledger of another Redis
 
 
-async def test_cancelling_without_redis_setting(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
+async def test_cancelling_without_redis_setting(gateway: Gateway, new_body: NewBody) -> None:
     """A gateway without Redis only cancels scheduled notifications, and says so."""
     caller = Caller(gateway, new_body)
-    answer = await caller.cancel(await caller.send_queued())
+    sent = await caller.send()
+    await gateway.drain()
+    await caller.wait_for(sent, Status.QUEUED)
+    answer = await caller.cancel(sent)
     assert (answer.status_code, answer.json()["code"]) == (503, "cache_unavailable")
     assert "TIDINGS_CACHE_URL" in answer.json()["detail"]
 

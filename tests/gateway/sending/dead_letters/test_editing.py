@@ -13,6 +13,9 @@ from tidings.contracts.contents import INLINE_ID, INLINE_VERSION, MessageContent
 from tidings.contracts.email import RenderedEmail
 from tidings.kit.ids import now
 
+pytestmark = pytest.mark.background_jobs
+
+
 INLINE = {
     "template_id": INLINE_ID,
     "template_version": INLINE_VERSION,

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import asyncpg
 import msgspec
+import pytest
 
 from gateway.conftest import OpenGateway
 from gateway.sending.dead_letters.letters import DEAD_LETTERS, Letters
@@ -15,6 +16,8 @@ from support.ports import free_port
 from support.serving import service_process
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.ids import now
+
+pytestmark = pytest.mark.background_jobs
 
 
 async def replayed_once(letters: Letters, count: int) -> None:
@@ -79,7 +82,7 @@ async def test_job_ignores_new_dead_letters(letters: Letters) -> None:
 async def test_job_keeps_its_rate(letters: Letters, open_gateway: OpenGateway) -> None:
     """Two gateways together do not replay faster than the job permits."""
     await letters.die(12)
-    async with open_gateway():
+    async with open_gateway(background=True):
         started = now()
         job = await letters.finished(await letters.start(rate=5))
         took = now() - started
@@ -141,7 +144,7 @@ async def test_job_continues_after_a_killed_gateway(
     """If one of three gateways is killed during a job, each dead letter is still replayed once."""
     await letters.die(60)
     own = msgspec.structs.replace(settings, port=free_port())
-    async with open_gateway(), service_process("gateway", own) as doomed:
+    async with open_gateway(background=True), service_process("gateway", own) as doomed:
         job = await letters.start(rate=30)
 
         async def some() -> bool:

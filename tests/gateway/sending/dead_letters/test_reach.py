@@ -7,6 +7,8 @@ import pytest
 
 from gateway.sending.dead_letters.letters import DEAD_LETTERS, Letters
 
+pytestmark = pytest.mark.background_jobs
+
 
 @pytest.fixture
 def trial(letters: Letters, trying: httpx.AsyncClient) -> Letters:

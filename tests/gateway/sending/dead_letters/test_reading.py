@@ -5,6 +5,7 @@ from uuid import UUID, uuid4
 
 import asyncpg
 import msgspec
+import pytest
 
 from gateway.sending.dead_letters.letters import DEAD_LETTERS, Letters
 from support.polling import eventually
@@ -14,6 +15,8 @@ from tidings.contracts.messages import StatusEvent, StatusReport
 from tidings.contracts.queues import FAILED_QUEUE, STATUS_QUEUE, topology
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
+
+pytestmark = pytest.mark.background_jobs
 
 
 async def report(letters: Letters, letter: dict[str, str], provider: str) -> None:

@@ -6,6 +6,7 @@ from uuid import uuid4
 import asyncpg
 import httpx
 import msgspec
+import pytest
 
 from gateway.conftest import NewBody
 from support.polling import eventually
@@ -17,6 +18,8 @@ from tidings.contracts.queues import FAILED_QUEUE, topology
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
 from tidings.kit.ids import now
+
+pytestmark = pytest.mark.background_jobs
 
 
 async def accepted(gateway: httpx.AsyncClient, body: dict[str, Any]) -> DeliveryMessage:

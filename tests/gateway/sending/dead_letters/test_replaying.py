@@ -15,6 +15,8 @@ from support.polling import eventually
 from tidings.contracts.messages import DeliveryMessage
 from tidings.kit.ids import now
 
+pytestmark = pytest.mark.background_jobs
+
 
 async def test_replay_is_a_new_notification(letters: Letters) -> None:
     """It has the original content, is queued immediately, and both notifications link to each other."""

@@ -19,6 +19,9 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import HIDDEN
 from tidings.kit.ids import now
 
+pytestmark = pytest.mark.background_jobs
+
+
 CODE = "482916"
 
 

@@ -182,9 +182,9 @@ async def new_comments(site: Site, every: str | None = "10m", **digest: Any) -> 
 
 
 @pytest.fixture(scope="session")
-async def digest_template(world: World) -> None:
+async def digest_template(shared_world: World) -> None:
     """The template that all categories here have for their digests."""
-    await world.add_template("comments-digest", DIGEST)
+    await shared_world.add_template("comments-digest", DIGEST)
 
 
 @pytest.fixture(scope="module")
@@ -192,7 +192,6 @@ async def open_quiet(open_gateway: OpenGateway, module_database: str, world: Wor
     """Opens a gateway on the database of the module. It never calls the inbox service that it names."""
     return partial(
         open_gateway,
-        background=False,
         database_url=await provision(module_database, "gateway"),
         broker_url=await provision(module_database, "broker"),
         inbox_url=world.users.url,

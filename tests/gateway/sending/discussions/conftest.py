@@ -115,8 +115,8 @@ async def add_comments(world: World) -> None:
 
 
 @pytest.fixture(scope="session")
-async def comments(world: World) -> None:
-    await add_comments(world)
+async def comments(shared_world: World) -> None:
+    await add_comments(shared_world)
 
 
 @pytest.fixture

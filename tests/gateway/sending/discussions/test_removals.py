@@ -8,12 +8,9 @@ import pytest
 
 from gateway.conftest import TEST_API_KEY
 from gateway.sending.discussions.test_closed_digests import parked
+from support.locks import until_waiting
 from support.polling import eventually
 from tidings.kit.ids import now
-
-IS_BLOCKED = (
-    "select exists (select from pg_locks where relation = 'stored_responses'::regclass and not granted)"
-)
 
 
 async def leave(discussion, user_id, topic=""):
@@ -67,7 +64,7 @@ async def test_event_that_is_committed_after_the_removal(discussion, admin):
     async with admin.transaction():
         await admin.execute("lock table stored_responses in share mode")
         sending = asyncio.create_task(discussion.comment("1", template_id="mention"))
-        await eventually(lambda: admin.fetchval(IS_BLOCKED))
+        await until_waiting(admin, "insert into stored_responses")
         assert (await leave(discussion, ada))["cancelled"] == 0
     event = await discussion.read(await sending)
     assert (event["user_id"], event["status"]) == (ada, "cancelled")

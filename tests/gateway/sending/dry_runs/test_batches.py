@@ -119,7 +119,7 @@ async def test_dry_run_of_batch_counts_as_one_request(
     """It uses up no limit on notifications and reports one that is used up. The limit on requests applies."""
     known = {"email_url": email_service.url, "cache_url": engines.cache_url, "limit_patience": PATIENCE}
     items = [body | {"request_id": f"{body['request_id']}-{number}"} for number in range(3)]
-    async with open_gateway(**known, limit_recipient_per_hour=1, background=False) as client:
+    async with open_gateway(**known, limit_recipient_per_hour=1) as client:
         assert (await dry_batch(client, items))["send"] == 3
         assert (await client.post("/v1/notifications", json=body)).status_code == 202
         dry_run = await dry_batch(client, items)
@@ -133,7 +133,7 @@ async def test_dry_runs_of_batches_share_a_concurrency_limit(
     items = [body | {"request_id": f"{body['request_id']}-{number}"} for number in range(20)]
     async with (
         answering(http(200, WOULD_SEND, Content_Type="application/json")) as workers,
-        open_gateway(email_url=workers.url, background=False) as client,
+        open_gateway(email_url=workers.url) as client,
         asyncio.TaskGroup() as group,
     ):
         workers.speak.clear()
@@ -153,7 +153,7 @@ async def test_dry_run_of_batch_while_a_channel_service_is_down(
 ) -> None:
     """The decisions of that service are unknown for each notification."""
     items = [body | {"request_id": f"{body['request_id']}-{number}"} for number in range(20)]
-    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}", background=False) as client:
+    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}") as client:
         assert (await dry_batch(client, items))["unknown"] == len(items)
 
 

@@ -148,7 +148,7 @@ async def test_dry_run_reports_used_up_limit(
 ) -> None:
     """Dry runs use up no limit on notifications, and report one that is used up."""
     known = {"email_url": email_service.url, "cache_url": engines.cache_url, "limit_patience": PATIENCE}
-    async with open_gateway(**known, limit_recipient_per_hour=1, background=False) as client:
+    async with open_gateway(**known, limit_recipient_per_hour=1) as client:
         for _ in range(3):
             assert (await dry(client, body))["would"] == "send"
         assert (await client.post("/v1/notifications", json=body)).status_code == 202
@@ -162,9 +162,9 @@ async def test_dry_run_while_a_channel_service_is_down(
     open_gateway: OpenGateway, body: dict[str, Any]
 ) -> None:
     """The steps of that service are unknown. The gateway still reports its own decisions."""
-    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}", background=False) as client:
+    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}") as client:
         down = await dry(client, body)
-    async with open_gateway(background=False) as client:
+    async with open_gateway() as client:
         unconfigured = await dry(client, body)
     for dry_run, message in ((down, "is not responding"), (unconfigured, "TIDINGS_GATEWAY_EMAIL_URL")):
         assert (dry_run["would"], dry_run["reason"]) == ("unknown", "service_unavailable")

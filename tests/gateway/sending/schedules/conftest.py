@@ -51,7 +51,7 @@ def new_schedule(user_id: str) -> NewSchedule:
     return make
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def add(gateway: httpx.AsyncClient, new_schedule: NewSchedule) -> Add:
     """Adds a schedule and returns it."""
 
@@ -64,7 +64,7 @@ def add(gateway: httpx.AsyncClient, new_schedule: NewSchedule) -> Add:
     return add_it
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def overdue(admin: asyncpg.Connection, gateway: Gateway) -> Overdue:
     """Makes a schedule overdue, as if no gateway had run for that long, and lets the gateway process it."""
 
@@ -75,7 +75,7 @@ def overdue(admin: asyncpg.Connection, gateway: Gateway) -> Overdue:
     return catch_up
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def read(gateway: httpx.AsyncClient) -> Read:
     """Reads a schedule."""
     return partial(read_schedule, gateway)

@@ -121,7 +121,7 @@ async def test_listing_schedules(
     open_gateway: OpenGateway, new_schedule: NewSchedule, admin: asyncpg.Connection
 ) -> None:
     """A key lists its own schedules, newest first, page by page, with or without a filter."""
-    async with open_gateway(background=False) as gateway:
+    async with open_gateway() as gateway:
         gateway.headers["Authorization"] = f"Bearer {await add_key(admin, *SCOPES)}"
         ids = [(await gateway.post("/v1/schedules", json=new_schedule())).json()["id"] for _ in range(3)]
         first = (await gateway.get("/v1/schedules", params={"limit": 2})).json()
@@ -204,7 +204,7 @@ async def test_resuming_after_the_last_occurrence(
 
 async def test_unknown_time_zone_of_recipient(open_gateway: OpenGateway, new_schedule: NewSchedule) -> None:
     """If the recipient's time zone cannot be looked up, only schedules with a `time_zone` are accepted."""
-    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}", background=False) as gateway:
+    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as gateway:
         refused = await gateway.post("/v1/schedules", json=new_schedule())
         assert (refused.status_code, refused.json()["code"]) == (503, "users_unavailable")
         taken = await gateway.post("/v1/schedules", json=new_schedule(time_zone="Europe/Lisbon"))

@@ -4,6 +4,7 @@ from uuid import UUID, uuid4
 
 import httpx
 import msgspec
+import pytest
 
 from gateway.sending.accept.crowds import add_choosing_template, add_crowd
 from gateway.sending.schedules.conftest import Add, NewSchedule, Overdue, Read, has, made_by
@@ -16,6 +17,9 @@ from tidings.contracts.queues import STATUS_QUEUE, topology
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
 from tidings.kit.ids import now
+
+pytestmark = pytest.mark.background_jobs
+
 
 BOTH = {"channel": "push", "variables": {"name": "Ada", "link": "https://example.com"}}
 

@@ -59,7 +59,6 @@ async def alone(open_gateway: OpenGateway, postgres_admin_url: str, world: World
         "database_url": url,
         "cache_url": world.cache_url,
         "limit_patience": PATIENCE,
-        "background": False,
     }
     yield Alone(admin, open_gateway, settings, await add_key(admin, "*"))
     await admin.close()

@@ -17,7 +17,7 @@ async def test_ended_schedule_is_deleted(
     """Ended schedules are deleted after the retention time; active ones stay, however old they are."""
     own = await create_migrated_database(postgres_admin_url)
     url = await provision(own, "gateway")
-    async with open_gateway(database_url=url, background=False) as gateway:
+    async with open_gateway(database_url=url) as gateway:
         ids = [(await gateway.post("/v1/schedules", json=new_schedule())).json()["id"] for _ in range(4)]
         long_ended, ended, paused, _ = ids
         for one in (long_ended, ended):
@@ -30,7 +30,7 @@ async def test_ended_schedule_is_deleted(
         )
     await connection.close()
 
-    async with open_gateway(database_url=url, retention_days=90, background=False) as gateway:
+    async with open_gateway(database_url=url, retention_days=90) as gateway:
         await gateway.run("retention")
         assert await is_unknown(gateway, long_ended)
         assert await known(gateway) == ids[:0:-1]

@@ -8,6 +8,7 @@ from typing import Any
 import asyncpg
 import httpx
 import msgspec
+import pytest
 
 from gateway.conftest import Gateway, OpenGateway
 from gateway.sending.schedules.conftest import (
@@ -28,6 +29,8 @@ from support.servers import provision
 from support.serving import service_process
 from support.world import World, fresh_address
 from tidings.gateway.settings import GatewaySettings
+
+pytestmark = pytest.mark.background_jobs
 
 
 async def test_occurrence_creates_notification(
@@ -183,13 +186,11 @@ async def test_schedule_while_user_service_is_down(
     """The schedule uses the recipient's last known time zone."""
     own = await create_migrated_database(postgres_admin_url)
     url = await provision(own, "gateway")
-    async with open_gateway(database_url=url, background=False) as gateway:
+    async with open_gateway(database_url=url) as gateway:
         added = (await gateway.post("/v1/schedules", json=new_schedule())).json()
     connection = await asyncpg.connect(own, server_settings={"search_path": "gateway"})
     await connection.execute(_AN_HOUR_AGO, [added["id"]])
-    async with open_gateway(
-        database_url=url, users_url=f"http://127.0.0.1:{free_port()}", background=False
-    ) as gateway:
+    async with open_gateway(database_url=url, users_url=f"http://127.0.0.1:{free_port()}") as gateway:
         await gateway.run("schedules")
     assert await all_made(connection, [added["id"]])
     await connection.close()
@@ -199,7 +200,7 @@ async def test_gateways_share_schedules(
     open_gateway: OpenGateway, add: Add, admin: asyncpg.Connection
 ) -> None:
     """Two gateways create one notification for each occurrence."""
-    async with open_gateway(background=False) as one, open_gateway(background=False) as other:
+    async with open_gateway() as one, open_gateway() as other:
         ids = await copies(admin, (await add())["id"], 300)
         await admin.execute(_AN_HOUR_AGO, ids)
         await asyncio.gather(one.run("schedules"), other.run("schedules"))
@@ -213,7 +214,7 @@ async def test_gateway_killed_during_schedules(
     """Whenever a gateway dies, each occurrence becomes one notification."""
     own = await create_migrated_database(postgres_admin_url)
     url = await provision(own, "gateway")
-    async with open_gateway(database_url=url, background=False) as gateway:
+    async with open_gateway(database_url=url) as gateway:
         added = (await gateway.post("/v1/schedules", json=new_schedule())).json()
     connection = await asyncpg.connect(own, server_settings={"search_path": "gateway"})
     ids = await copies(connection, added["id"], 500)
@@ -229,7 +230,7 @@ async def test_gateway_killed_during_schedules(
     await connection.execute(
         "update schedules set due_at = now() where id = any($1::uuid[]) and made = 0", ids
     )
-    async with open_gateway(database_url=url):
+    async with open_gateway(background=True, database_url=url):
         await eventually(lambda: all_made(connection, ids))
     assert await counts(connection, ids) == {1}
     await connection.close()

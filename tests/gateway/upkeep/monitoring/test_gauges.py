@@ -51,7 +51,9 @@ async def test_metrics_of_waiting_notifications(open_gateway: OpenGateway, postg
         others = (found.get(("tidings_service_answers", name)) for name in ("users", "templates"))
         return all(others) and ("tidings_queue_messages", "email.queue") in found
 
-    async with open_gateway(database_url=database, broker_url=broker, email_url=email) as gateway:
+    async with open_gateway(
+        background=True, database_url=database, broker_url=broker, email_url=email
+    ) as gateway:
         await eventually(are_complete)
     assert 7_200 <= found["tidings_oldest_waiting_seconds", "email", "normal"] < 9_000
     assert found["tidings_oldest_waiting_seconds", "push", "critical"] == 0
@@ -91,7 +93,7 @@ async def test_held_and_overdue_notifications_in_metrics(
         async with stored.connection.transaction():
             # The gateway publishes no notification that another process has locked.
             await stored.connection.execute("select from notifications where id = $1 for update", overdue)
-            async with open_gateway(database_url=database, broker_url=broker) as gateway:
+            async with open_gateway(background=True, database_url=database, broker_url=broker) as gateway:
                 found = await metrics_of(gateway)
                 backlog = (await gateway.get("/v1/statistics/backlog")).json()
     email, push = backlog["channels"][:2]

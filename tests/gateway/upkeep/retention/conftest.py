@@ -30,7 +30,6 @@ async def opened(open_gateway: OpenGateway, database_url: str, broker_url: str) 
         open_gateway,
         database_url=await provision(database_url, "gateway"),
         broker_url=broker_url,
-        background=False,
     )
 
 

@@ -185,7 +185,7 @@ async def test_erasure_after_restart_of_postgresql(open_gateway: OpenGateway, wo
         user_id = await world.add_user(email=fresh_address())
         async with storing(database_url) as stored:
             await stored.notification(days_ago(1), user_id=user_id)
-        async with open_gateway(database_url=url, erasure_seconds=0.05):
+        async with open_gateway(background=True, database_url=url, erasure_seconds=0.05):
             node.stop()
             await erase(world, user_id)
             node.start()

@@ -7,6 +7,7 @@ import msgspec
 
 from gateway.conftest import OpenGateway
 from gateway.upkeep.retention.stored import Stored, days_ago, storing
+from support.locks import until_waiting
 from support.polling import eventually
 from support.servers import PATIENCE
 from tidings.contracts.callbacks import EventType, NotificationCallback, NotificationNews
@@ -183,23 +184,9 @@ async def test_erasure_does_not_delay_redaction(
         await storing_erasure.start()
         await other.connection.execute("select from data_life for update")
         async with opened(background=True, redact_after_days=30):
-            await eventually(lambda: _is_held_up(stored))
+            await until_waiting(stored.connection, "update data_life set redacted_up_to")
             await storing_erasure.rollback()
             await eventually(lambda: _nothing_secret(stored))
-
-
-async def _is_held_up(stored: Stored) -> bool:
-    """Whether a gateway waits to store the progress of redaction."""
-    return bool(
-        await stored.connection.fetchval(
-            """
-            select exists (
-                select from pg_stat_activity where datname = current_database()
-                    and wait_event_type = 'Lock' and query like 'update data_life set redacted_up_to%'
-            )
-            """
-        )
-    )
 
 
 async def test_late_report_after_redaction(opened: OpenGateway, stored: Stored, broker_url: str) -> None:
