@@ -10,9 +10,8 @@ from redis.asyncio import Redis
 
 from support.polling import eventually
 from support.servers import PATIENCE, ValkeyNode
-from support.timeouts import TIMEOUT
 from tidings.contracts.ledger import LEDGER_TAG
-from tidings.delivery.ledger import Change, Ledger, LedgerUnavailable, open_ledger, place_of
+from tidings.delivery.ledger import FAILOVER_SECONDS, Change, Ledger, LedgerUnavailable, open_ledger, place_of
 from tidings.delivery.ledger_entries import Abandoned, Claim, UnconfirmedSend
 from tidings.delivery.ledger_script import KEPT_SECONDS
 from tidings.delivery.outcome import ProviderAccepted
@@ -21,6 +20,8 @@ from tidings.kit.ids import now
 from tidings.kit.redis_slots import primaries, tagged
 
 TAKEN = ProviderAccepted(provider="smtp", provider_ref="ref-7", detail="250 2.0.0 Ok: ü \ufffd", at=now())
+BEFORE_FAILOVER = FAILOVER_SECONDS * 0.75
+"""A single Redis has no failover, so the ledger must not wait for one."""
 
 
 @pytest.fixture(scope="module")
@@ -156,7 +157,7 @@ async def test_ledger_entries_expire(redis: Redis, ledgers: list[Ledger]) -> Non
 async def test_ledger_is_unavailable_without_redis(on_own_valkey: Ledger, own_valkey: ValkeyNode) -> None:
     """While Redis is down, the ledger reports this quickly. Afterwards, it works again."""
     own_valkey.stop()
-    async with asyncio.timeout(TIMEOUT):
+    async with asyncio.timeout(BEFORE_FAILOVER):
         with pytest.raises(LedgerUnavailable):
             await on_own_valkey.claim(uuid4(), "email", "smtp")
         with pytest.raises(LedgerUnavailable):
@@ -177,7 +178,7 @@ async def test_claim_waits_for_restart_of_redis(own_valkey: ValkeyNode) -> None:
 
 async def test_full_redis_does_not_delay_sends(on_own_valkey: Ledger, own_valkey: ValkeyNode) -> None:
     """If Redis only reads, and does not write, a claim fails quickly, even if others keep reading."""
-    async with open_redis(own_valkey.url) as redis, asyncio.timeout(TIMEOUT):
+    async with open_redis(own_valkey.url) as redis, asyncio.timeout(BEFORE_FAILOVER):
         await redis.config_set("maxmemory", "1")
         claim = asyncio.create_task(on_own_valkey.claim(uuid4(), "email", "smtp"))
         while not claim.done():

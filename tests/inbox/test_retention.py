@@ -7,6 +7,8 @@ import httpx
 import pytest
 
 from inbox.conftest import a_message
+from support.metrics import sample
+from support.polling import eventually
 from support.servers import open_schema
 from tidings.inbox.people import MAX_PER_NOTIFY, Person
 from tidings.inbox.retention.store import RetentionStore
@@ -119,3 +121,10 @@ async def test_erased_user_leaves_no_messages(inboxes, user_id, person, database
     assert await database.fetch("select from inboxes where user_id = $1", user_id) == []
     due = await database.fetch("select from erased where user_id = $1 and look_again_at < now()", user_id)
     assert due == [], "One check replaces all that were missed"
+
+
+@pytest.mark.usefixtures("installation")
+@pytest.mark.parametrize("job", ["inbox.old_messages", "inbox.erasures"])
+async def test_running_service_starts_the_job(job):
+    """The jobs that the tests above request also run automatically. Only those runs are counted."""
+    await eventually(lambda: sample("tidings_job_runs_total", name=job, outcome="done") > 0)

@@ -3,7 +3,7 @@
 from prometheus_client import REGISTRY
 
 
-def sample(name: str, **labels: str) -> float:
+def sample(name: str, /, **labels: str) -> float:
     """The value with this name and these labels, or 0. Other metrics are not collected."""
     for metric in REGISTRY.restricted_registry([name]).collect():
         for one in metric.samples:

@@ -1,6 +1,7 @@
 """The template service's audit log: each publication, draft and partial adds an entry."""
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 from uuid import uuid4
 
@@ -9,6 +10,8 @@ import msgspec
 import pytest
 
 from support.audit import Write, add_old_entries, entries, write_operations
+from support.polling import eventually
+from support.servers import client_of
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
 
@@ -156,13 +159,18 @@ async def test_old_audit_entries_are_deleted(
     templates: httpx.AsyncClient,
     templates_settings: TemplatesSettings,
     templates_database: str,
+    service_token: Callable[..., str],
 ) -> None:
     """Entries older than `audit_retention_days` are deleted, and their number is logged."""
     await add_old_entries(templates_database, "templates", days=40, count=3)
     assert len(await entries(templates, actor="old")) == 3
     keeping = msgspec.structs.replace(templates_settings, audit_retention_days=30)
-    async with open_app(keeping, background=False) as app:
-        await app.state.jobs.run("audit_retention")
+
+    async def is_logged() -> bool:
+        return bool(await entries(templates, action="audit_entries.dropped"))
+
+    async with open_app(keeping) as app, client_of(app, partial(service_token, "templates")):
+        await eventually(is_logged)
     [entry] = await entries(templates, action="audit_entries.dropped")
     assert (entry["actor"], entry["detail"]["entries"]) == ("tidings", 3)
     assert await entries(templates, actor="old") == []

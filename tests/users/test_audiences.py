@@ -1,12 +1,14 @@
 """Audiences: lists of users, and users who match a filter."""
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from uuid import uuid4
 
 import asyncpg
 import httpx
 import pytest
 
+from support.polling import eventually
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 from users.conftest import AddUser
@@ -184,11 +186,14 @@ async def test_deleted_list_leaves_nothing(
         await users.delete(f"/audiences/{name}")
         await users.put(f"/audiences/{name}", json={"name": "Again"})
         assert await members(users, name) == []
-        async with open_app(users_settings, background=False) as app:
-            await app.state.jobs.run("deleted_audiences")
-        assert await held() == []
+        async with open_app(users_settings):  # every process does it when it starts
+            await eventually(lambda: _is_empty(held))
     finally:
         await database.close()
+
+
+async def _is_empty(held: Callable[[], Awaitable[list[str]]]) -> bool:
+    return not await held()
 
 
 async def test_users_who_are_erased_while_they_are_added(

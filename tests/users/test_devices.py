@@ -13,6 +13,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, generate_private_key
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from support.polling import eventually
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 from users.conftest import MAX_DEVICES
@@ -137,12 +138,12 @@ async def test_removed_devices_are_deleted(
             rows = await connection.fetch(KEPT, user_id)
             return [row["token"] for row in rows]
 
+        async def is_deleted() -> bool:
+            return await kept() == ["newer"]
+
         assert await kept() == ["newer", "older"]
-        async with open_app(
-            msgspec.structs.replace(users_settings, retention_days=30), background=False
-        ) as app:
-            await app.state.jobs.run("removed_devices")
-        assert await kept() == ["newer"]
+        async with open_app(msgspec.structs.replace(users_settings, retention_days=30)):
+            await eventually(is_deleted)
     finally:
         await connection.close()
 

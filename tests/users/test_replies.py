@@ -5,6 +5,7 @@ from uuid import uuid4
 
 import msgspec
 
+from support.polling import eventually
 from tidings.kit.ids import now
 from tidings.users.app import open_app
 from users.conftest import fresh_phone
@@ -40,9 +41,12 @@ async def test_old_replies_are_deleted(users, users_settings):
     phone = fresh_phone()
     await receive(users, phone, "older", days_ago=31)
     await receive(users, phone, "newer", days_ago=29)
-    async with open_app(msgspec.structs.replace(users_settings, retention_days=30), background=False) as app:
-        await app.state.jobs.run("old_replies")
-    assert await texts_from(users, phone) == ["newer"]
+
+    async def is_deleted():
+        return await texts_from(users, phone) == ["newer"]
+
+    async with open_app(msgspec.structs.replace(users_settings, retention_days=30)):
+        await eventually(is_deleted)
 
 
 async def test_late_announcement_does_not_hide_a_deletion(users):

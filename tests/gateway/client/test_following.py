@@ -19,6 +19,8 @@ from tidings.contracts.codes import Status
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 
+pytestmark = pytest.mark.background_jobs
+
 
 @pytest.fixture(scope="module")
 async def relayed(settings: GatewaySettings) -> AsyncIterator[tuple[str, Relay]]:

@@ -12,8 +12,6 @@ import asyncpg
 import httpx
 from playwright.async_api import Browser, Route, async_playwright, expect
 
-from support.timeouts import TIMEOUT
-
 sys.path.insert(0, str(Path(__file__).parents[2]))
 
 from inbox.browser.conftest import SITE, Site, bell_of
@@ -21,6 +19,7 @@ from inbox.conftest import Installation
 from push.browser.chromium import lean_chromium
 from support.browsers import FLAGS
 from support.stack import Stack, default_stack
+from support.timeouts import TIMEOUT
 from tidings.kit.ids import now
 
 IMAGES = Path(__file__).parents[3] / "docs" / "images"

@@ -26,6 +26,9 @@ from tidings.gateway.history.events.streams import follow_all
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.jobs import Jobs
 
+pytestmark = pytest.mark.background_jobs
+
+
 FEED = "/v1/events"
 
 

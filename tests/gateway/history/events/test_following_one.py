@@ -7,6 +7,8 @@ from gateway.conftest import Workers, step
 from gateway.history.events.conftest import Follow, states_of
 from tidings.contracts.codes import Reason, Status
 
+pytestmark = pytest.mark.background_jobs
+
 
 async def test_following_from_the_start(follow: Follow, workers: Workers) -> None:
     """The reader gets every event, whichever gateway has stored it, and the stream ends with the last."""

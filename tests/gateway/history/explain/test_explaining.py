@@ -166,7 +166,7 @@ async def test_queued_notification_names_a_service_that_is_down(
     open_gateway: OpenGateway, body: dict[str, Any], explained: Followed
 ) -> None:
     """If the channel's service is not responding, that is the reason."""
-    async with open_gateway(push_url=f"http://127.0.0.1:{free_port()}") as gateway:
+    async with open_gateway(background=True, push_url=f"http://127.0.0.1:{free_port()}") as gateway:
         pushed = await accept(gateway, body | BY_PUSH)
         explanation = await explained(gateway, pushed, lambda now: now["status"] == "queued")
     assert explanation["summary"].startswith("It is waiting because the push service is not responding.")

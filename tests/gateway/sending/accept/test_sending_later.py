@@ -23,6 +23,9 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.queues import work_queue
 from tidings.gateway.notifications.dispatch.dispatcher import BURST
 
+pytestmark = pytest.mark.background_jobs
+
+
 DAY = timedelta(days=1)
 
 

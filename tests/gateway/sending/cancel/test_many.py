@@ -16,6 +16,8 @@ from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.notifications import NotificationFilter
 from tidings.delivery.ledger import Ledger
 
+pytestmark = pytest.mark.background_jobs
+
 
 async def test_many_are_cancelled_independently(caller: Caller, ledger: Ledger) -> None:
     """Each is cancelled or rejected as it would be alone, and unknown request ids are listed."""

@@ -23,6 +23,9 @@ from tidings.kit.broker.port import Broker
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
 
+pytestmark = pytest.mark.background_jobs
+
+
 AN_HOUR_LATER = """
 update notifications
 set send_at = send_at - interval '1 hour', dispatch_at = dispatch_at - interval '1 hour'
@@ -183,10 +186,7 @@ async def test_cancelling_queued_without_redis(
 async def test_cancelling_without_redis_setting(gateway: Gateway, new_body: NewBody) -> None:
     """A gateway without Redis only cancels scheduled notifications, and says so."""
     caller = Caller(gateway, new_body)
-    sent = await caller.send()
-    await gateway.drain()
-    await caller.wait_for(sent, Status.QUEUED)
-    answer = await caller.cancel(sent)
+    answer = await caller.cancel(await caller.send_queued())
     assert (answer.status_code, answer.json()["code"]) == (503, "cache_unavailable")
     assert "TIDINGS_CACHE_URL" in answer.json()["detail"]
 
