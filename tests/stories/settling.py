@@ -1,25 +1,15 @@
 """Lets an installation finish all work that is due, and skips the time for which its timers wait."""
 
+import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from datetime import datetime, timedelta
 
+import aiohttp
 import asyncpg
+import msgspec
 
 from stories.installation import Installation
-from tidings.contracts.codes import Priority
-from tidings.gateway.notifications.dispatch.store import next_dispatch
-from tidings.gateway.sending.broadcasts.corrections.replacing import NEXT_REPLACING
-from tidings.gateway.sending.broadcasts.corrections.retrying import NEXT_RETRY
-from tidings.gateway.sending.broadcasts.listing.lister import NEXT_LISTING
-from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING
-from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING
-from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY
-from tidings.gateway.sending.digests.store import NEXT_DIGEST
-from tidings.gateway.sending.removals.store import NEXT_REMOVAL
-from tidings.gateway.sending.schedules.worker_store import NEXT_SCHEDULE
-from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE
-from tidings.gateway.upkeep.retention.worker import WEEKS_AHEAD
-from tidings.inbox.engagement.store import NEXT_REPORT
+from tidings.kit.jobs import JobState
 
 SHORTEST_STEP = timedelta(seconds=0.1)
 """A step that ends the waits for fuller batches, and that is shorter than any time limit."""
@@ -31,32 +21,7 @@ LONGEST_PAUSE = timedelta(seconds=75)
 """The longest wait for a provider that is down. A wait that is stored after a jump counts from then."""
 LONGEST_SETTLING = timedelta(minutes=30)
 
-_MISSING_PARTITION = f"""
-select now() where to_regclass('notifications_' || to_char(
-    date_trunc('week', now() at time zone 'UTC' - interval '1 hour') + interval '{WEEKS_AHEAD} weeks',
-    'YYYYMMDD'
-)) is null
-"""
-"""While other jobs use its tables, retention waits for a timer, and so looks idle."""
-_WORK = {
-    **{f"dispatch ({priority})": next_dispatch(priority) for priority in Priority},
-    "digests": NEXT_DIGEST,
-    "schedules": NEXT_SCHEDULE,
-    "replay jobs": NEXT_REPLAY,
-    "listing of broadcasts": NEXT_LISTING,
-    "retries of broadcasts": NEXT_RETRY,
-    "reports of the inbox": NEXT_REPORT,
-    "partitions": _MISSING_PARTITION,
-}
-"""The time of each job's next work."""
-_LOOKS = {
-    "running broadcasts": NEXT_SENDING,
-    "halted broadcasts": NEXT_HALTING,
-    "corrected broadcasts": NEXT_REPLACING,
-    "removals": NEXT_REMOVAL,
-    "erasures": NEXT_ERASURE,
-}
-"""The same for jobs that look again every few seconds, also if they find nothing. One look is enough."""
+_RUNNING = "running"
 _MESSAGES = """
 select queue, count(*) from broker.message
 where (owner is not null or available_at <= $1) and split_part(queue, '.', 1) <> all($2::text[]) group by 1
@@ -66,23 +31,30 @@ select count(*) from tidings_outbox
 where case when status in ('waiting', 'sending') then send_at <= $1 else check_at <= $2 end
 """
 _PUBLISHED = "select pg_sequence_last_value(pg_get_serial_sequence('broker.message', 'seq')::regclass)"
-_SILENT_CHANGES = """
-select (select count(*) from notifications where status = 'cancelled'),
-       (select array_agg((status, listing_at is null)::text order by id) from broadcasts)
+_STATES = """
+select (select count(*) from gateway.notifications where status = 'cancelled'),
+       (select array_agg(status order by id)::text from gateway.broadcasts)
 """
-"""Cancelling and listing publish nothing, but they can give a broadcast work for its next look."""
+"""The states that change without a message. A poll may change them, and another poll may wait for that."""
 
 
 class Settler:
     """Moves the clock of an installation, but only while all its processes are idle."""
 
-    def __init__(self, installation: Installation, database: asyncpg.Pool, shop: asyncpg.Pool) -> None:
+    def __init__(
+        self,
+        installation: Installation,
+        http: aiohttp.ClientSession,
+        database: asyncpg.Pool,
+        shop: asyncpg.Pool,
+    ) -> None:
         self._clock = installation.clock
         self._processes = installation.processes
         self._database = database
         self._shop = shop
-        jobs = _WORK | _LOOKS
-        self._next_times = "select " + ", ".join(f'({query}) as "{name}"' for name, query in jobs.items())
+        self._http = http
+        self._jobs_url = f"{installation.ports.url('gateway')}/metrics/jobs"
+        self._jobs: list[JobState] = []
 
     async def settle(
         self, *, down: Collection[str], goal: datetime, before_jump: Callable[[], Awaitable] | None = None
@@ -101,25 +73,37 @@ class Settler:
             recovering -= set(down)
             limit = max(goal, self._clock.now()) + LONGEST_SETTLING
             while True:
-                published = await self._database.fetchval(_PUBLISHED)
-                silent = await self._database.fetchrow(_SILENT_CHANGES)
+                before = await self._read_progress(down)
                 await self._step(max(POLL, goal - self._clock.now()))
                 had_work = await self._finish_work(down, limit, LONGEST_PAUSE if recovering else SOON)
-                had_work |= silent != await self._database.fetchrow(_SILENT_CHANGES)
-                # A channel that is down reports its probes for as long as the outage lasts.
-                if not had_work and (down or published == await self._database.fetchval(_PUBLISHED)):
+                changes = dict((await self._read_progress(down)).items() - before.items())
+                if not had_work and not changes:
                     return
-                assert self._clock.now() < limit, f"New messages still appear after {LONGEST_SETTLING}"
+                assert self._clock.now() < limit, f"This still changes after {LONGEST_SETTLING}: {changes}"
+
+    async def _read_progress(self, down: Collection[str]) -> dict[str, object]:
+        """Values that change with any work, also if it begins and ends within one step of the clock."""
+        progress = {job.name: job.steps for job in self._jobs if not job.is_polling}
+        progress["states"] = await self._database.fetchrow(_STATES)
+        if not down:  # a channel that is down reports its probes for as long as the outage lasts
+            progress["messages"] = await self._database.fetchval(_PUBLISHED)
+        return progress
 
     async def _finish_work(self, down: Collection[str], limit: datetime, horizon: timedelta = SOON) -> bool:
-        """Step until no work remains, faster while nothing changes. Returns whether there was work."""
-        began, step, before = self._clock.now(), SHORTEST_STEP, None
+        """Step until no work remains, faster while nothing is new. Returns whether there was work."""
+        began = self._clock.now()
+        step = SHORTEST_STEP
+        before = None
+        had_work = False
         while remaining := await self._remaining(down, began, horizon):
             assert self._clock.now() < limit, f"This work remains after {LONGEST_SETTLING}: {remaining}"
-            step = min(2 * step, POLL) if remaining == before else SHORTEST_STEP
-            before = remaining
+            # A run alone is no work: on a slow machine, some short interval ends in every step.
+            work = {(name, value) for name, value in remaining.items() if value != _RUNNING}
+            had_work |= bool(work)
+            step = SHORTEST_STEP if before is None or work - before else min(2 * step, POLL)
+            before = work
             await self._step(step)
-        return before is not None
+        return had_work
 
     async def _step(self, distance: timedelta) -> None:
         self._clock.jump(distance)
@@ -128,13 +112,37 @@ class Settler:
     async def _remaining(
         self, down: Collection[str], began: datetime, horizon: timedelta
     ) -> dict[str, object]:
-        """The time of each job that is due, and the number of messages in each queue and in the outbox.
+        """The running jobs, the steps of those that are due, and the sizes of the queues and the outbox.
 
-        Messages count if they wait no longer than `horizon`.
+        Messages count if they wait no longer than `horizon`. For a job that polls, one run since `began` is
+        enough.
         """
         soon = self._clock.now() + SOON
-        times = await self._database.fetchrow(self._next_times)
-        due = {job: at for job, at in times.items() if at and at <= (began if job in _LOOKS else soon)}
+        await self._refresh_jobs()
+        running = {job.name: _RUNNING for job in self._jobs if job.is_running}
+        due = {
+            job.name: job.steps
+            for job in self._jobs
+            if job.due_at and job.due_at <= (began if job.is_polling else soon)
+        }
         queues = dict(await self._database.fetch(_MESSAGES, self._clock.now() + horizon, list(down)))
         rows = await self._shop.fetchval(_OUTBOX_ROWS, soon, began)
-        return due | queues | ({"outbox": rows} if rows else {})
+        return running | due | queues | ({"outbox": rows} if rows else {})
+
+    async def _refresh_jobs(self) -> None:
+        """Ask for the state of all jobs, and return when the processes are idle again."""
+        request = asyncio.create_task(self._fetch_jobs())
+        while True:
+            await asyncio.wait([request], timeout=1)
+            await self._processes.until_idle()
+            if request.done():
+                self._jobs = request.result()
+                return
+            # The response may need a connection or a lock whose holder waits for a timer.
+            await self._step(SHORTEST_STEP)
+
+    async def _fetch_jobs(self) -> list[JobState]:
+        # A jump would close an idle connection.
+        async with self._http.get(self._jobs_url, headers={"Connection": "close"}) as response:
+            assert response.ok, await response.text()
+            return msgspec.json.decode(await response.read(), type=list[JobState])

@@ -181,16 +181,13 @@ class Stage:
 async def open_stage(*, resend: bool = False, **variables: str) -> AsyncIterator[Stage]:
     """A new stage. `variables` are further settings of the services."""
     source = Path(os.environ.get("STAGE_SOURCE", OWN_SOURCE)).absolute()  # noqa: ASYNC240 - a moment
-    schemas = {"search_path": "gateway, inbox"}
     connector = aiohttp.TCPConnector(limit=CONNECTIONS)
     async with (
         aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout()) as http,
         open_installation(source, variables, resend=resend) as installation,
-        asyncpg.create_pool(
-            installation.database_url, min_size=1, max_size=1, server_settings=schemas
-        ) as database,
+        asyncpg.create_pool(installation.database_url, min_size=1, max_size=1) as database,
         asyncpg.create_pool(installation.shop_url, min_size=1, max_size=2) as shop,
     ):
-        stage = Stage(installation, http, shop, Settler(installation, database, shop))
+        stage = Stage(installation, http, shop, Settler(installation, http, database, shop))
         await stage.settle()
         yield stage
