@@ -16,6 +16,7 @@ from litestar.params import FromQuery
 from litestar.types import HTTPScope
 
 from tidings.kit.auth import Authenticator, ServiceTokens
+from tidings.kit.batching import Batcher
 from tidings.kit.http.process import serve
 from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, respond_to
@@ -38,13 +39,21 @@ async def take(request: Request[None, None, State]) -> str:
 class SlowShortcut:
     """Responds to `/short`."""
 
+    def __init__(self) -> None:
+        self._groups = Batcher(self._respond_slowly)
+
     def accepts(self, scope: HTTPScope) -> bool:
         return scope["path"] == "/short"
 
-    async def respond(self, requests: Sequence[PlainRequest]) -> None:
+    def respond(self, requests: Sequence[PlainRequest]) -> None:
+        for one in requests:
+            self._groups.add(one)
+
+    async def _respond_slowly(self, requests: list[PlainRequest]) -> list[None]:
         content = (await slow.fn(0.5)).encode()
         response = ShortResponse(200, [(b"content-length", b"%d" % len(content))], content)
         respond_to(dict.fromkeys(requests, response))
+        return [None] * len(requests)
 
 
 async def main() -> None:
