@@ -71,6 +71,12 @@ do $$ declare one regclass; begin
     end loop;
 end $$
 """
+# With `wal_level = minimal`, as in `tidings up`, a sequence that is used by the transaction that creates it
+# does not log its next 32 values, and repeats them after a crash. After `setval`, it logs them.
+_LOG_NEW_SEQUENCES = """
+select setval(oid, pg_sequence_last_value(oid)) from pg_class
+where relkind = 'S' and relnamespace = to_regnamespace(current_schema) and xmin = pg_current_xact_id()::xid
+"""
 
 T = TypeVar("T")
 log = structlog.get_logger(__name__)
@@ -191,6 +197,8 @@ async def _run_missing(connection: asyncpg.Connection, schema: str, package: str
     for number, script in scripts.items():
         await connection.execute(script.read_text())
         await connection.execute("insert into migrations (number) values ($1)", number)
+    if scripts:
+        await connection.execute(_LOG_NEW_SEQUENCES)
     large = await build_small(connection, package)
     for script in scripts.values():
         log.info("migrated", schema=schema, migration=script.stem)
