@@ -58,6 +58,20 @@ async def test_put_clears_details_that_the_caller_has_set(users, guest, name, st
     assert user["attributes"] == {"tags": ["news"]}
 
 
+async def test_corrected_address_keeps_no_inherited_detail(users, guest, name):
+    """A user who mistyped the address does not keep another person's name, phone number and tags."""
+    await by_put(users, name, email=guest["email"])
+    user = (await by_put(users, name, email=fresh())).json()
+    assert [field for field in guest if user[field]] == ["email"]
+
+
+async def test_other_changes_of_addresses_keep_inherited_details(users, guest, name):
+    """Another spelling of the address, and a phone number in place of the guest's, correct no mistake."""
+    await by_put(users, name, email=guest["email"])
+    user = (await by_put(users, name, email=guest["email"].upper(), phone=fresh_phone())).json()
+    assert user["attributes"] == guest["attributes"]
+
+
 async def test_patch_removes_inherited_details(users, guest, name):
     """A later PUT does not bring them back."""
     await by_put(users, name, email=guest["email"])

@@ -1,6 +1,7 @@
 """Details that an external id has inherited from a guest, the user who was stored by an address alone.
 
-The application may not know them, so `PUT` keeps each one until a request with the id has set it.
+The application may not know them, so `PUT` keeps each one until a request with the id has set it. A `PUT`
+that replaces an address keeps none: the address may have been mistyped, and the guest another person.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -31,6 +32,8 @@ def details_of(person: NewUser) -> list[str]:
 
 def with_inherited(new: NewUser, stored: Record) -> NewUser:
     """A user with the inherited details of a row of `users` in place of those that it lacks."""
+    if _replaces_address(new, stored):
+        return new
     kept = set(stored["inherited_details"] or ()).difference(details_of(new))
     fields = {name: stored[name] for name in TEXT_FIELDS if name in kept}
     attributes = {name: value for name, value in stored["attributes"].items() if f"attributes.{name}" in kept}
@@ -45,6 +48,16 @@ async def mark_inherited(connection: Connection, guests: Iterable[Record]) -> No
 async def unmark_inherited(connection: Connection, details: Mapping[UUID, Collection[str]]) -> None:
     """Note that the application has set these details itself, even if their values have not changed."""
     await _update_marks(connection, _UNMARK, details)
+
+
+def _replaces_address(new: NewUser, stored: Record) -> bool:
+    """Whether a request has another address in place of one that the application has set."""
+    inherited = stored["inherited_details"] or ()
+    return any(
+        stored[kind.name].lower() != address.lower()
+        for kind, address in new.addresses.items()
+        if stored[kind.name] and kind.name not in inherited
+    )
 
 
 async def _update_marks(
