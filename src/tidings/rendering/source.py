@@ -171,8 +171,9 @@ class TemplateReader:
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
             if line := line_of_open_sum(field.source):
                 message = (
-                    f'line {line} of the {field.name} ({field.locale}) uses a `+` that makes 205 of "20" and '
-                    '"5". To add, write `(a + b)|number`, without quotation marks. To join, write `a ~ b`'
+                    f"line {line} of the {field.name} ({field.locale}) uses a `+` that can make 205 or 25 "
+                    'of "20" and "5". In a new version, `(a + b)|int` adds. To add, write `(a + b)|number`, '
+                    "without quotation marks. To join, write `a ~ b`"
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
 

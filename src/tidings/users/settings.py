@@ -36,7 +36,7 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
         bool | None,
         about(
             "whether a new `external_id` in `PUT` or `POST` takes over the user who is stored by its address "
-            "alone; if it is not set, it does, unless you upgraded directly from a build before 1.0",
+            "alone; the default is true, but false after a direct upgrade from a build before 1.0",
             "false",
         ),
     ] = None
