@@ -172,8 +172,8 @@ class TemplateReader:
             if line := line_of_open_sum(field.source):
                 message = (
                     f"line {line} of the {field.name} ({field.locale}) uses a `+` that can make 205 or 25 "
-                    'of "20" and "5". In a new version, `(a + b)|int` adds. To add, write `(a + b)|number`, '
-                    "without quotation marks. To join, write `a ~ b`"
+                    'of "20" and "5", depending on its use. To add, write `(a + b)|number`, without '
+                    "quotation marks. To join, write `a ~ b`"
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
 
