@@ -39,11 +39,11 @@ async def by_patch(users, name, /, **fields):
 
 @EVERY_WAY
 async def test_put_keeps_inherited_details(users, guest, name, store):
-    """They also stay if PUT is repeated. Details that came with the id are cleared."""
+    """They also stay if PUT is repeated. Other addresses, and details that came with the id, do not."""
     await store(users, name, email=guest["email"], locale="de", attributes={"own": 1})
     for _ in range(2):
         user = (await by_put(users, name, email=guest["email"])).json()
-        assert {field: user[field] for field in guest} == guest | {"locale": None}
+        assert {field: user[field] for field in guest} == guest | {"locale": None, "phone": None}
 
 
 @pytest.mark.parametrize("store", [by_put, by_patch, by_to, by_import])
@@ -51,23 +51,26 @@ async def test_put_keeps_inherited_details(users, guest, name, store):
 async def test_put_clears_details_that_the_caller_has_set(users, guest, name, store, plan):
     """It does so even if the caller has set the value that the guest had."""
     await by_put(users, name, email=guest["email"])
-    await store(users, name, name="Ada", attributes={"plan": plan})
+    await store(users, name, email=guest["email"], name="Ada", attributes={"plan": plan})
     assert (await person(users, name))["attributes"]["plan"] == plan
-    user = (await by_put(users, name)).json()
-    assert (user["email"], user["name"], user["locale"]) == (None, None, "de")
+    user = (await by_put(users, name, email=guest["email"])).json()
+    assert (user["name"], user["locale"]) == (None, "de")
     assert user["attributes"] == {"tags": ["news"]}
 
 
-async def test_corrected_address_keeps_no_inherited_detail(users, guest, name):
+@pytest.mark.parametrize("correct", [by_put, by_patch, by_to, by_import])
+async def test_corrected_address_keeps_no_inherited_detail(users, guest, name, correct):
     """A user who mistyped the address does not keep another person's name, phone number and tags."""
     await by_put(users, name, email=guest["email"])
-    user = (await by_put(users, name, email=fresh())).json()
+    address = fresh()
+    await correct(users, name, email=address)
+    user = (await by_put(users, name, email=address)).json()
     assert [field for field in guest if user[field]] == ["email"]
 
 
 async def test_other_changes_of_addresses_keep_inherited_details(users, guest, name):
-    """Another spelling of the address, and a phone number in place of the guest's, correct no mistake."""
-    await by_put(users, name, email=guest["email"])
+    """Another spelling of the address, and a new phone number, correct no mistake."""
+    await by_put(users, name, email=guest["email"], phone=fresh_phone())
     user = (await by_put(users, name, email=guest["email"].upper(), phone=fresh_phone())).json()
     assert user["attributes"] == guest["attributes"]
 
@@ -75,9 +78,9 @@ async def test_other_changes_of_addresses_keep_inherited_details(users, guest, n
 async def test_patch_removes_inherited_details(users, guest, name):
     """A later PUT does not bring them back."""
     await by_put(users, name, email=guest["email"])
-    await by_patch(users, name, phone=None, attributes={"tags": None})
+    await by_patch(users, name, locale=None, attributes={"tags": None})
     user = (await by_put(users, name, email=guest["email"])).json()
-    assert (user["phone"], user["attributes"]) == (None, {"plan": "free"})
+    assert (user["locale"], user["attributes"]) == (None, {"plan": "free"})
 
 
 async def test_details_for_the_address_alone_stay_inherited(users, guest, name):

@@ -347,6 +347,7 @@ CREATE TABLE users (
     set_at jsonb,
     former_addresses text[],
     inherited_details text[],
+    matched_address_sha256 bytea,
     CONSTRAINT users_external_id_key UNIQUE (external_id),
     CONSTRAINT users_pkey PRIMARY KEY (id)
 );

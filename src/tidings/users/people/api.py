@@ -94,9 +94,9 @@ async def put_user(
     Fields that you leave out are cleared; with `PATCH` they do not change. Write a slash in the id as `%2F`.
 
     A new `external_id` takes over the user who is stored by the address alone. That user keeps the `id`, but
-    loses earlier inbox messages, devices and destinations, because the address may be unconfirmed. Its other
-    fields and attributes stay until you have set them yourself. `TIDINGS_USERS_TAKE_OVER_GUESTS` can turn
-    these takeovers off.
+    loses earlier inbox messages, devices and destinations, because the address may be unconfirmed. While you
+    send that address, its name, locale, time zone and attributes stay until you have set them yourself.
+    `TIDINGS_USERS_TAKE_OVER_GUESTS` can turn these takeovers off.
     """
     if data.external_id not in {None, external_id}:
         raise invalid_field("$.external_id", "The path contains another `external_id`. Remove this one")

@@ -143,7 +143,7 @@ async def attach_ids(
         if one.external_id not in taken and (not prepare or await prepare(connection, row, one))
     }
     await connection.execute(_ATTACH, list(attached), [one.external_id for one in attached.values()])
-    await mark_inherited(connection, [row for row in rows if row["id"] in attached])
+    await mark_inherited(connection, [(row, one) for row, one in free if row["id"] in attached])
     # The id gets these addresses at this moment, although the row has had them for longer.
     times = {user_id: {kind.name: now() for kind in one.addresses} for user_id, one in attached.items()}
     await note_set_times(connection, times)

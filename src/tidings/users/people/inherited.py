@@ -1,28 +1,33 @@
 """Details that an external id has inherited from a guest, the user who was stored by an address alone.
 
-The application may not know them, so `PUT` keeps each one until a request with the id has set it. A `PUT`
-that replaces an address keeps none: the address may have been mistyped, and the guest another person.
+The application may not know them, so `PUT` keeps each one until a request with the id has set it. But the
+address that matched may be mistyped, and the guest another person. So only a `PUT` with that address keeps
+them, and it keeps none of the guest's other addresses.
 """
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from hashlib import sha256
 from typing import Any
 from uuid import UUID
 
 from asyncpg import Record
 from msgspec.structs import asdict, replace
 
+from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users import NewUser
 from tidings.kit.database import Connection
 from tidings.users.addresses import TEXT_FIELDS
 from tidings.users.people.set_times import details_in
 
-_GIVEN = "unnest($1::uuid[], $2::jsonb[]) as given (id, details)"
-_NAMES = "select jsonb_object_keys(given.details)"
-_MARK = f"update users set inherited_details = array({_NAMES}) from {_GIVEN} where users.id = given.id"  # noqa: S608 - constants of ours
-_UNMARK = f"""
-    update users set inherited_details = array(select unnest(inherited_details) except {_NAMES})
-    from {_GIVEN} where users.id = given.id and given.details ?| inherited_details
-"""  # noqa: S608 - the same
+_MARK = "update users set inherited_details = $2, matched_address_sha256 = $3 where id = $1"
+_UNMARK = """
+    update users
+    set inherited_details = array(
+        select unnest(inherited_details) except select jsonb_object_keys(given.details)
+    )
+    from unnest($1::uuid[], $2::jsonb[]) as given (id, details)
+    where users.id = given.id and given.details ?| inherited_details
+"""
 
 
 def details_of(person: NewUser) -> list[str]:
@@ -32,39 +37,38 @@ def details_of(person: NewUser) -> list[str]:
 
 def with_inherited(new: NewUser, stored: Record) -> NewUser:
     """A user with the inherited details of a row of `users` in place of those that it lacks."""
-    if _replaces_address(new, stored):
+    if stored["matched_address_sha256"] not in map(_hash_address, new.addresses.values()):
         return new
-    kept = set(stored["inherited_details"] or ()).difference(details_of(new))
+    kept = set(stored["inherited_details"]).difference(details_of(new), SINGLE_FIELDS)
     fields = {name: stored[name] for name in TEXT_FIELDS if name in kept}
     attributes = {name: value for name, value in stored["attributes"].items() if f"attributes.{name}" in kept}
     return replace(new, **fields, attributes=attributes | new.attributes)
 
 
-async def mark_inherited(connection: Connection, guests: Iterable[Record]) -> None:
-    """Mark all details in these rows of `users`, which are being taken over."""
-    await _update_marks(connection, _MARK, {row["id"]: _filled_details(dict(row)) for row in guests})
+async def mark_inherited(connection: Connection, takeovers: Sequence[tuple[Record, NewUser]]) -> None:
+    """Mark all details in these rows of `users`. Each row comes with the request that takes it over."""
+    marks = [
+        (row["id"], _filled_details(dict(row)), _hash_matched_address(row, new)) for row, new in takeovers
+    ]
+    await connection.executemany(_MARK, marks)
 
 
 async def unmark_inherited(connection: Connection, details: Mapping[UUID, Collection[str]]) -> None:
     """Note that the application has set these details itself, even if their values have not changed."""
-    await _update_marks(connection, _UNMARK, details)
-
-
-def _replaces_address(new: NewUser, stored: Record) -> bool:
-    """Whether a request has another address in place of one that the application has set."""
-    inherited = stored["inherited_details"] or ()
-    return any(
-        stored[kind.name].lower() != address.lower()
-        for kind, address in new.addresses.items()
-        if stored[kind.name] and kind.name not in inherited
-    )
-
-
-async def _update_marks(
-    connection: Connection, statement: str, details: Mapping[UUID, Collection[str]]
-) -> None:
     if details:
-        await connection.execute(statement, list(details), [dict.fromkeys(one) for one in details.values()])
+        await connection.execute(_UNMARK, list(details), [dict.fromkeys(one) for one in details.values()])
+
+
+def _hash_matched_address(guest: Record, new: NewUser) -> bytes | None:
+    """The digest of the first address that both have; None if only a device has matched."""
+    for kind, address in new.addresses.items():
+        if address.lower() == (guest[kind.name] or "").lower():
+            return _hash_address(address)
+    return None
+
+
+def _hash_address(address: str) -> bytes:
+    return sha256(address.lower().encode()).digest()
 
 
 def _filled_details(fields: Mapping[str, Any]) -> list[str]:

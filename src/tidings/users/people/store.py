@@ -82,7 +82,7 @@ UPDATE_USER = f"update users set {_SET_FIELDS} where id = $1"
 ERASE_USER = f"""
     update users set
         {", ".join(f"{name} = null" for name in TEXT_FIELDS)},
-        attributes = '{{}}', preferences = '{{}}', inherited_details = null,
+        attributes = '{{}}', preferences = '{{}}', inherited_details = null, matched_address_sha256 = null,
         erased_at = now(), updated_at = now()
     where id = $1
 """
