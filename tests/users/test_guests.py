@@ -59,7 +59,7 @@ async def test_put_clears_details_that_the_caller_has_set(users, guest, name, st
 
 
 @pytest.mark.parametrize("correct", [by_put, by_patch, by_to, by_import])
-async def test_corrected_address_keeps_no_inherited_detail(users, guest, name, correct):
+async def test_put_with_a_corrected_address_clears_inherited_details(users, guest, name, correct):
     """A user who mistyped the address does not keep another person's name, phone number and tags."""
     await by_put(users, name, email=guest["email"])
     address = fresh()

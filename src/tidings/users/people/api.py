@@ -95,7 +95,7 @@ async def put_user(
 
     A new `external_id` takes over the user who is stored by the address alone. That user keeps the `id`, but
     loses earlier inbox messages, devices and destinations, because the address may be unconfirmed. While you
-    send that address, its name, locale, time zone and attributes stay until you have set them yourself.
+    send that address, the user's name, locale, time zone and attributes stay until you set them yourself.
     `TIDINGS_USERS_TAKE_OVER_GUESTS` can turn these takeovers off.
     """
     if data.external_id not in {None, external_id}:
