@@ -30,7 +30,7 @@ class ImageStore:
         """Create an image that replaces the official Python image `name`, from this system's packages."""
         container = self._run("from", "scratch")
         suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
-        packages = "base-files,coreutils,dash,python3,python3-venv"
+        packages = "base-files,coreutils,dash,findutils,python3,python3-venv"
         root = self._run("mount", container)
         # The packages are only unpacked, which is enough for Python and much faster than an installation.
         mmdebstrap = require_program("mmdebstrap")
