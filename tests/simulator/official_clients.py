@@ -8,6 +8,7 @@ import boto3
 import postmark
 import resend
 from mailgun.client import Client as MailgunClient
+from python_http_client import HTTPError
 from sendgrid import SendGridAPIClient
 from sendgrid.helpers.mail import Attachment, Mail
 from twilio.http.http_client import TwilioHttpClient
@@ -32,7 +33,11 @@ class Order:
 def through_sendgrid(order: Order) -> str:
     mail = Mail(SENDER, order.to, SUBJECT, "Hello", "<p>Hello</p>")
     mail.add_attachment(Attachment("YSxi", "people.csv", order.file_type, "attachment"))
-    answer = SendGridAPIClient(order.key, host=f"{order.url}/sendgrid").send(mail)
+    try:
+        answer = SendGridAPIClient(order.key, host=f"{order.url}/sendgrid").send(mail)
+    except HTTPError as error:
+        error.__context__.close()  # the client leaves urllib's response open
+        raise
     return str(answer.headers["X-Message-Id"])
 
 

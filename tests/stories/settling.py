@@ -97,7 +97,7 @@ class Settler:
         had_work = False
         while remaining := await self._remaining(down, began, horizon):
             assert self._clock.now() < limit, f"This work remains after {LONGEST_SETTLING}: {remaining}"
-            # A run alone is no work: on a slow machine, some short interval ends in every step.
+            # A run alone is not work: on a slow machine, some short interval ends in every step.
             work = {(name, value) for name, value in remaining.items() if value != _RUNNING}
             had_work |= bool(work)
             step = SHORTEST_STEP if before is None or work - before else min(2 * step, POLL)

@@ -1,7 +1,7 @@
 """Access tokens: short-lived JWTs that replace an API key. Public keys verify them (RFC 9068)."""
 
 import asyncio
-from base64 import urlsafe_b64decode, urlsafe_b64encode
+from base64 import urlsafe_b64encode
 from collections.abc import Awaitable, Callable, Mapping
 from datetime import UTC, datetime
 from time import monotonic
@@ -11,6 +11,7 @@ import jwt
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 from tidings.kit.auth import Principal
+from tidings.kit.base64url import decode_base64url
 from tidings.kit.errors import Unauthenticated, Unavailable
 
 ALGORITHM = "EdDSA"
@@ -152,7 +153,7 @@ def key_from_text(text: str) -> Ed25519PublicKey:
     Raises:
         ValueError: the text is not a public key.
     """
-    return Ed25519PublicKey.from_public_bytes(urlsafe_b64decode(text + "=" * (-len(text) % 4)))
+    return Ed25519PublicKey.from_public_bytes(decode_base64url(text))
 
 
 def _invalid(why: str) -> Unauthenticated:

@@ -1,7 +1,6 @@
 """Authentication of services, by their tokens, and of callers, by an API key or an access token."""
 
 import hmac
-from base64 import urlsafe_b64decode
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -16,6 +15,7 @@ from litestar.connection import ASGIConnection
 from litestar.datastructures import State
 from litestar.handlers import BaseRouteHandler
 
+from tidings.kit.base64url import decode_base64url
 from tidings.kit.errors import Forbidden, Unauthenticated
 from tidings.kit.fair_queuing import FLOW_HEADER, Flow, current_flow
 from tidings.kit.ids import now
@@ -196,7 +196,7 @@ def is_access_token(credential: str) -> bool:
     # PyJWT would also check the signature, and fail for a token that was cut off.
     header = credential.partition(".")[0]
     try:
-        decoded = urlsafe_b64decode(header + "=" * (-len(header) % 4))
+        decoded = decode_base64url(header)
         return msgspec.json.decode(decoded, type=_TokenHeader).typ == ACCESS_TOKEN
     except (ValueError, msgspec.DecodeError):
         return False

@@ -4,7 +4,7 @@ They do not expire: a recipient may follow the link in an email years later.
 """
 
 import hmac
-from base64 import urlsafe_b64decode, urlsafe_b64encode
+from base64 import urlsafe_b64encode
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from hashlib import shake_256
@@ -13,6 +13,8 @@ import msgspec
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.hmac import HMAC
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+
+from tidings.kit.base64url import decode_base64url
 
 SIGNATURE_BYTES = 16
 """HMAC-SHA256, cut to half as RFC 2104 (section 5) allows. So links stay short enough for any mail client."""
@@ -63,7 +65,7 @@ def parts_of(token: str) -> tuple[bytes, bytes]:
         InvalidLink: the text is not a token.
     """
     try:
-        raw = urlsafe_b64decode(token + "=" * (-len(token) % 4))
+        raw = decode_base64url(token)
     except ValueError as error:
         raise InvalidLink("The token is not base64url") from error
     return raw[:SIGNATURE_BYTES], raw[SIGNATURE_BYTES:]

@@ -1,7 +1,6 @@
 """Signed links for recipients, who need no login: their content, and their paths at the gateway."""
 
 import re
-from base64 import urlsafe_b64decode
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -14,6 +13,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.sms import PHONE_NUMBER
 from tidings.contracts.topics import prefixes_of
+from tidings.kit.base64url import decode_base64url
 from tidings.kit.ids import now
 from tidings.kit.signed_links import (
     InvalidLink,
@@ -285,7 +285,7 @@ def _decoded(encoded: bytes) -> _Content:
         found = msgspec.msgpack.decode(encoded, type=_Content | dict[str, str])
         if isinstance(found, _Content):
             return found
-        sealed = urlsafe_b64decode(f"{found.get(_ADDRESS, '')}==")
+        sealed = decode_base64url(f"{found.get(_ADDRESS, '')}==")
         user = _long(found[_USER]).bytes
         category, sender, topic = map(found.get, (_CATEGORY, _SENDER, _TOPIC))
         notification = _long(found[_NOTIFICATION]) if _NOTIFICATION in found else None
@@ -307,4 +307,4 @@ def _short(identifier: UUID) -> str:
 
 
 def _long(text: str) -> UUID:
-    return UUID(bytes=urlsafe_b64decode(f"{text}=="))
+    return UUID(bytes=decode_base64url(f"{text}=="))

@@ -1,6 +1,5 @@
 """The identity of a push token: the token itself for FCM, the browser's subscription for Web Push."""
 
-import base64
 from dataclasses import dataclass
 from hashlib import sha256
 from typing import Any
@@ -11,6 +10,7 @@ from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, EllipticCurv
 
 from tidings.contracts.push import normal_token
 from tidings.contracts.users import NewPushToken, WebPushSubscription
+from tidings.kit.base64url import decode_base64url
 from tidings.kit.errors import FieldFault
 from tidings.users.validation import fit, known_time_zone, normal_locale, refuse, unstorable
 
@@ -91,7 +91,7 @@ def _decoded(text: str) -> bytes:
     """Decode base64url with or without padding; empty for anything else."""
     bare = text.rstrip("=")
     try:
-        return base64.b64decode(bare + "=" * (-len(bare) % 4), altchars="-_", validate=True)
+        return decode_base64url(bare, validate=True)
     except ValueError:
         return b""
 

@@ -1,12 +1,13 @@
 """Secrets of API keys: created, recognised by their prefix, and found again by their digest."""
 
 import secrets
-from base64 import urlsafe_b64decode, urlsafe_b64encode
+from base64 import urlsafe_b64encode
 from collections.abc import Sequence
 from dataclasses import dataclass
 from hashlib import sha256
 
 from tidings.contracts.keys import Mode
+from tidings.kit.base64url import decode_base64url
 from tidings.kit.encryption import Unsealable, seal, unseal
 
 PREFIX_CHARS = 13
@@ -58,6 +59,6 @@ class SecretSeal:
     def open(self, token_id: str, sealed: str) -> bytes | None:
         """The digest; None if there is none, or if it was sealed with another service secret."""
         try:
-            return unseal(self._secrets, token_id, urlsafe_b64decode(sealed), purpose=PURPOSE)
+            return unseal(self._secrets, token_id, decode_base64url(sealed), purpose=PURPOSE)
         except Unsealable:
             return None

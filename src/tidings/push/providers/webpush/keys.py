@@ -1,6 +1,5 @@
 """VAPID (RFC 8292) identifies the sender to push services: keys, and a signed header that is reused."""
 
-import base64
 from dataclasses import dataclass
 from datetime import timedelta
 from urllib.parse import urlsplit
@@ -12,6 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 from yarl import URL
 
+from tidings.kit.base64url import decode_base64url
 from tidings.kit.ids import now
 from tidings.kit.signed_links import as_text
 
@@ -71,7 +71,7 @@ def from_base64url(text: str) -> bytes:
         ValueError: the text has another format.
     """
     bare = text.rstrip("=")
-    return base64.b64decode(bare + "=" * (-len(bare) % 4), altchars="-_", validate=True)
+    return decode_base64url(bare, validate=True)
 
 
 class Vapid:

@@ -5,7 +5,6 @@ The standards are RFC 8030, 8188, 8291 and 8292; the error bodies are those of M
 Here, service and browser are one, and an independent library decrypts.
 """
 
-import base64
 import re
 import secrets
 from collections.abc import Mapping
@@ -22,6 +21,7 @@ from litestar import Request, Response, post
 from litestar.di import NamedDependency
 from litestar.params import FromPath
 
+from tidings.kit.base64url import decode_base64url
 from tidings.kit.ids import now
 from tidings.lab.simulator.faults import ApiFault
 from tidings.lab.simulator.providers.http import (
@@ -160,7 +160,7 @@ def _check_vapid(authorization: str, origin: str) -> str:
         raise _misidentified("Missing or malformed VAPID Authorization header")
     key = str(parameters["k"]).rstrip("=")
     try:
-        point = base64.urlsafe_b64decode(key + "=" * (-len(key) % 4))
+        point = decode_base64url(key)
         public_key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), point)
         claims = jwt.decode(
             parameters["t"],

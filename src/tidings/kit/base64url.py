@@ -1,0 +1,17 @@
+"""Decodes base64url (RFC 4648, section 5) in the same way on every version of Python."""
+
+from base64 import b64decode
+
+_TO_STANDARD = str.maketrans("-_", "+/")
+
+
+def decode_base64url(text: str, *, validate: bool = False) -> bytes:
+    """Decode a text with or without padding. Foreign characters are ignored, unless `validate` is set.
+
+    `+` and `/` count as in standard base64. Python's own decoder warns about them since 3.15.
+
+    Raises:
+        ValueError: the text cannot be decoded.
+    """
+    padding = "=" * (-len(text) % 4)
+    return b64decode(text.translate(_TO_STANDARD) + padding, validate=validate)
