@@ -30,6 +30,7 @@ async def test_pause_and_resume(caster: Caster, audience: Audience):
     broadcast_id = await caster.send(audience)
     sent, *waiting = await caster.created(broadcast_id, 5)
     await caster.report([sent])
+    await caster.wait_for(broadcast_id, "running", sent=1)
     assert (await caster.change(broadcast_id, "pause"))["status"] == "paused"
     await caster.created(broadcast_id, 1)
     await caster.wait_for(broadcast_id, "paused", sent=1, waiting=4, skipped=0)
