@@ -285,7 +285,7 @@ def _decoded(encoded: bytes) -> _Content:
         found = msgspec.msgpack.decode(encoded, type=_Content | dict[str, str])
         if isinstance(found, _Content):
             return found
-        sealed = decode_base64url(f"{found.get(_ADDRESS, '')}==")
+        sealed = decode_base64url(found.get(_ADDRESS, ""))
         user = _long(found[_USER]).bytes
         category, sender, topic = map(found.get, (_CATEGORY, _SENDER, _TOPIC))
         notification = _long(found[_NOTIFICATION]) if _NOTIFICATION in found else None
@@ -307,4 +307,4 @@ def _short(identifier: UUID) -> str:
 
 
 def _long(text: str) -> UUID:
-    return UUID(bytes=decode_base64url(f"{text}=="))
+    return UUID(bytes=decode_base64url(text))
