@@ -122,6 +122,27 @@ async def test_proof_with_failovers(folder: Path, cache: str, servers: int) -> N
     assert report["summary"] in (folder / "report.html").read_text()
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("broker", ["PostgreSQL", pytest.param("RabbitMQ", marks=pytest.mark.rabbitmq)])
+async def test_proof_with_network_faults(folder: Path, broker: str) -> None:
+    """With broken connections and a failover, nothing is lost, and cancels and `give_up` hold."""
+    arguments = ("--network", "--notifications", "300", "--rate", "20")
+    code, shown = await prove(folder, *arguments, *(ON_DATABASE if broker == "PostgreSQL" else ()))
+    assert code == 0, shown
+    report = report_of(folder)
+    found = report["findings"]
+    network = found["network"]
+    assert (report["broker"], found["accepted"], found["settled"]) == (broker, 300, 300)
+    assert found["arrived"] + network["cancelled"] + len(network["given_up"]) == 300
+    assert network["cancelled"] >= 12
+    assert found["repeated"] >= 10
+    assert killed(report) == ["email", "email", "sms", "sms"]
+    assert len(network["outages"]) == 16
+    for place in (shown, (folder / "report.html").read_text()):
+        assert report["summary"] in place
+        assert all(outage["what"] in place for outage in network["outages"])
+
+
 async def test_proof_of_the_outbox(folder: Path) -> None:
     """With the application, its database and the relay killed too, its orders agree with the emails."""
     code, shown = await prove(folder, "--outbox", *FEW, *ON_DATABASE, "--kills", "1")

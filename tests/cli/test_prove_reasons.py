@@ -28,3 +28,20 @@ def test_duplicate_after_two_kills(*, valkey: float, email: float, is_known: boo
     found = compare(1, {}, {}, {str(ID): [SENT_AT, SENT_AT + 20]}, kills)
     assert [(one.id, one.why is not None) for one in found.duplicates] == [(ID, is_known)]
     assert found.unexplained == (not is_known)
+
+
+@pytest.mark.parametrize(
+    ("worker", "killed", "flushed", "copies", "is_known"),
+    [
+        ("email", 0.1, 0.2, [9], True),
+        ("sms", 0.1, 0.2, [9], False),
+        ("email", 0.1, 5.0, [9], False),
+        ("email", 8.0, 8.0, [9], False),
+        ("email", 2.0, 2.0, [1], False),
+        ("email", 0.1, 0.2, [8, 9], False),
+    ],
+)
+def test_duplicate_after_a_flush(worker, killed, flushed, copies, is_known) -> None:
+    """An emptied Valkey explains one copy, and only if the worker died with it just after the send."""
+    found = compare(1, {}, {}, {str(ID): [0, *copies]}, [Kill(worker, killed, 0.6)], flushes=[flushed])
+    assert found.unexplained == (not is_known)

@@ -33,6 +33,7 @@ _SETTINGS = {
     # restarted.
     "dynamic_shared_memory_type": "mmap",
 }
+_REPLICATION_SETTINGS = {"wal_level": "replica", "max_wal_senders": "4", "wal_keep_size": "256MB"}
 
 
 def find_programs(data: Path) -> Path:
@@ -70,12 +71,17 @@ class Postgres:
 
     def __init__(self, data: Path, *, port: int, password: str, log: Path) -> None:
         self._data = data
-        self._port = port
-        self._password = password
+        self.port = port
+        self.password = password
         self._log = log
+        self._settings = _SETTINGS
         self._pid: int | None = None
         self.admin_url = f"postgresql://{ADMIN}:{password}@{LOOPBACK}:{port}/{ADMIN}"
         self.url = f"postgresql://{ADMIN}:{password}@{LOOPBACK}:{port}/{DATABASE}"
+
+    def allow_standbys(self) -> None:
+        """Turn on replication, from the next start on."""
+        self._settings = _SETTINGS | _REPLICATION_SETTINGS
 
     async def start(self) -> asyncio.subprocess.Process:
         """Start the server, and create its cluster if necessary. The server may not respond yet.
@@ -92,8 +98,8 @@ class Postgres:
             self._data,
             [(signal.SIGINT, 10), (signal.SIGQUIT, 5), (signal.SIGKILL, 5)],
         )
-        options = [part for name, value in _SETTINGS.items() for part in ("-c", f"{name}={value}")]
-        command = [str(programs / "postgres"), "-D", str(self._data), "-p", str(self._port), *options]
+        options = [part for name, value in self._settings.items() for part in ("-c", f"{name}={value}")]
+        command = [str(programs / "postgres"), "-D", str(self._data), "-p", str(self.port), *options]
         process = await self._spawn(command, account, tie=self.stop_signal)
         self._pid = process.pid
         return process
@@ -116,7 +122,7 @@ class Postgres:
         shutil.rmtree(draft, ignore_errors=True)
         draft.mkdir(mode=0o700)
         password_file = self._data.with_name(".postgres-password")
-        write_private(password_file, self._password.encode())
+        write_private(password_file, self.password.encode())
         for path in (draft, password_file):
             account.own(path)
         command = [str(programs / "initdb"), "-D", str(draft), "-U", ADMIN, f"--pwfile={password_file}"]
@@ -135,15 +141,38 @@ class Postgres:
         draft.rename(self._data)
 
     async def _spawn(
-        self, command: Sequence[str], account: ServerAccount, *, tie: signal.Signals
+        self, command: Sequence[str], account: ServerAccount, *, tie: signal.Signals, **variables: str
     ) -> asyncio.subprocess.Process:
         return await spawn(
             *command,
             log=self._log,
             tie=tie,
             cwd="/",
-            env={"PATH": os.defpath, "LC_ALL": "C", "TZ": "UTC"},
+            env={"PATH": os.defpath, "LC_ALL": "C", "TZ": "UTC", **variables},
             user=account.uid,
             group=account.gid,
             extra_groups=None if account.uid is None else [],  # another user gets no supplementary groups
         )
+
+
+class PostgresStandby(Postgres):
+    """A streaming replica of the server on `primary_port`, which must run and allow standbys."""
+
+    def __init__(self, data: Path, *, port: int, primary_port: int, password: str, log: Path) -> None:
+        super().__init__(data, port=port, password=password, log=log)
+        self._primary_port = primary_port
+        self.allow_standbys()  # PostgreSQL requires the primary's limits on a standby
+
+    async def _create_cluster(self, programs: Path, account: ServerAccount) -> None:
+        self._data.mkdir(mode=0o700)
+        account.own(self._data)
+        command = [
+            str(programs / "pg_basebackup"),
+            f"--pgdata={self._data}",
+            f"--dbname=postgresql://{ADMIN}@{LOOPBACK}:{self._primary_port}",
+            "--write-recovery-conf",
+            "--checkpoint=fast",
+        ]
+        process = await self._spawn(command, account, tie=signal.SIGTERM, PGPASSWORD=self.password)
+        if await process.wait() != 0:
+            raise CannotContinue(f"PostgreSQL cannot copy its primary:\n{last_lines(self._log)}")

@@ -50,6 +50,7 @@ class RabbitMQ:
         self._log = log
         self._name = f"tidings-{secrets.token_hex(4)}@localhost"
         self._directory: asyncio.subprocess.Process | None = None
+        self.port = ports.clients
         self.url = f"amqp://{USER}:{password}@{LOOPBACK}:{ports.clients}/"
 
     async def start(self) -> asyncio.subprocess.Process:

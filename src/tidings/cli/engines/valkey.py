@@ -20,7 +20,7 @@ class Valkey:
 
     def __init__(self, data: Path, *, port: int, password: str, log: Path, settings: str = "") -> None:
         self._data = data
-        self._port = port
+        self.port = port
         self._password = password
         self._log = log
         self._settings = settings
@@ -38,7 +38,7 @@ class Valkey:
         """Write the configuration. Returns the arguments of the program."""
         settings = (
             f"bind {LOOPBACK}\n"
-            f"port {self._port}\n"
+            f"port {self.port}\n"
             f"requirepass {self._password}\n"
             f"dir {_quoted(self._data)}\n"
             f"pidfile {_quoted(pid_file)}\n"
@@ -54,7 +54,7 @@ class Valkey:
 
     async def answers(self) -> bool:
         """Whether the server accepts commands, which it does not while it loads its file."""
-        reply = await reply_to(f"AUTH {self._password}\r\nPING\r\n".encode(), self._port, size=64)
+        reply = await reply_to(f"AUTH {self._password}\r\nPING\r\n".encode(), self.port, size=64)
         return reply.startswith(b"+OK\r\n+PONG")
 
 

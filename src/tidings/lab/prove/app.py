@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from functools import partial
 from time import time
 from typing import Any
@@ -18,24 +19,28 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import Notification
 from tidings.contracts.users import User
 from tidings.kit.background import background
-from tidings.kit.ids import now
 from tidings.lab.prove.application import Application
 from tidings.lab.prove.broadcast import BroadcastSender
-from tidings.lab.prove.callers import AcceptedRequest, Callers
-from tidings.lab.prove.channels import USUAL_CHANNELS, fields_of, mailbox_of
+from tidings.lab.prove.callers import AcceptedRequest, Callers, open_client
+from tidings.lab.prove.channels import GIVE_UP_TEMPLATE, USUAL_CHANNELS, fields_of, mailbox_of
 from tidings.lab.prove.digests import EventComparison
 from tidings.lab.prove.events import DIGEST_SECONDS, RECIPIENTS, Event, prepare_events
 from tidings.lab.prove.faults import InjectedFaults
 from tidings.lab.prove.installation import EngineUrls, OwnInstallation, choose_ports, own_installation
 from tidings.lab.prove.kills import ProcessKiller
 from tidings.lab.prove.mailboxes import compare_mailboxes
+from tidings.lab.prove.network.plan import count_notifications, plan_faults
+from tidings.lab.prove.network.runner import FaultRunner
+from tidings.lab.prove.network.topology import Network
+from tidings.lab.prove.network.verdict import judge_network
+from tidings.lab.prove.network.workload import Workload
 from tidings.lab.prove.orders import Order, OrderComparison
 from tidings.lab.prove.progress import Run, show
 from tidings.lab.prove.proof import Reconciliation, compare
 from tidings.lab.prove.receiving import ReceivingEnd, receiving_end
 from tidings.lab.prove.recipients import read_stored_messages, store_users
 from tidings.lab.prove.records import count_settled, read_all, until_settled
-from tidings.lab.prove.report import Report, by_second, downtime, machine, summary_of, verdict_on
+from tidings.lab.prove.report import Downtime, Report, by_second, downtime, machine, summary_of, verdict_on
 
 PEOPLE = 100
 MAIL_PORTS = 30
@@ -48,6 +53,7 @@ class ProofOptions:
 
     `broadcast`: the notifications belong to one broadcast. `digests`: they belong to events, and are
     collected. `outbox`: they are the orders of an application. `chosen`: the channels that the command names.
+    `network`: connections fail, instead of processes.
     `lose`: number of messages to lose at the receiving end, which must be found missing.
     """
 
@@ -55,6 +61,7 @@ class ProofOptions:
     broadcast: bool
     digests: bool
     outbox: bool
+    network: bool
     chosen: Sequence[Channel]
     rate: float
     kills: int
@@ -79,7 +86,7 @@ class ProofOptions:
         options: dict[str, object] = {
             "broadcast" if self.broadcast else "notifications": self.notifications,
             "rate": f"{self.rate:g}",
-            "kills": str(self.kills),
+            "kills": None if self.network else str(self.kills),
             "seed": str(self.seed),
             "lose": self.lose,
             "broker": self.urls.broker,
@@ -89,6 +96,7 @@ class ProofOptions:
         words = ["tidings prove", *(f"--channel {channel}" for channel in self.chosen)]
         words += ["--digests"] if self.digests else []
         words += ["--outbox"] if self.outbox else []
+        words += ["--network"] if self.network else []
         for name, value in options.items():
             if value:
                 kind, is_url, _ = str(value).partition("://")
@@ -119,13 +127,25 @@ async def _prove(options: ProofOptions, console: Console) -> Report:
     async with (
         receiving_end(first_port, channels, lose=options.lose) as end,
         own_installation(
-            options.urls, ports, end.servers, console, channels=channels, keep=options.keep
+            options.urls,
+            ports,
+            end.servers,
+            console,
+            channels=channels,
+            keep=options.keep,
+            with_proxies=options.network,
         ) as ours,
     ):
-        return await ours.stopper.unless_stopped(_run(options, ours, end, console))
+        if ours.network:
+            work = _run_network_faults(options, ours, ours.network, end, console)
+        else:
+            work = _run_kills(options, ours, end, console)
+        return await ours.stopper.unless_stopped(work)
 
 
-async def _run(options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, console: Console) -> Report:
+async def _run_kills(
+    options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, console: Console
+) -> Report:
     # Kills and faults go on while the last digests wait.
     seconds = options.notifications / options.rate + (DIGEST_SECONDS if options.digests else 0)
     async with Tidings(ours.gateway, ours.api_key) as tidings:
@@ -134,22 +154,22 @@ async def _run(options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, 
         users = [] if options.outbox else await store_users(tidings, people, end.servers)
         many = options.notifications // RECIPIENTS
         events = await prepare_events(tidings, users, many=many, seed=options.seed) if options.digests else []
+        callers = await _callers(options, ours, tidings, users, events)
+        faults = InjectedFaults(end, notifications=options.notifications, seconds=seconds, seed=options.seed)
         run = Run(
             notifications=options.notifications,
             seconds=seconds,
-            callers=await _callers(options, ours, tidings, users, events),
+            callers=callers,
             killer=ProcessKiller(
                 ours.stack, ours.stack.names, times=options.kills, seconds=seconds, seed=options.seed
             ),
-            troubles=InjectedFaults(
-                end, notifications=options.notifications, seconds=seconds, seed=options.seed
-            ),
+            troubles=faults,
             end=end,
         )
         async with background(show(run, console), count_settled(tidings, partial(setattr, run, "settled"))):
-            started_at, started = now().replace(microsecond=0), time()
+            started = time()
             async with asyncio.TaskGroup() as work:
-                for part in (run.callers, run.killer, run.troubles):
+                for part in (callers, run.killer, faults):
                     work.create_task(part.run())
             run.phase = "waiting until all are finished"
             if isinstance(run.callers, BroadcastSender):
@@ -165,19 +185,105 @@ async def _run(options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, 
             await read_stored_messages(tidings, users, options.channels, end.record)
     mailboxes = {str(user.id): mailbox_of(user, options.channels[0]) for user in users}
     findings, responses, arrivals = _compare(run, recorded, mailboxes, events, orders)
-    ids = [str(one.id) for one in responses.values()]
-    kills = [downtime(one.component, one.at - started, one.seconds) for one in run.killer.kills]
     troubles = [
         downtime(f"{name} {one.what}", one.at - started, one.seconds)
-        for one in run.troubles.past
+        for one in faults.past
         for name in one.servers
     ]
+    return _build_report(
+        options,
+        ours,
+        findings,
+        responses=responses,
+        arrivals=arrivals,
+        killer=run.killer,
+        troubles=troubles,
+        started=started,
+        took=took,
+    )
+
+
+async def _run_network_faults(
+    options: ProofOptions, ours: OwnInstallation, network: Network, end: ReceivingEnd, console: Console
+) -> Report:
+    channels = sorted(set(options.channels))
+    plan = plan_faults(options.seed, notifications=options.notifications, channels=len(channels))
+    requested = count_notifications(plan, channels=len(channels))
+    killer = ProcessKiller(ours.stack, (), times=0, seconds=0, seed=options.seed)
+    async with (
+        Tidings(ours.gateway, ours.api_key) as tidings,
+        open_client(ours.gateway, ours.api_key) as client,
+    ):
+        console.out("Storing the users")
+        users = await store_users(tidings, PEOPLE, end.servers)
+        await tidings.authoring.create(GIVE_UP_TEMPLATE)
+        workload = Workload(client, users, options.channels, rate=options.rate, seed=options.seed)
+        runner = FaultRunner(
+            plan=plan,
+            network=network,
+            workload=workload,
+            tidings=tidings,
+            end=end,
+            killer=killer,
+            channels=channels,
+        )
+        run = Run(
+            notifications=requested, seconds=0, callers=workload, killer=killer, troubles=runner, end=end
+        )
+        async with background(show(run, console), count_settled(tidings, partial(setattr, run, "settled"))):
+            started = time()
+            await runner.run(partial(setattr, run, "phase"))
+            took = time() - started
+            run.phase = "reading all results from the API"
+            recorded = await read_all(tidings)
+    responses = workload.responses
+    promises = workload.promises
+    accepted = [one.id for one in responses.values()]
+    findings = msgspec.structs.replace(
+        compare(
+            requested,
+            responses,
+            recorded,
+            end.arrivals,
+            killer.kills,
+            promises=promises,
+            flushes=runner.flushes,
+        ),
+        network=judge_network(promises, accepted, recorded, end.arrivals, runner.outages),
+    )
+    return _build_report(
+        options,
+        ours,
+        findings,
+        responses=responses,
+        arrivals=end.arrivals,
+        killer=killer,
+        troubles=[],
+        started=started,
+        took=took,
+    )
+
+
+def _build_report(
+    options: ProofOptions,
+    ours: OwnInstallation,
+    findings: Reconciliation,
+    *,
+    responses: Mapping[str, AcceptedRequest],
+    arrivals: Mapping[str, Sequence[float]],
+    killer: ProcessKiller,
+    troubles: list[Downtime],
+    started: float,
+    took: float,
+) -> Report:
+    ids = [str(one.id) for one in responses.values()]
+    kills = [downtime(one.component, one.at - started, one.seconds) for one in killer.kills]
     return Report(
         proven=not findings.faults,
         verdict=verdict_on(findings),
         summary=summary_of(findings, len(kills)),
         command=options.command,
-        started_at=started_at,
+        started_at=datetime.fromtimestamp(int(started), UTC),
         seconds=round(took, 1),
         broker=ours.broker,
         channels=sorted(set(options.channels)),

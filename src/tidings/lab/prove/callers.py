@@ -2,9 +2,10 @@
 
 import asyncio
 import random
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
-from itertools import count
+from http import HTTPStatus
 from time import monotonic, time
 from typing import Any
 from uuid import UUID
@@ -35,6 +36,65 @@ class AcceptedRequest:
     taken_before: bool = False
 
 
+@dataclass(frozen=True, slots=True)
+class DefiniteResponse:
+    """A success, or a `problem` that a retry would not change. `asked_at` is the time of the last try."""
+
+    body: bytes
+    problem: Problem | None
+    repeats: int
+    asked_at: float
+
+
+class RetryingClient:
+    """Calls the gateway, and retries each request until it gets a definite response."""
+
+    def __init__(self, http: aiohttp.ClientSession) -> None:
+        self._http = http
+
+    async def send_notification(self, key: str, fields: Mapping[str, Any]) -> AcceptedRequest:
+        """Send a request with this request id.
+
+        Raises:
+            CannotContinue: the gateway rejects it.
+        """
+        response = await self.post("/v1/notifications", {"request_id": key, **fields})
+        if problem := response.problem:
+            raise CannotContinue(f"A request was rejected: {problem.detail} ({problem.code})")
+        accepted = msgspec.json.decode(response.body, type=Accepted)
+        taken_before = response.repeats > 0 and accepted.accepted_at.timestamp() < response.asked_at
+        return AcceptedRequest(accepted.id, time(), response.repeats, taken_before)
+
+    async def post(self, path: str, fields: Mapping[str, Any]) -> DefiniteResponse:
+        repeats = 0
+        while True:
+            asked_at = time()
+            with suppress(aiohttp.ClientError, TimeoutError, OSError):
+                async with self._http.post(path, data=msgspec.json.encode(fields)) as response:
+                    body = await response.read()
+                problem = None if response.ok else msgspec.json.decode(body, type=Problem)
+                if problem is None or not _is_temporary(problem):
+                    return DefiniteResponse(body, problem, repeats, asked_at)
+            pause = min(FIRST_PAUSE * 2 ** min(repeats, 10), LONGEST_PAUSE)
+            await asyncio.sleep(pause * random.uniform(0.5, 1.5))  # noqa: S311 - not all at once
+            repeats += 1
+
+
+def _is_temporary(problem: Problem) -> bool:
+    return problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR or problem.code == STILL_RUNNING
+
+
+@asynccontextmanager
+async def open_client(url: str, api_key: str) -> AsyncIterator[RetryingClient]:
+    async with aiohttp.ClientSession(
+        url,
+        connector=aiohttp.TCPConnector(limit=0),
+        timeout=aiohttp.ClientTimeout(total=RESPONSE_TIMEOUT),
+        headers={"Authorization": f"Bearer {api_key}", "Content-Type": "application/json"},
+    ) as http:
+        yield RetryingClient(http)
+
+
 @dataclass(eq=False, repr=False)
 class Callers:
     """All callers. `responses` maps the keys of requests to responses.
@@ -62,41 +122,12 @@ class Callers:
 
     async def run(self) -> None:
         """Send all requests. Without a response, a request is retried with its key until it is accepted."""
-        timeout = aiohttp.ClientTimeout(total=RESPONSE_TIMEOUT)
-        connector = aiohttp.TCPConnector(limit=0)
         started = monotonic()
-        headers = {"Authorization": f"Bearer {self.api_key}", "Content-Type": "application/json"}
-        async with (
-            aiohttp.ClientSession(connector=connector, timeout=timeout, headers=headers) as http,
-            asyncio.TaskGroup() as requests,
-        ):
+        async with open_client(self.url, self.api_key) as client, asyncio.TaskGroup() as requests:
             for number in range(self.many // self.each):
                 await asyncio.sleep(started + number * self.each / self.rate - monotonic())
-                requests.create_task(self._until_taken(http, number))
+                requests.create_task(self._send_request(client, number))
 
-    async def _until_taken(self, http: aiohttp.ClientSession, number: int) -> None:
+    async def _send_request(self, client: RetryingClient, number: int) -> None:
         key = self.key_of(number)
-        body = msgspec.json.encode({"request_id": key, **self.fields_of(number)})
-        for repeats in count():
-            asked = time()
-            try:
-                accepted = await self._ask(http, body)
-            except (aiohttp.ClientError, TimeoutError, OSError):
-                accepted = None
-            if accepted is not None:
-                taken_before = repeats > 0 and accepted.accepted_at.timestamp() < asked
-                self.responses[key] = AcceptedRequest(accepted.id, time(), repeats, taken_before)
-                return
-            pause = min(FIRST_PAUSE * 2 ** min(repeats, 10), LONGEST_PAUSE)
-            await asyncio.sleep(pause * random.uniform(0.5, 1.5))  # noqa: S311 - not all at once
-
-    async def _ask(self, http: aiohttp.ClientSession, body: bytes) -> Accepted | None:
-        """The response; None if the gateway asks to try again."""
-        async with http.post(f"{self.url}/v1/notifications", data=body) as response:
-            content = await response.read()
-        if response.status < 400:  # noqa: PLR2004 - what RFC 9110 calls an error begins there
-            return msgspec.json.decode(content, type=Accepted)
-        problem = msgspec.json.decode(content, type=Problem)
-        if response.status >= 500 or problem.code == STILL_RUNNING:  # noqa: PLR2004 - and the server's own here
-            return None
-        raise CannotContinue(f"A request was rejected: {problem.detail} ({problem.code})")
+        self.responses[key] = await client.send_notification(key, self.fields_of(number))

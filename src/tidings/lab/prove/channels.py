@@ -2,11 +2,14 @@
 
 from typing import Any
 
+import msgspec
+
 from tidings.client.sdk import Tidings
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
+from tidings.contracts.templates import NewTemplate
 from tidings.contracts.users import NewDestination, NewPushToken, User
 from tidings.lab.prove.relays import EVENT_MARK, EVENTS_SUBJECT
 
@@ -72,6 +75,22 @@ EVENT_CONTENTS = {
     ),
 }
 """The templates of a run with digests. The mail servers read the events from them."""
+GIVE_UP_TEMPLATE = msgspec.convert(
+    {
+        "id": "proof-give-up",
+        "when_ambiguous": "give_up",
+        "content": {
+            "en": {
+                "email": {"subject": "Your payment", "text": "We have received your payment."},
+                "sms": {"text": "We have received your payment.", "manner": {"when_ambiguous": "give_up"}},
+                "push": {"title": "We have received your payment"},
+                "chat": {"title": "We have received your payment"},
+            }
+        },
+    },
+    NewTemplate,
+)
+"""The template of messages that must not arrive twice, in a run with network faults."""
 
 
 def fields_of(channel: Channel, number: int) -> dict[str, Any]:

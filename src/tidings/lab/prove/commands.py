@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 import msgspec
+from click.core import ParameterSource
 from rich.console import Console
 
 from tidings.cli.errors import CannotContinue
@@ -15,7 +16,7 @@ from tidings.cli.up.stopping import Interrupted
 from tidings.contracts.codes import Channel
 from tidings.lab.prove.app import ProofOptions, run_proof
 from tidings.lab.prove.events import RECIPIENTS
-from tidings.lab.prove.installation import EngineUrls
+from tidings.lab.prove.installation import DATABASE_AS_BROKER, EngineUrls
 from tidings.lab.prove.page import page_of
 from tidings.lab.prove.report import show_report
 
@@ -49,6 +50,12 @@ INTERRUPTED = 130
     is_flag=True,
     help="Send through the outbox of an application that commits, rolls back and deletes orders. Also kill "
     "the application, its database and the relay.",
+)
+@click.option(
+    "--network",
+    is_flag=True,
+    help="Break the network instead of killing every process: silence and reset connections, empty Valkey, "
+    "and fail over to a standby of PostgreSQL. Also check cancels, `give_up`, and that delivery resumes.",
 )
 @click.option(
     "--channel",
@@ -136,7 +143,8 @@ def prove(
     \b
     Exit codes:
       0  nothing was lost, and every duplicate has a known reason
-      1  something was lost, or sent twice without a known reason
+      1  something was lost, or sent twice without a known reason,
+         or another check failed
       3  the test could not run
     """  # noqa: D301 - click's mark for lines that stay as they are
     for file in (json_file, page):
@@ -181,3 +189,24 @@ def _check(options: ProofOptions) -> None:
         raise click.UsageError("With --broadcast, --rate must be a whole number.")
     if options.broadcast and len(set(options.chosen)) > 1:
         raise click.UsageError("A broadcast has one channel. Name only one --channel.")
+    if options.network:
+        _check_network_options(options)
+
+
+def _check_network_options(options: ProofOptions) -> None:
+    if options.broadcast or options.digests or options.outbox:
+        raise click.UsageError(
+            "--network sends single notifications. Leave out --broadcast, --digests and --outbox."
+        )
+    if options.urls.database or options.urls.cache or options.urls.broker not in {None, DATABASE_AS_BROKER}:
+        raise click.UsageError(
+            "--network starts its own servers. Leave out --database and --cache, and give --broker no URL."
+        )
+    if Channel.INBOX in options.chosen:
+        raise click.UsageError(
+            "--network needs a receiving server for each channel. Leave out --channel inbox."
+        )
+    if click.get_current_context().get_parameter_source("kills") is not ParameterSource.DEFAULT:
+        raise click.UsageError(
+            "--network plans its own kills, because restarts hide faults. Leave out --kills."
+        )

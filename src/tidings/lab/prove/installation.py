@@ -26,6 +26,7 @@ from tidings.cli.up.stopping import ShutdownSequence
 from tidings.contracts.codes import Channel
 from tidings.lab.prove.channels import LIMITS, PROVIDERS, SETTINGS
 from tidings.lab.prove.isolation import own_database, own_keys, own_queues
+from tidings.lab.prove.network.topology import Network
 from tidings.lab.prove.receiving import ReceivingServer
 from tidings.lab.prove.records import STALL_SECONDS, STALL_SECONDS_ELSEWHERE
 from tidings.lab.prove.valkeys import GROUPS
@@ -58,7 +59,7 @@ class OwnInstallation:
     """The running installation. `broker` is its name, for people.
 
     `environment` contains the variables of all services. `patience`: a notification that is not finished
-    after this many seconds never will be.
+    after this many seconds never will be. `network` is only set for a run with network faults.
     """
 
     stack: Stack
@@ -70,6 +71,7 @@ class OwnInstallation:
     api_key: str
     broker: str
     patience: float
+    network: Network | None
 
 
 def choose_ports(port_base: int | None) -> Ports:
@@ -99,6 +101,7 @@ async def own_installation(
     *,
     channels: Collection[Channel],
     keep: bool,
+    with_proxies: bool,
 ) -> AsyncIterator[OwnInstallation]:
     """Start everything, and end it after the block. The folder is deleted unless it should be kept."""
     home = Home(Path(tempfile.mkdtemp(prefix="tidings-prove-")))
@@ -117,6 +120,11 @@ async def own_installation(
         plan = await _plan(home, state, replace(urls, cache=group.url) if group else urls, free, to_end)
         environment = service_environment(home, state, ports, plan.engines, _variables(home, servers))
         home.save_state(state)
+        network = Network(home, plan, free) if with_proxies else None
+        if network:
+            to_end.push_async_callback(network.close)
+            await network.start_proxies()
+            environment = network.reroute_services(environment, channels)
         to_end.push_async_callback(_stop, stack, plan)
         with Progress(console) as progress:
             startup = Startup(
@@ -132,6 +140,9 @@ async def own_installation(
                 with progress.step("valkey"):
                     await stopper.unless_stopped(group.start(stack))
             await stopper.unless_stopped(startup.run(ports))
+            if network:
+                with progress.step("standby"):
+                    await stopper.unless_stopped(network.start_standby(stack))
         yield OwnInstallation(
             stack,
             stopper,
@@ -142,6 +153,7 @@ async def own_installation(
             api_key=state.api_key,
             broker="RabbitMQ" if plan.engines.broker else "PostgreSQL",
             patience=STALL_SECONDS_ELSEWHERE if plan.engines.broker and not plan.rabbitmq else STALL_SECONDS,
+            network=network,
         )
 
 

@@ -2,7 +2,7 @@
 
 import asyncio
 import random
-from collections.abc import Sequence
+from collections.abc import Coroutine, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass
 from time import monotonic, time
@@ -55,15 +55,22 @@ class ProcessKiller:
         async with asyncio.TaskGroup() as components:
             started = monotonic()
             for component, moments in self._moments.items():
-                components.create_task(self._kill(component, moments, started))
+                components.create_task(self._kill_at_moments(component, moments, started))
 
-    async def _kill(self, component: str, moments: Sequence[float], started: float) -> None:
+    async def _kill_at_moments(self, component: str, moments: Sequence[float], started: float) -> None:
         for moment in moments:
             await asyncio.sleep(started + moment - AT_WORK_SECONDS - monotonic())
             async with self._valkeys if component.startswith("valkey") else nullcontext():
                 await asyncio.sleep(AT_WORK_SECONDS)
-                pid = self._stack.kill(component)
-                kill = Kill(component, time())
-                self.kills.append(kill)
-                await self._stack.until_replaced(component, pid)
-                kill.seconds = time() - kill.at
+                await self.kill(component)
+
+    def kill(self, component: str) -> Coroutine[None, None, None]:
+        """Kill a component immediately. Await the result to wait until it works again."""
+        pid = self._stack.kill(component)
+        kill = Kill(component, time())
+        self.kills.append(kill)
+        return self._measure_recovery(kill, pid)
+
+    async def _measure_recovery(self, kill: Kill, pid: int | None) -> None:
+        await self._stack.until_replaced(kill.component, pid)
+        kill.seconds = time() - kill.at

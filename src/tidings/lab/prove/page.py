@@ -8,7 +8,7 @@ from minijinja import Environment
 
 from tidings.lab.prove.application import PARTS
 from tidings.lab.prove.channels import WORKERS
-from tidings.lab.prove.report import Downtime, Report
+from tidings.lab.prove.report import Downtime, Report, downtime, format_seconds
 
 MOST_ROWS = 50
 _LEFT, _RIGHT = 150.0, 990.0
@@ -33,7 +33,9 @@ COMPONENTS = {
 
 def page_of(report: Report) -> str:
     source = files(__package__).joinpath("page.html").read_text(encoding="utf-8")
-    environment = Environment(templates={"page.html": source}, filters={"thousands": "{:,}".format})
+    environment = Environment(
+        templates={"page.html": source}, filters={"thousands": "{:,}".format, "seconds": format_seconds}
+    )
     found = report.findings
     return environment.render_template(
         "page.html",
@@ -79,6 +81,8 @@ def _chart(report: Report) -> dict[str, object]:
         by_name["killed", event.what].append(event)
     for event in report.troubles:
         by_name["failing", event.what.rpartition(" ")[0]].append(event)
+    if network := report.findings.network:
+        by_name["failing", "network"] = [downtime(one.what, one.at, one.seconds) for one in network.outages]
     rows = [
         {"name": name, "kind": kind, "y": _BOTTOM + 14 + number * _ROW, "bars": list(bars(events))}
         for number, ((kind, name), events) in enumerate(sorted(by_name.items(), reverse=True))

@@ -15,6 +15,8 @@ from tidings.lab.prove.broadcast import BroadcastSender
 from tidings.lab.prove.callers import Callers
 from tidings.lab.prove.faults import InjectedFaults
 from tidings.lab.prove.kills import ProcessKiller
+from tidings.lab.prove.network.runner import FaultRunner
+from tidings.lab.prove.network.workload import Workload
 from tidings.lab.prove.receiving import ReceivingEnd
 
 VIEW_EVERY = 0.25
@@ -27,9 +29,9 @@ class Run:
 
     notifications: int
     seconds: float
-    callers: Callers | BroadcastSender | Application
+    callers: Callers | BroadcastSender | Application | Workload
     killer: ProcessKiller
-    troubles: InjectedFaults
+    troubles: InjectedFaults | FaultRunner
     end: ReceivingEnd
     phase: str = "sending"
     settled: int = 0
@@ -51,7 +53,8 @@ class Run:
             "accepted": f"{accepted:,} of {self.notifications:,} ({accepted / max(self.gone, 1):.0f}/s)",
             "finished": f"{self.settled:,}",
             "arrived": f"{arrived:,}",
-            "killed": f"{len(self.killer.kills)} of {self.killer.planned}"
+            "killed": str(len(self.killer.kills))
+            + (f" of {self.killer.planned}" if self.killer.planned else "")
             + (f" ({', '.join(f'{name} {count}' for name, count in killed.items())})" if killed else ""),
             "down now": ", ".join(down) or "nothing",
         }

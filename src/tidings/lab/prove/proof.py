@@ -13,6 +13,7 @@ from tidings.lab.prove.callers import AcceptedRequest
 from tidings.lab.prove.digests import Digests
 from tidings.lab.prove.kills import Kill
 from tidings.lab.prove.mailboxes import Mailboxes
+from tidings.lab.prove.network.verdict import NetworkFindings, Promises
 from tidings.lab.prove.orders import Orders
 
 DIED = "worker died while sending"
@@ -22,6 +23,8 @@ WRITTEN_SECONDS = 3.0
 """Time after which Valkey does not lose the record of a send. On a slow disk, it writes up to 2 s later."""
 RESTORED_SECONDS = 1.0
 """Time after which the channel's service has written lost records again, once Valkey is back."""
+ACKNOWLEDGED_SECONDS = 3.0
+"""Time after which a worker has acknowledged a message that it sent, so that no other worker gets it."""
 
 
 class Missing(msgspec.Struct, frozen=True, kw_only=True):
@@ -64,7 +67,7 @@ class Reconciliation(msgspec.Struct, frozen=True, kw_only=True):
     `repeated` requests got no response at first; `taken_before` of them had been accepted anyway. `doubled`
     requests, or recipients of a broadcast, have more than one notification. `settled_twice` notifications
     have two final states in their timelines. `mailboxes` is only set for a broadcast, `digests` for
-    events, and `orders` for an outbox.
+    events, `orders` for an outbox, and `network` for network faults.
     """
 
     requested: int
@@ -83,6 +86,7 @@ class Reconciliation(msgspec.Struct, frozen=True, kw_only=True):
     mailboxes: Mailboxes | None = None
     digests: Digests | None = None
     orders: Orders | None = None
+    network: NetworkFindings | None = None
 
     @property
     def unexplained(self) -> int:
@@ -101,6 +105,7 @@ class Reconciliation(msgspec.Struct, frozen=True, kw_only=True):
             **(self.mailboxes.faults if self.mailboxes else {}),
             **(self.digests.faults if self.digests else {}),
             **(self.orders.faults if self.orders else {}),
+            **(self.network.faults if self.network else {}),
         }
         return [pattern.format(f"{count:,}") for pattern, count in counts.items() if count]
 
@@ -111,8 +116,11 @@ def compare(
     recorded: Mapping[UUID, Notification],
     arrivals: Mapping[str, Sequence[float]],
     kills: Sequence[Kill],
+    *,
+    promises: Promises | None = None,
+    flushes: Sequence[float] = (),
 ) -> Reconciliation:
-    """Compare the three records."""
+    """Compare the three records. `flushes` lists when Valkey was emptied."""
     ids = [one.id for one in responses.values()]
     known = [recorded[one] for one in ids if one in recorded]
     by_request = Counter((one.broadcast_id or one.request_id, one.user_id) for one in recorded.values())
@@ -126,9 +134,9 @@ def compare(
         missing=[
             Missing(id=one, status=recorded[one].status if one in recorded else None)
             for one in ids
-            if str(one) not in arrivals
+            if str(one) not in arrivals and not (promises and promises.excuses(recorded.get(one)))
         ],
-        duplicates=list(_duplicates(recorded, arrivals, kills)),
+        duplicates=list(_duplicates(recorded, arrivals, kills, flushes)),
         repeated=sum(one.repeats > 0 for one in responses.values()),
         taken_before=sum(one.taken_before for one in responses.values()),
         doubled=sum(count > 1 for count in by_request.values()),
@@ -138,7 +146,10 @@ def compare(
 
 
 def _duplicates(
-    recorded: Mapping[UUID, Notification], arrivals: Mapping[str, Sequence[float]], kills: Sequence[Kill]
+    recorded: Mapping[UUID, Notification],
+    arrivals: Mapping[str, Sequence[float]],
+    kills: Sequence[Kill],
+    flushes: Sequence[float],
 ) -> Iterator[SentTwice]:
     for name, all_of_one in arrivals.items():
         if len(all_of_one) > 1:
@@ -147,7 +158,9 @@ def _duplicates(
             yield SentTwice(
                 id=UUID(name),
                 times=len(all_of_one),
-                why=_why(notification) or _why_forgotten(first, worker, kills),
+                why=_why(notification)
+                or _why_forgotten(first, worker, kills)
+                or _why_flushed(all_of_one, worker, kills, flushes),
                 seconds_apart=round(all_of_one[-1] - first, 3),
                 at=first,
                 killed_after=min(
@@ -176,6 +189,23 @@ def _why_forgotten(sent_at: float, worker: Channel, kills: Sequence[Kill]) -> st
         is_lost = valkey.component.startswith("valkey") and valkey.at - WRITTEN_SECONDS <= sent_at <= back
         if is_lost and any(kill.component == worker and sent_at <= kill.at <= back for kill in kills):
             return "Valkey and the worker were killed just after the send, before its record was safe"
+    return None
+
+
+def _why_flushed(
+    arrivals: Sequence[float], worker: Channel, kills: Sequence[Kill], flushes: Sequence[float]
+) -> str | None:
+    """The same reason if Valkey was emptied. It explains only one copy, which came after the kill."""
+    first, *copies = arrivals
+    for kill in kills:
+        is_lost = kill.component == worker and any(abs(at - kill.at) <= RESTORED_SECONDS for at in flushes)
+        if (
+            is_lost
+            and abs(kill.at - first) <= ACKNOWLEDGED_SECONDS
+            and len(copies) == 1
+            and copies[0] > kill.at
+        ):
+            return "the worker was killed just after the send, and Valkey was emptied at the same time"
     return None
 
 

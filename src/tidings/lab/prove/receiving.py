@@ -47,10 +47,14 @@ class ReceivingEnd:
     def about_events(self) -> Collection[Arrival]:
         return self._about_events.values()
 
-    def order(self, server: ReceivingServer, do: str) -> None:
+    def order(self, server: ReceivingServer, do: str, *, mailbox: str | None = None) -> None:
         """Tell a server to work, or to fail in one of the ways of `Instruction`."""
-        order = msgspec.convert({"port": server.port, "do": do}, Instruction)
+        order = msgspec.convert({"port": server.port, "do": do, "mailbox": mailbox}, Instruction)
         self._orders.write(msgspec.json.encode(order) + b"\n")
+
+    def has_received(self, notification_id: str) -> bool:
+        """Whether a message has reached a server, even if it is one of those to lose."""
+        return notification_id in self.arrivals or notification_id in self._lost
 
     async def listen(self, output: asyncio.StreamReader) -> None:
         """Record arriving messages until the servers end."""

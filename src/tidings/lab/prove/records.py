@@ -47,6 +47,10 @@ async def until_settled(tidings: Tidings, settled: Callable[[], int], *, stall: 
         await asyncio.sleep(LOOK_EVERY)
 
 
+async def find_unfinished(tidings: Tidings) -> set[UUID]:
+    return {notification.id async for notification in tidings.notifications.find(status=_OPEN)}
+
+
 async def read_all(tidings: Tidings) -> dict[UUID, Notification]:
     """Read all notifications with their timelines."""
     found: dict[UUID, Notification] = {}

@@ -69,10 +69,12 @@ class Instruction(msgspec.Struct, frozen=True, kw_only=True):
     """Tells the server on `port` how to behave from now on.
 
     `keep` and `drop` apply only to the next message. It gets no response; `keep` stores it anyway.
+    After `withhold`, all messages to `mailbox` are stored and get no response.
     """
 
     port: int
-    do: Literal["work", "stop", "refuse", "keep", "drop"]
+    do: Literal["work", "stop", "refuse", "keep", "drop", "withhold"]
+    mailbox: str | None = None
 
 
 class Relay:
@@ -80,6 +82,7 @@ class Relay:
 
     def __init__(self, port: int, report: Callable[[Arrival], None], protocol: str) -> None:
         self.refuses = False
+        self._withheld_mailbox: str | None = None
         self._silences: list[bool] = []
         """One item for each of the next messages without a response: whether the message is stored anyway."""
         self._conversation = _CONVERSATIONS[protocol]
@@ -94,6 +97,7 @@ class Relay:
             self._silences.append(order.do == "keep")
             return
         self.refuses = order.do == "refuse"
+        self._withheld_mailbox = order.mailbox
         if order.do == "stop":
             if self._server is not None:
                 self._server.close()
@@ -110,7 +114,7 @@ class Relay:
         if keeps is not False:
             count, events = _events_in(email)
             self._report(Arrival(id=notification, mailboxes=mailboxes, at=time(), count=count, events=events))
-        return keeps is None
+        return keeps is None and self._withheld_mailbox not in mailboxes
 
 
 class _Conversation(asyncio.Protocol, ABC):

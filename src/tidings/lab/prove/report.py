@@ -8,6 +8,7 @@ import click
 import msgspec
 
 from tidings.cli.output import out, table
+from tidings.lab.prove.network.verdict import NetworkFindings, Outage
 from tidings.lab.prove.proof import Reconciliation
 
 
@@ -58,6 +59,12 @@ def summary_of(findings: Reconciliation, kills: int) -> str:
             f"{found.events:,} events became {findings.accepted:,} notifications. In spite of {kills:,} "
             f"kills, {found.digested:,} arrived in {found.digests:,} digests and {found.alone:,} alone. "
             f"Of these messages, {again}."
+        )
+    if network := findings.network:
+        return (
+            f"{findings.accepted:,} notifications were accepted, {network.cancelled:,} cancelled, and "
+            f"{len(network.given_up):,} given up after an unknown outcome. In spite of "
+            f"{len(network.outages):,} network faults, {findings.arrived:,} arrived; {again}."
         )
     if orders := findings.orders:
         return (
@@ -118,6 +125,7 @@ def show_report(report: Report) -> None:
                 f"{found.unexplained:,} of them without a known reason",
             ),
             last_row,
+            *(_list_network_rows(found.network) if found.network else []),
         ]
     )
     for title, lines in (
@@ -137,12 +145,15 @@ def show_report(report: Report) -> None:
             [(one.what, f"in {one.mailbox}: {one.fault}") for one in digests.wrong] if digests else [],
         ),
         ("Wrong orders", [(one.mailbox, one.fault) for one in orders.wrong] if orders else []),
+        ("Messages that should not have arrived", found.network.wrong_messages if found.network else []),
     ):
         if lines:
             out(f"\n{title}:")
             table([(f"  {one}", detail) for one, detail in lines[:MOST_LINES]])
             if len(lines) > MOST_LINES:
                 out(f"  and {len(lines) - MOST_LINES:,} more, in --json and --page")
+    if found.network:
+        _show_outages(found.network.outages)
     if found.recoveries:
         out("\nSeconds until a component worked again after a kill:")
         table(
@@ -156,6 +167,39 @@ def show_report(report: Report) -> None:
         )
     out(f"\nBroker: {report.broker}. {report.seconds:.0f} s on {report.machine}.")
     out(f"To repeat this run: {report.command}")
+
+
+def _list_network_rows(network: NetworkFindings) -> list[tuple[str, str, str]]:
+    return [
+        (
+            "  cancelled",
+            f"{network.cancelled:,}",
+            f"got a 200. {len(network.cancelled_arrived):,} of them arrived",
+        ),
+        ("  give_up", f"{network.give_up:,}", f"must not arrive twice. {len(network.give_up_twice):,} did"),
+        (
+            "  given up",
+            f"{len(network.given_up):,}",
+            "did not arrive, and allowed no retry after an unknown outcome",
+        ),
+    ]
+
+
+def _show_outages(outages: list[Outage]) -> None:
+    out("\nSeconds that each fault lasted, and from its end until delivery resumed and all had finished:")
+    rows = [
+        (f"  {one.what}", *map(format_seconds, (one.seconds, one.resumed_after, one.finished_after)))
+        for one in outages
+    ]
+    table([("  fault", "lasted", "resumed", "finished"), *rows])
+    for one in outages:
+        if one.missed_step:
+            out(f'The fault "{one.what}" missed a step: {one.missed_step}.')
+
+
+def format_seconds(seconds: float | None) -> str:
+    """The length of a wait, which is None if the wait was in vain."""
+    return "too late" if seconds is None else f"{seconds:.1f}"
 
 
 def _rows_of_the_run(found: Reconciliation) -> tuple[str, tuple[str, str, str]]:

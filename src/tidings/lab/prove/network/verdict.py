@@ -1,0 +1,114 @@
+"""Judges what only a run with network faults checks: cancels, `give_up`, and the recovery from each fault."""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from uuid import UUID
+
+import msgspec
+
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.notifications import Notification
+
+RESUME_LIMIT = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class Promises:
+    """The notifications with other rules than "at least once".
+
+    The cancels of `cancelled` got a 200, and those of `cancelled_late` a 409.
+    """
+
+    give_up: set[UUID] = field(default_factory=set)
+    cancelled: set[UUID] = field(default_factory=set)
+    cancelled_late: set[UUID] = field(default_factory=set)
+
+    def excuses(self, notification: Notification | None) -> bool:
+        """Whether a notification need not arrive: its caller chose that, and its state says so."""
+        if notification is None:
+            return False
+        if notification.id in self.cancelled:
+            return notification.status is Status.CANCELLED
+        forbids_retry = notification.id in self.give_up or notification.id in self.cancelled_late
+        has_failed = notification.status in {Status.FAILED, Status.DEAD_LETTERED}
+        return forbids_retry and has_failed and notification.reason is Reason.OUTCOME_UNKNOWN
+
+
+class Outage(msgspec.Struct, frozen=True, kw_only=True):
+    """A network fault that began `at` seconds after the start of the run.
+
+    Two times count from its end, and are None if the wait was in vain. `resumed_after`: until a new
+    notification had arrived on each channel. `finished_after`: until all notifications were finished.
+    `missed_step` says why the fault did not create the situation that it is meant to test.
+    """
+
+    what: str
+    at: float
+    seconds: float
+    resumed_after: float | None
+    finished_after: float | None
+    missed_step: str | None = None
+
+    @property
+    def has_resumed(self) -> bool:
+        return self.resumed_after is not None and self.resumed_after <= RESUME_LIMIT
+
+
+class NetworkFindings(msgspec.Struct, frozen=True, kw_only=True):
+    """The result for the network faults.
+
+    `given_up` notifications did not arrive, and failed with an unknown outcome as their callers had chosen.
+    `unaccepted` messages arrived with an id that no caller got.
+    """
+
+    cancelled: int
+    cancelled_arrived: list[UUID]
+    give_up: int
+    give_up_twice: list[UUID]
+    given_up: list[UUID]
+    unaccepted: list[str]
+    outages: list[Outage]
+
+    @property
+    def faults(self) -> dict[str, int]:
+        """The number of each fault, by its description."""
+        late = sum(not one.has_resumed for one in self.outages)
+        stalled = sum(one.finished_after is None for one in self.outages)
+        missed = sum(one.missed_step is not None for one in self.outages)
+        return {
+            "{} arrived although cancelled": len(self.cancelled_arrived),
+            "{} arrived twice in spite of give_up": len(self.give_up_twice),
+            "{} arrived without a 202": len(self.unaccepted),
+            f"delivery did not resume within {RESUME_LIMIT:.0f} s after {{}} of the faults": late,
+            "notifications were stuck after {} of the faults": stalled,
+            "{} of the faults missed a step": missed,
+        }
+
+    @property
+    def wrong_messages(self) -> list[tuple[str, str]]:
+        """The id of each message that should not have arrived, with the reason."""
+        return [
+            *((str(one), "its cancel got a 200") for one in self.cancelled_arrived),
+            *((str(one), "it arrived twice in spite of give_up") for one in self.give_up_twice),
+            *((one, "no caller got its id") for one in self.unaccepted),
+        ]
+
+
+def judge_network(
+    promises: Promises,
+    accepted: Collection[UUID],
+    recorded: Mapping[UUID, Notification],
+    arrivals: Mapping[str, Sequence[float]],
+    outages: Sequence[Outage],
+) -> NetworkFindings:
+    """Compare the promises to callers with the messages that arrived."""
+    absent = {one for one in accepted if str(one) not in arrivals}
+    return NetworkFindings(
+        cancelled=len(promises.cancelled),
+        cancelled_arrived=sorted(promises.cancelled - absent),
+        give_up=len(promises.give_up),
+        give_up_twice=sorted(one for one in promises.give_up - absent if len(arrivals[str(one)]) > 1),
+        given_up=sorted(one for one in absent - promises.cancelled if promises.excuses(recorded.get(one))),
+        unaccepted=sorted(arrivals.keys() - set(map(str, accepted))),
+        outages=list(outages),
+    )
