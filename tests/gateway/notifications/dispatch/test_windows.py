@@ -15,6 +15,7 @@ from support.polling import eventually
 from support.servers import provision
 from support.world import fresh_address
 from tidings.contracts.codes import Channel, Priority
+from tidings.contracts.messages import REPUBLISHED, REQUEUED
 from tidings.contracts.queues import work_queue
 from tidings.kit.ids import now
 
@@ -229,3 +230,16 @@ async def test_locked_notification_delays_no_other_mark(opened, table, new_body)
             await table.execute("select from notifications where id = $1 for update", locked)
             await eventually(lambda: is_queued(other))
         await eventually(lambda: is_queued(locked))
+
+
+async def test_republished_message_has_a_header(opened, table, new_body):
+    """The first message of a new or scheduled notification lacks the header, and a second one has it."""
+    marked = "select headers ->> $1::text from broker.message order by 1"
+    async with opened(window_size=0) as gateway:
+        await batch(gateway, [new_body(), new_body(send_at=(now() + timedelta(hours=1)).isoformat())])
+        await make_due(table)
+        await gateway.drain()
+        await table.execute("update notifications set status = 'scheduled' where send_at is not null")
+        await table.execute("update notifications set dispatch_at = now()")
+        await gateway.drain()
+    assert [row[0] for row in await table.fetch(marked, REPUBLISHED)] == ["1", REQUEUED, None, None]

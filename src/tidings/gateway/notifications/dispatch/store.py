@@ -8,7 +8,7 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.codes import Channel, Priority, Status
-from tidings.contracts.messages import SOURCE
+from tidings.contracts.messages import REPUBLISHED, REQUEUED, SOURCE
 from tidings.contracts.queues import work_queue
 from tidings.gateway.notifications.states import HELD, UNTOUCHED, mark_queued
 from tidings.gateway.notifications.storage.id_spans import span_of
@@ -62,7 +62,10 @@ class Dispatch(msgspec.Struct, frozen=True):
     def leased(cls, row: asyncpg.Record, until: datetime) -> "Dispatch":
         """The message for the broker of a row with the `DISPATCHED_COLUMNS`."""
         queue = work_queue(Channel(row["channel"]), Priority(row["priority"]))
-        return cls(row["id"], queue, row["body"].encode(), row["headers"], until, row["source"])
+        headers = row["headers"]
+        if republished := row.get("republished"):
+            headers = {**headers, REPUBLISHED: republished}
+        return cls(row["id"], queue, row["body"].encode(), headers, until, row["source"])
 
 
 class DispatchStore(SqlStore):
@@ -144,16 +147,21 @@ select channel, source, array_agg(id order by dispatch_at, id)
 from (select distinct * from due) n group by 1, 2
 """
 # A row may have changed since it was found. One that was just committed is ours until $5, and the leases of
-# other gateways end later. A trigger makes short rows whole.
+# other gateways end later. A trigger makes short rows whole. The last subquery sees the row before the lease.
 _LEASE = f"""
-update notifications set dispatch_at = $6 where id between $2 and $3 and id = any(array(
+update notifications leased set dispatch_at = $6 where id between $2 and $3 and id = any(array(
     select id from notifications n
     where id = any($1::uuid[]) and id between $2 and $3 and ({HELD}) is not true
         and case when {UNTOUCHED} then dispatch_at <= $4 else dispatch_at <= $5 end
         and (fallback_of is null or {UNDECIDED} is not true)
     for update skip locked
 ))
-returning {DISPATCHED_COLUMNS}
+returning {DISPATCHED_COLUMNS}, case
+    when status not in ('accepted', 'scheduled') then '{REQUEUED}'
+    when status = 'accepted' or not exists (
+        select from notifications where id = leased.id and id between $2 and $3 and {UNTOUCHED}
+    ) then '1'
+end as republished
 """
 _STATES = "select id, status from notifications where id = any($1::uuid[]) and id between $2 and $3"
 _RELEASE = """
