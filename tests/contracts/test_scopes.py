@@ -19,6 +19,7 @@ SERVICE_SCOPES = frozenset(
         "emails:test",
         "erasures:read",
         "inboxes:close",
+        "sends:claim",
         "inboxes:follow",
         RECIPIENT_SCOPE,
     }

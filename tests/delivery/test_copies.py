@@ -395,7 +395,7 @@ async def test_receipt_prevents_retry_of_a_copy(
 async def proven(handler, newsletter):
     """The email with links, after a receipt has proven its send to the user."""
     taken = ProviderAccepted(provider="smtp", at=now())
-    await handler.runtime.collaborators.ledger.record(newsletter.notification_id, "email", taken)
+    await handler.runtime.collaborators.arbiter.ledger.record(newsletter.notification_id, "email", taken)
     return newsletter
 
 
@@ -427,7 +427,7 @@ async def test_few_copies_are_sent_at_a_time(*, ways, proven):
         server.speak.clear()
         delivery = asyncio.create_task(handler.deliver(many, attempt=2))
         await eventually(lambda: len(server.requests) >= 4)
-        claimed = await handler.runtime.collaborators.ledger.history(many.notification_id)
+        claimed = await handler.runtime.collaborators.arbiter.ledger.history(many.notification_id)
         server.speak.set()
         assert await delivery == Acknowledge()
     assert (len(claimed), len(server.requests)) == (1 + 4, 10)

@@ -10,10 +10,9 @@ from redis.asyncio import Redis
 
 from support.polling import eventually
 from support.servers import PATIENCE, ValkeyNode
-from tidings.contracts.ledger import LEDGER_TAG
+from tidings.contracts.ledger import KEPT_SECONDS, LEDGER_TAG
 from tidings.delivery.ledger import FAILOVER_SECONDS, Change, Ledger, LedgerUnavailable, open_ledger, place_of
 from tidings.delivery.ledger_entries import Abandoned, Claim, UnconfirmedSend
-from tidings.delivery.ledger_script import KEPT_SECONDS
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now

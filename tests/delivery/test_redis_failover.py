@@ -295,5 +295,10 @@ async def test_no_cancel_after_a_node_lost_its_data(cluster):
         await ledger.record(sent, "email", TAKEN)
         await other.flushall()
         assert await gateway.bar([sent]) == {}
-        await ledger.renew_lease()
+
+        async def is_decided():
+            await ledger.renew_lease()
+            return bool(await gateway.bar([sent]))
+
+        await eventually(is_decided)
         assert await gateway.bar([sent]) == {sent: False}

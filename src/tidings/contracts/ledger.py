@@ -17,8 +17,12 @@ REPLACED: Final = "replaced"
 
 Its entry is an unconfirmed send. Workers that do not know the field would lose the events after a cancel.
 """
+IN_BATCH: Final = "+batch"
+"""Follows the provider in an entry if the message's own idempotency key may not cover that send."""
 LEASES: Final = "delivery-owner:"
 """The prefix of a key that exists as long as its worker lives. It counts that worker's calls."""
+KEPT_SECONDS: Final = 24 * 3600
+"""How long a send is remembered."""
 CANCELLED_SECONDS: Final = 30 * 86_400
 """How long a cancel is kept: longer than any message waits in the broker."""
 WORKERS_HERE: Final = "delivery-ledger"

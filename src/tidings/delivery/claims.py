@@ -10,9 +10,11 @@ from msgspec import structs
 
 from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
 from tidings.contracts.messages import SENT_AGAIN
+from tidings.delivery.arbiter import ClaimArbiter, WantedSend
 from tidings.delivery.channel import OutboundMessage, Provider
-from tidings.delivery.ledger import COPIES_FOLLOW, Change, Ledger, LedgerUnavailable, WantedClaim, place_of
+from tidings.delivery.ledger import COPIES_FOLLOW, Change, LedgerUnavailable, place_of
 from tidings.delivery.ledger_entries import (
+    FORGOTTEN,
     REPLACED_BEFORE,
     STOPPED_IN_DOUBT,
     Abandoned,
@@ -21,6 +23,7 @@ from tidings.delivery.ledger_entries import (
     UnconfirmedSend,
     entry_name,
 )
+from tidings.delivery.messages import DeliveryKind
 from tidings.delivery.outcome import (
     DETAIL_CHARS,
     Cancelled,
@@ -47,6 +50,15 @@ ALLOW_DUPLICATES = frozenset({WhenAmbiguous.RETRY, WhenAmbiguous.FAIL_OVER})
 """The policies that send a message again without waiting for a receipt."""
 WORKER_DIED = "an earlier worker died while sending"
 NO_ANSWER = "{provider} never answered an earlier attempt"
+_REFUSALS: dict[Claim, Outcome] = {
+    Claim.BUSY: Retry(
+        Reason.OUTCOME_UNKNOWN, "Another worker is sending it", after=BUSY_SECONDS, counted=False
+    ),
+    Claim.CANCELLED: Cancelled(),
+    Claim.FORGOTTEN: FORGOTTEN,
+    Claim.REPLACED: REPLACED_BEFORE,
+    Claim.STOPPED: STOPPED_IN_DOUBT,
+}
 
 log = structlog.get_logger(__name__)
 
@@ -54,31 +66,31 @@ log = structlog.get_logger(__name__)
 class SendClaim:
     """The claim of one address or device during one attempt.
 
-    `first`: no earlier delivery can have sent the message, so it may be sent without Redis. `before` is an
-    earlier send with an unknown outcome, from the history of the message. `check` repeats its checks.
+    `before` is an earlier send with an unknown outcome, from the history of the message. `check` repeats the
+    checks of the message.
     """
 
     def __init__(
         self,
-        ledger: Ledger,
+        arbiter: ClaimArbiter,
         outbound: OutboundMessage[Any, Any],
         key: str,
         *,
         attempt: int,
-        first: bool,
+        kind: DeliveryKind,
         before: UnconfirmedSend | None,
         when_ambiguous: WhenAmbiguous,
         check: Callable[[], Awaitable[Outcome | None]],
         checked_at: float,
     ) -> None:
         self._check, self._checked_at, self._is_tried = check, checked_at, False
-        self._ledger = ledger
+        self._arbiter = arbiter
         self._id, self._key, self._outbound = outbound.message.notification_id, key, outbound
         self.place = place_of(self._id, key)
         self.policy = when_ambiguous
         self._expires_at = outbound.message.expires_at
         self._attempt = attempt
-        self._first = first
+        self._kind = kind
         self._before = before
         self._doubt: UnconfirmedSend | None = None
         self._provider: str | None = None
@@ -109,7 +121,7 @@ class SendClaim:
 
     def step_for(
         self, provider: Provider[Any, Any], *, in_batch: bool
-    ) -> WantedClaim | Change | Outcome | None:
+    ) -> WantedSend | Change | Outcome | None:
         """The step in the ledger before `provider` gets the body: a claim, its move, or none.
 
         Returns an outcome if the provider must not get the message.
@@ -124,7 +136,14 @@ class SendClaim:
         self._in_batch[provider.name] = in_batch
         name = entry_name(provider.name, in_batch=in_batch)
         if self._provider is None:
-            return WantedClaim(self.place, name, self._before)
+            return WantedSend(
+                self.place,
+                name,
+                self._before,
+                message=self._outbound.message,
+                kind=self._kind,
+                at_most_once=self.policy is WhenAmbiguous.GIVE_UP,
+            )
         if self._doubt and self._provider != provider.name:
             why = f"{self._doubt.provider} did not confirm an earlier request"
             if stopped := self._repeat(self._doubt, why, provider):
@@ -144,10 +163,6 @@ class SendClaim:
         match response:
             case Claim.GRANTED:
                 pass
-            case LedgerUnavailable() if self._first:
-                log.warning("sending_unclaimed", error=str(response))
-                name = entry_name(provider.name, in_batch=self._in_batch[provider.name])
-                self._ledger.claim_later(self.place, name)
             case LedgerUnavailable():
                 return wait_for_ledger(response)
             case Abandoned(earlier, in_batch):
@@ -159,14 +174,16 @@ class SendClaim:
             case UnconfirmedSend(earlier):
                 # The report of the earlier send may be lost with the broker, so this one repeats its detail.
                 stopped = self._repeat(response, NO_ANSWER.format(provider=earlier), provider)
+            case ProviderAccepted():
+                return Sent(response, repeated=True)
             case _:
-                return _not_granted(response)
+                return _REFUSALS[response]
         self._provider, self._claimed = provider.name, True
         return stopped
 
     def is_outdated(self) -> bool:
         """Whether the checks of the message are too old, or a claim has waited for Redis since."""
-        return self._checked_at < max(monotonic() - FRESH_SECONDS, self._ledger.waited_at)
+        return self._checked_at < max(monotonic() - FRESH_SECONDS, self._arbiter.ledger.waited_at)
 
     async def recheck(self) -> Outcome | None:
         """The outcome if the message must not be sent after its wait. The claim then needs a `release`."""
@@ -207,12 +224,12 @@ class SendClaim:
         """Give the claim back, if there is one. The ledger keeps the doubt about an earlier send."""
         if self._claimed:
             self._claimed = False
-            await self._ledger.exchange([Change(self.place, self._doubt)])
+            await self._arbiter.exchange([Change(self.place, self._doubt)])
 
     def abandon(self) -> None:
         """Leave the claim as a dead process would: the send broke off, and the body may have arrived."""
         if self._claimed and self._provider is not None:
-            self._ledger.abandon(self.place, self._unconfirmed(self._provider))
+            self._arbiter.abandon(self.place, self._unconfirmed(self._provider))
 
     def _unconfirmed(self, provider: str) -> UnconfirmedSend:
         return UnconfirmedSend(provider, self._attempt, self._in_batch.get(provider, False))
@@ -220,7 +237,7 @@ class SendClaim:
     async def _proof(self) -> ProviderAccepted | None:
         """The send, if a receipt has proven it while the provider was not responding."""
         try:
-            history = await self._ledger.history(self._id)
+            history = await self._arbiter.ledger.history(self._id)
         except LedgerUnavailable:
             return None
         known = history.get(self._key) if isinstance(history, dict) else None
@@ -239,24 +256,6 @@ class SendClaim:
         return unknown_outcome(self.policy, f"It may have arrived: {why}", earlier.provider)
 
 
-def _not_granted(claim: Claim | ProviderAccepted) -> Outcome | None:
-    """The outcome of a claim that was not granted."""
-    match claim:
-        case ProviderAccepted():
-            return Sent(claim, repeated=True)
-        case Claim.CANCELLED:
-            return Cancelled()
-        case Claim.REPLACED:
-            return REPLACED_BEFORE
-        case Claim.STOPPED:
-            return STOPPED_IN_DOUBT
-        case Claim.BUSY:
-            detail = "Another worker is sending it"
-            return Retry(Reason.OUTCOME_UNKNOWN, detail, after=BUSY_SECONDS, counted=False)
-        case Claim.GRANTED:
-            return None
-
-
 def unknown_outcome(policy: WhenAmbiguous, detail: str, provider: str | None) -> Outcome:
     """The outcome of a send without a response, if the policy does not allow sending again immediately."""
     if policy is WhenAmbiguous.WAIT:
@@ -265,6 +264,6 @@ def unknown_outcome(policy: WhenAmbiguous, detail: str, provider: str | None) ->
 
 
 def wait_for_ledger(error: LedgerUnavailable) -> Retry:
-    """Wait for Redis without using up an attempt."""
-    detail = f"The delivery ledger does not answer, and this message was handed out before: {error}"
+    """Wait for Redis or the gateway without using up an attempt."""
+    detail = f"The delivery ledger cannot tell whether this message may be sent: {error}"
     return Retry(Reason.SERVICE_UNAVAILABLE, detail, after=LEDGER_DOWN_SECONDS, counted=False)

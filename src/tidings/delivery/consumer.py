@@ -174,7 +174,7 @@ class DeliveryConsumer:
     async def _attempt(self, job: DeliveryJob, contact: Contact | Failed | Retry, finish: Finish) -> None:
         try:
             attempt = await self.pipeline.deliver(
-                job.message, contact, job.trace, attempt=job.delivery.attempt, first=job.begin()
+                job.message, contact, job.trace, attempt=job.delivery.attempt, kind=job.begin()
             )
         except (Exception, asyncio.CancelledError) as error:
             # If only a future inside the attempt was cancelled, the list would wait for this job without end.

@@ -14,6 +14,7 @@ from prometheus_client import Counter, Histogram
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, StatusEvent
 from tidings.contracts.tracing import Trace
+from tidings.delivery.messages import DeliveryKind
 from tidings.delivery.outcome import Attempt, Outcome, Sent
 from tidings.delivery.settlement import RetrySchedule, conclude
 from tidings.kit.broker.port import Delivery, Settlement
@@ -65,12 +66,12 @@ class DeliveryJob:
         if leave is not None:
             leave()
 
-    def begin(self) -> bool:
-        """Start the attempt. Returns whether no earlier delivery can have sent the message."""
-        first = self.delivery.attempt == 1 and not self.delivery.redelivered
-        if first:
+    def begin(self) -> DeliveryKind:
+        """Start the attempt."""
+        kind = DeliveryKind.of(self.delivery)
+        if kind.is_first:
             _queue_wait(self.message.channel).observe((now() - self.message.begins_at).total_seconds())
-        return first
+        return kind
 
     def conclude(self, attempt: Attempt, schedule: RetrySchedule) -> tuple[list[StatusEvent], Settlement]:
         """The events to report, and the settlement after that. The events are also logged and counted."""

@@ -15,8 +15,9 @@ number goes back, or a node of a cluster is replaced or emptied, the process wri
 import asyncio
 import secrets
 from collections import OrderedDict
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from datetime import datetime, timedelta
 from functools import partial
 from itertools import chain, islice
 from math import inf
@@ -34,25 +35,30 @@ from redis.exceptions import TimeoutError as RedisTimeoutError
 from tidings.contracts.ledger import CANCELLED, LEASES, LEDGER_TAG, REPLACED, WORKERS_HERE, ledger_key
 from tidings.delivery.ledger_entries import (
     REPLACED_BEFORE,
-    Abandoned,
     Claim,
     ClaimResponse,
     Entry,
     UnconfirmedSend,
+    doubt_in,
+    is_granted,
     response_in,
     send_in,
     text_of,
 )
+from tidings.delivery.ledger_losses import LedgerLosses, primaries_by_mark
 from tidings.delivery.ledger_script import LEASE_SECONDS, LedgerScript, Step
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.background import background
 from tidings.kit.batching import Batcher
 from tidings.kit.cache import fails_over, own_connection
+from tidings.kit.ids import now
 from tidings.kit.redis_cluster import Cluster
 from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 from tidings.kit.redis_slots import ListScript, check_writes, tagged
 
 RENEW_SECONDS = 1.5
+TIME_TO_RESTORE = timedelta(seconds=2)
+"""How long cancels wait after Redis was emptied, so that the other workers can write their entries too."""
 LOOK_CLOSELY_SECONDS = 0.1
 """The interval while Redis lacks entries or may lose some, because this process has the only safe copy."""
 AT_RISK_SECONDS = 4.0
@@ -82,7 +88,7 @@ log = structlog.get_logger(__name__)
 
 
 class LedgerUnavailable(ConnectionError):
-    """Redis is not responding, so the history of this message is unknown."""
+    """Redis or the gateway is not responding, so the history of this message is unknown."""
 
 
 Place = tuple[str, str]
@@ -92,6 +98,19 @@ Place = tuple[str, str]
 def place_of(notification_id: UUID, target: str) -> Place:
     """The place of a send in the ledger."""
     return ledger_key(notification_id), target
+
+
+def history_in(
+    entries: Mapping[str, bytes],
+) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
+    """The sends among the entries of a notification; without any, what bars them."""
+    marks = {COPIES_FOLLOW, CANCELLED, REPLACED}
+    # A send that was not claimed in Redis can stand beside a cancel. In that case, the cancel came too late.
+    if sends := {target: send_in(entry) for target, entry in entries.items() if target not in marks}:
+        return sends
+    if CANCELLED in entries:
+        return Cancelled()
+    return REPLACED_BEFORE if REPLACED in entries else {}
 
 
 class Change(msgspec.Struct, frozen=True):
@@ -133,6 +152,7 @@ class Ledger:
         self._is_behind = False
         self._is_silent = False
         self._away_since: float | None = None
+        self.losses = LedgerLosses(redis, self._owner)
         self.waited_at = -inf
         """When a claim last waited for Redis. Checks before that time may have had to do without it."""
 
@@ -140,14 +160,16 @@ class Ledger:
         self, notification_id: UUID
     ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
         """All confirmed and unconfirmed sends, by the key of the address or device; or what bars them."""
+        return history_in(await self.entries(notification_id))
+
+    async def entries(self, notification_id: UUID) -> dict[str, bytes]:
+        """The fields of a notification's hash."""
         answer = await self._ask(lambda: self._histories.add(notification_id))
-        fields = {field.decode(): state for field, state in answer.items()}
-        fields.pop(COPIES_FOLLOW, None)
-        cancelled, replaced = fields.pop(CANCELLED, None), fields.pop(REPLACED, None)
-        # A send without a claim may have been missed by a cancel. In that case, the message was sent.
-        if fields or not (cancelled or replaced):
-            return {key: send_in(one) for key, one in fields.items()}
-        return Cancelled() if cancelled else REPLACED_BEFORE
+        return {field.decode(): entry for field, entry in answer.items()}
+
+    async def last_lost_at(self) -> datetime:
+        """When Redis last may have lost a claim that no worker remembers."""
+        return await self._ask(self.losses.read)
 
     async def bar_replaced(self, digest_id: UUID) -> bool:
         """Bar a digest that is to be replaced. Returns False if a send or a cancel was first.
@@ -190,10 +212,7 @@ class Ledger:
         except BaseException as error:
             # Perhaps only the response was lost. Other workers would wait for these claims.
             for _, claim, doubt in asked:
-                met = response_in(claim.met)
-                if isinstance(met, Abandoned):
-                    met = UnconfirmedSend(met.provider, in_batch=met.in_batch)
-                self._end((claim.key, claim.target), met if isinstance(met, UnconfirmedSend) else doubt)
+                self._end((claim.key, claim.target), doubt_in(response_in(claim.met)) or doubt)
                 self._is_behind = True
             if not isinstance(error, LedgerUnavailable):
                 raise
@@ -242,7 +261,7 @@ class Ledger:
         place, response = (claim.key, claim.target), response_in(answer)
         if response is Claim.GRANTED and doubt and (answer == b"kept" or place in self._own):
             response = doubt
-        if response is Claim.GRANTED or isinstance(response, Abandoned | UnconfirmedSend):
+        if is_granted(response):
             self._remember(place, claim.text)
         else:
             self._sending.discard(place)
@@ -269,10 +288,12 @@ class Ledger:
         """Whether Redis has been down only for a moment, for example because it restarts."""
         return self._away_since is not None and monotonic() - self._away_since < self._patience
 
-    def claim_later(self, place: Place, provider: str) -> None:
-        """Note a send without a claim, because Redis is down. It is claimed when Redis is back."""
+    def claim_later(self, place: Place, provider: str) -> ClaimResponse:
+        """Grant a claim that Redis could not decide, in this process. Redis gets it when it is back."""
+        known = self._own.get(place)
         self._sending.add(place)
         self._remember(place, provider)
+        return known if isinstance(known, UnconfirmedSend) else Claim.GRANTED
 
     def abandon(self, place: Place, unsure: UnconfirmedSend) -> None:
         """Leave a claim as a dead process would: the send was interrupted, and the body may have arrived."""
@@ -312,6 +333,7 @@ class Ledger:
         answers = iter(await self._call(list(chain.from_iterable(changes))))
         self._changed_at = monotonic() if any(changes) else self._changed_at
         if self._is_behind:
+            self.losses.suspect()
             with suppress(*UNREACHABLE):
                 await self._restore()
         return [list(islice(answers, len(steps))) for steps in changes]
@@ -369,14 +391,21 @@ class Ledger:
             self._is_silent, self._away_since = False, None
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
             if marks is not None and not self._is_behind:
-                for mark in marks:
-                    await self._redis.set(mark, b"1")
-                await self._redis.set(WORKERS_HERE, " ".join(marks) or b"1")
-                self._present_at = monotonic()
+                await self._show_presence(marks)
+
+    async def _show_presence(self, marks: Sequence[str]) -> None:
+        """Let gateways decide cancels in this Redis."""
+        if self.losses.needs_reading:
+            await self.losses.read()
+        if now() - self.losses.seen_empty_at > TIME_TO_RESTORE:
+            for mark in marks:
+                await self._redis.set(mark, b"1")
+            await self._redis.set(WORKERS_HERE, " ".join(marks) or b"1")
+        self._present_at = monotonic()
 
     async def _visit(self, cluster: Cluster) -> list[str]:
         """Renew a key on each primary, since the lease only shows losses of one. Returns a mark for each."""
-        marks = [f"{WORKERS_HERE}:{tagged(cluster, key)}" for key in await cluster.primaries()]
+        marks = list(await primaries_by_mark(cluster))
         found: list[int | None] = [None] * len(marks)
         try:
             await ListScript(cluster, _VISIT)([f"{one}:{self._owner}" for one in marks], (), (), found)
@@ -404,6 +433,8 @@ class Ledger:
         with suppress(*UNREACHABLE):
             await self._steps.join()  # each call renews the lease
             await self._redis.delete(LEASES + self._owner)
+            if not self._is_behind:
+                await self.losses.sign_off()
 
 
 @asynccontextmanager

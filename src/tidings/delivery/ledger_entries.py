@@ -7,13 +7,17 @@ from typing import Final
 import msgspec
 
 from tidings.contracts.codes import Reason
+from tidings.contracts.ledger import IN_BATCH
 from tidings.delivery.outcome import Failed, ProviderAccepted, Suppressed
 
 REPLACED_BEFORE: Final = Suppressed(Reason.DIGESTED, "An earlier attempt found that it has to be replaced")
 STOPPED_IN_DOUBT: Final = Failed(
     Reason.OUTCOME_UNKNOWN, "An earlier attempt may have arrived. It is not sent again: it was withdrawn"
 )
-_IN_BATCH: Final = "+batch"
+FORGOTTEN: Final = Failed(
+    Reason.OUTCOME_UNKNOWN,
+    "It may have arrived: a worker had it before, and Redis has lost data. Only a replay sends it again.",
+)
 
 
 class Claim(Enum):
@@ -28,6 +32,8 @@ class Claim(Enum):
     """Another delivery of the same digest has asked for a replacement."""
     STOPPED = auto()
     """The notification was withdrawn after a send with an unknown outcome."""
+    FORGOTTEN = auto()
+    """Redis has lost data, and an earlier delivery may have sent a message that must not arrive twice."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,9 +72,20 @@ Entry = ProviderAccepted | UnconfirmedSend | str | None
 """An entry of a worker: an outcome, the `entry_name` of a current claim, or None after a release."""
 
 
+def is_granted(response: ClaimResponse) -> bool:
+    return response is Claim.GRANTED or isinstance(response, Abandoned | UnconfirmedSend)
+
+
+def doubt_in(response: ClaimResponse) -> UnconfirmedSend | None:
+    """The earlier send with an unknown outcome that a claim has met."""
+    if isinstance(response, Abandoned):
+        return UnconfirmedSend(response.provider, in_batch=response.in_batch)
+    return response if isinstance(response, UnconfirmedSend) else None
+
+
 def entry_name(provider: str, *, in_batch: bool) -> str:
     """The provider as entries name it. Workers that know no batches take a batch for another provider."""
-    return provider + _IN_BATCH if in_batch else provider
+    return provider + IN_BATCH if in_batch else provider
 
 
 def text_of(entry: ProviderAccepted | UnconfirmedSend | str, owner: str) -> str:
@@ -87,7 +104,7 @@ def send_in(text: bytes) -> ProviderAccepted | UnconfirmedSend:
     verb, *attempt, name = text.decode().split(" ")
     # Entries of builds before 1.0 can lack the attempt, and a claim has its owner in that place.
     number = int(attempt[0]) if verb == "unsure" and attempt else 0
-    return UnconfirmedSend(name.removesuffix(_IN_BATCH), number, name.endswith(_IN_BATCH))
+    return UnconfirmedSend(name.removesuffix(IN_BATCH), number, name.endswith(IN_BATCH))
 
 
 def response_in(answer: bytes) -> ClaimResponse:
@@ -98,5 +115,5 @@ def response_in(answer: bytes) -> ClaimResponse:
         return send_in(answer)
     if answer.startswith(b"abandoned "):
         name = answer.removeprefix(b"abandoned ").decode()
-        return Abandoned(name.removesuffix(_IN_BATCH), name.endswith(_IN_BATCH))
+        return Abandoned(name.removesuffix(IN_BATCH), name.endswith(IN_BATCH))
     return Claim.__members__.get(answer.partition(b" ")[0].decode().upper(), Claim.GRANTED)

@@ -6,12 +6,11 @@ from typing import Any, Final, Literal
 import msgspec
 from redis.asyncio import Redis
 
-from tidings.contracts.ledger import CANCELLED, LEASES, LEDGER_TAG, REPLACED, STOPPED
+from tidings.contracts.ledger import CANCELLED, KEPT_SECONDS, LEASES, LEDGER_TAG, REPLACED, STOPPED
 from tidings.kit.redis_cluster import Cluster
 from tidings.kit.redis_slots import ListScript, tagged
 
 LEASE_SECONDS = 6
-KEPT_SECONDS = 24 * 3600
 
 # One call contains the steps of all current messages: a call for each would cost the worker more than 100 us.
 # Each command, table and function costs Redis time in each call, and so does a number that it must format.

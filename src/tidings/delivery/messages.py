@@ -1,5 +1,6 @@
 """Reads messages from the broker, as the first step of every consumer of a channel, and writes reports."""
 
+from enum import Enum, auto
 from typing import TypeVar
 
 import msgspec
@@ -7,6 +8,7 @@ import structlog
 
 from tidings.contracts.codes import Reason
 from tidings.contracts.decoding import decode
+from tidings.contracts.messages import REPUBLISHED, REQUEUED
 from tidings.kit.broker.port import Delivery, Message, Reject
 from tidings.kit.ids import new_id
 from tidings.kit.telemetry import continue_trace, trace_headers
@@ -31,3 +33,28 @@ def read_message(delivery: Delivery, kind: type[T]) -> T | Reject:
 def new_message(report: msgspec.Struct) -> Message:
     """A report for the broker, with a new id and the current trace."""
     return Message(str(new_id()), msgspec.json.encode(report), trace_headers())
+
+
+class DeliveryKind(Enum):
+    """What may have happened to a message before this delivery."""
+
+    FIRST = auto()
+    """Nothing. Each notification has at most one message of this kind."""
+    REPUBLISHED = auto()
+    """Nothing, but a gateway may have published the notification twice."""
+    REDELIVERY = auto()
+    """A worker has had it before, and may have stopped at any point."""
+    REPEAT = auto()
+    """The notification was sent, but its provider has reported that one device did not get it."""
+
+    @classmethod
+    def of(cls, delivery: Delivery) -> "DeliveryKind":
+        republished = delivery.message.headers.get(REPUBLISHED)
+        if delivery.attempt > 1 or delivery.redelivered or republished == REQUEUED:
+            return cls.REDELIVERY
+        return cls.REPUBLISHED if republished else cls.FIRST
+
+    @property
+    def is_first(self) -> bool:
+        """Whether no worker can have sent this message."""
+        return self is DeliveryKind.FIRST or self is DeliveryKind.REPUBLISHED

@@ -15,13 +15,15 @@ from tidings.contracts.ledger import STOPPED
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact
+from tidings.delivery.arbiter import ClaimArbiter
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Target
 from tidings.delivery.claims import NO_ANSWER, SendClaim, wait_for_ledger
 from tidings.delivery.concurrency import ConcurrencyLimit
 from tidings.delivery.copies import as_copy, open_copies, stopped_after
 from tidings.delivery.directory import service_down
-from tidings.delivery.ledger import Ledger, LedgerUnavailable
+from tidings.delivery.ledger import LedgerUnavailable
 from tidings.delivery.ledger_entries import STOPPED_IN_DOUBT, UnconfirmedSend
+from tidings.delivery.messages import DeliveryKind
 from tidings.delivery.outcome import (
     Attempt,
     Cancelled,
@@ -60,7 +62,7 @@ class Pipeline(Generic[Content, Target]):
     channel: DeliveryChannel[Content, Target]
     preparation: Preparation[Content, Target]
     router: FailoverRouter[Content, Target]
-    ledger: Ledger
+    arbiter: ClaimArbiter
     at_once: Mapping[Priority, int]
     quotes: QuotedSecrets
     waits: Callable[[UUID, int], TargetWaits]
@@ -77,16 +79,13 @@ class Pipeline(Generic[Content, Target]):
         trace: Trace,
         *,
         attempt: int,
-        first: bool,
+        kind: DeliveryKind,
     ) -> Attempt:
-        """Make one attempt, with the result of looking up the `contact`.
-
-        Unless this is the `first` delivery, an earlier one may have stopped at any point.
-        """
+        """Make one attempt, with the result of looking up the `contact`."""
         history: History = {}
-        if not first:
+        if not kind.is_first:
             try:
-                found = await self.ledger.history(message.notification_id)
+                found = await self.arbiter.history(message.notification_id)
             except LedgerUnavailable as error:
                 trace.note(Step.LEDGER, Verdict.WAITS, "it is not responding")
                 return Attempt(wait_for_ledger(error))
@@ -103,21 +102,23 @@ class Pipeline(Generic[Content, Target]):
         if isinstance(prepared, Suppressed) and prepared.reason is Reason.DIGESTED and not history:
             # Otherwise another delivery of this message could send it beside its replacement.
             try:
-                if not await self.ledger.bar_replaced(message.notification_id):
-                    return await self.deliver(message, contact, trace, attempt=attempt, first=False)
+                if not await self.arbiter.ledger.bar_replaced(message.notification_id):
+                    return await self.deliver(
+                        message, contact, trace, attempt=attempt, kind=DeliveryKind.REDELIVERY
+                    )
             except LedgerUnavailable as error:
                 prepared = wait_for_ledger(error)
         if isinstance(prepared, Prepared):
             await self.quotes.remember(message)
             is_single = self.channel.name in prepared.outbound_messages
             waits = None if is_single else self.waits(message.notification_id, attempt)
-            outcomes = await self._send_all(prepared, trace, history, waits, attempt=attempt, first=first)
+            outcomes = await self._send_all(prepared, trace, history, waits, attempt=attempt, kind=kind)
             await self.channel.taken(prepared.outbound_messages, outcomes)
             made, counted = self._result(prepared, outcomes), prepared.contact
             is_counted_in_vain = all(map(is_unsent, outcomes.values()))
         else:
             # A worker may have died after it had counted the message.
-            made, counted, is_counted_in_vain = Attempt(prepared), None, not first and not history
+            made, counted, is_counted_in_vain = Attempt(prepared), None, not kind.is_first and not history
         if is_counted_in_vain:
             await self.preparation.release(message, counted)
         return _after(message, history, made) if history else made
@@ -131,7 +132,7 @@ class Pipeline(Generic[Content, Target]):
             return Failed(self.channel.no_target, "The user does not have this device any more")
         own = f"{key}:{after}"
         alone = replace(prepared, outbound_messages={own: prepared.outbound_messages[key]})
-        return (await self._send_all(alone, Trace(), {}, None, attempt=1, first=False))[own]
+        return (await self._send_all(alone, Trace(), {}, None, attempt=1, kind=DeliveryKind.REPEAT))[own]
 
     def _result(self, prepared: Prepared[Content, Target], outcomes: Mapping[str, Outcome]) -> Attempt:
         """The result of an attempt, from the outcomes for its addresses or devices."""
@@ -152,7 +153,7 @@ class Pipeline(Generic[Content, Target]):
         waits: TargetWaits | None,
         *,
         attempt: int,
-        first: bool,
+        kind: DeliveryKind,
     ) -> dict[str, Outcome]:
         # The annotations are quoted, because they would be evaluated for each message.
         def send(
@@ -161,11 +162,11 @@ class Pipeline(Generic[Content, Target]):
             known = history.get(key)
             before = known if isinstance(known, UnconfirmedSend) else None
             claim = SendClaim(
-                self.ledger,
+                self.arbiter,
                 outbound,
                 key,
                 attempt=waits.attempt_of(key) if waits else attempt,
-                first=first,
+                kind=kind,
                 before=before,
                 when_ambiguous=prepared.when_ambiguous,
                 check=partial(self.preparation.recheck, prepared, outbound.message, key),
@@ -177,7 +178,7 @@ class Pipeline(Generic[Content, Target]):
 
         sent, left, read_at = _sent_in(history) if history else {}, prepared.outbound_messages, trace.read_at
         skipped: Mapping[str, Outcome] = sent
-        if waits and not first:
+        if waits and not kind.is_first:
             skipped = {**{key: one for key, one in (await waits.load()).items() if key in left}, **sent}
         if skipped:
             left = {key: one for key, one in left.items() if key not in skipped}
@@ -263,6 +264,8 @@ def _after(message: DeliveryMessage, history: History, made: Attempt) -> Attempt
     if (sent := _sent_in(history)) and not isinstance(made.outcome, Sent):
         return stopped_after(message, sent, history, made.outcome)
     doubt = next((known for known in history.values() if isinstance(known, UnconfirmedSend)), None)
+    if doubt is not None and isinstance(made.outcome, Cancelled):
+        return Attempt(STOPPED_IN_DOUBT, in_doubt=True)
     if doubt is not None and isinstance(made.outcome, Expired | Suppressed):
         return Attempt(_maybe_sent(doubt, made.outcome))
     return replace(made, in_doubt=doubt is not None)

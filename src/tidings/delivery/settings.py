@@ -16,6 +16,14 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
     cache_url: CacheUrl
     users_url: UsersUrl
     templates_url: TemplatesUrl
+    gateway_url: Annotated[
+        str | None,
+        about(
+            "the gateway, which decides about sends when Redis cannot, and stores attachments; without it, "
+            "attachments are read from 127.0.0.1:8000",
+            "http://gateway:8000",
+        ),
+    ] = None
     public_url: Annotated[
         str, about("public address of the gateway, for the links in messages", "https://notify.example.com")
     ] = "http://127.0.0.1:8000"

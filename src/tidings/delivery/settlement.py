@@ -7,8 +7,8 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from tidings.contracts.codes import Reason, Status
+from tidings.contracts.ledger import KEPT_SECONDS
 from tidings.contracts.messages import QUEUED_AT, DeliveryMessage, StatusEvent
-from tidings.delivery.ledger_script import KEPT_SECONDS
 from tidings.delivery.outcome import (
     DETAIL_CHARS,
     Attempt,

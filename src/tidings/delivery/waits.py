@@ -17,7 +17,7 @@ import msgspec
 from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
-from tidings.delivery.ledger_script import KEPT_SECONDS
+from tidings.contracts.ledger import KEPT_SECONDS
 from tidings.delivery.outcome import Failed, Outcome, Retry
 from tidings.delivery.settlement import RetrySchedule
 

@@ -75,8 +75,9 @@ async def open_email(
         worker.open_collaborators(Channel.EMAIL, settings) as given,
         open_upgrade_gate("email", settings.cache_url) as upgrade_gate,
     ):
+        gateway_url = settings.gateway_url or "http://127.0.0.1:8000"
         gateway = ServiceHttp(
-            given.session, settings.gateway_url, partial(tokens.sign, "gateway"), seconds=ATTACHMENT_SECONDS
+            given.session, gateway_url, partial(tokens.sign, "gateway"), seconds=ATTACHMENT_SECONDS
         )
         refresh_tokens = TokenStore(given.redis, settings.service_secrets)
         resources = EmailResources(

@@ -21,9 +21,6 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
     """Settings for sending emails. With one SMTP server, no providers file is needed."""
 
     port: Port = 8003
-    gateway_url: Annotated[
-        str, about("the gateway, which stores the attachments, as services reach it", "http://gateway:8000")
-    ] = "http://127.0.0.1:8000"
     sender: Annotated[
         str,
         about(

@@ -41,6 +41,7 @@ from tidings.gateway.sending.broadcasts.api import broadcasts
 from tidings.gateway.sending.broadcasts.api import corrections as broadcast_corrections
 from tidings.gateway.sending.broadcasts.api import dry_runs as broadcast_dry_runs
 from tidings.gateway.sending.cancel import api as cancel
+from tidings.gateway.sending.claims import api as claims
 from tidings.gateway.sending.dead_letters import api as dead_letters
 from tidings.gateway.sending.dead_letters.replays import api as replays
 from tidings.gateway.sending.resend import api as resend
@@ -62,6 +63,7 @@ PUBLIC_API = (
     *events.routes,
     *batches.routes,
     *cancel.routes,
+    *claims.routes,
     *schedules.routes,
     *broadcasts.routes,
     *broadcast_dry_runs.routes,

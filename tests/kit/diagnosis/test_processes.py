@@ -61,7 +61,8 @@ def test_previous_release_with_the_same_version_is_reported():
 
 
 @pytest.mark.parametrize(
-    ("service", "setting", "beside"), [("push", "email_sender", "email"), ("users", "gateway_url", "inbox")]
+    ("service", "setting", "beside"),
+    [("push", "email_sender", "email"), ("users", "gateway_url", "inbox"), ("sms", "gateway_url", "gateway")],
 )
 def test_setting_that_another_service_makes_necessary(service, setting, beside):
     """It is only missed while that service runs."""

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from tidings.contracts.codes import Priority
+from tidings.delivery.arbiter import ClaimArbiter
 from tidings.delivery.channel import Provider
-from tidings.delivery.ledger import Ledger
 from tidings.delivery.outcome import Answer, Outcome
 from tidings.delivery.routing.turns import OpenSend, Turns, shared_bug, spans_of
 from tidings.kit.telemetry import continue_logging, span_under_way
@@ -30,8 +30,8 @@ class Dispatcher:
     download, a wait for a budget or a failover, goes with those of the same pass of the event loop.
     """
 
-    def __init__(self, ledger: Ledger) -> None:
-        self.turns = Turns(ledger)
+    def __init__(self, arbiter: ClaimArbiter) -> None:
+        self.turns = Turns(arbiter)
         self.loop = asyncio.get_running_loop()
         self._calls: dict[Priority, dict[Provider[Any, Any], _Call]] = {}
         self._lists = dict.fromkeys(Priority, 0)

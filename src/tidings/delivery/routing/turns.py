@@ -8,9 +8,10 @@ from time import monotonic
 from typing import Any, Final, cast
 
 from tidings.contracts.codes import ErrorOwner
+from tidings.delivery.arbiter import ClaimArbiter, WantedSend
 from tidings.delivery.channel import Provider, Send
 from tidings.delivery.claims import SendClaim
-from tidings.delivery.ledger import Change, Ledger, WantedClaim
+from tidings.delivery.ledger import Change
 from tidings.delivery.outcome import Answer, Outcome, ProviderAccepted, Refused
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import Budget
@@ -98,8 +99,8 @@ class _Round:
 class Turns:
     """The `Turn` of all providers of a worker. A caller that is cancelled does not stop its records."""
 
-    def __init__(self, ledger: Ledger) -> None:
-        self._ledger = ledger
+    def __init__(self, arbiter: ClaimArbiter) -> None:
+        self._arbiter = arbiter
         self._loop = asyncio.get_running_loop()
         self._round = _Round()
         self._alarm = Alarm(self._start_round)
@@ -175,7 +176,7 @@ class Turns:
         wanted = _wanted_claims(own.following, own.changes)
         if wanted:
             self._awaited = {send for send, _, _ in wanted}
-        responses = await self._ledger.exchange(own.changes, [claim for _, _, claim in wanted])
+        responses = await self._arbiter.exchange(own.changes, [claim for _, _, claim in wanted])
         in_vain = []
         for (send, claim, _), response in zip(wanted, responses, strict=True):
             stopped = send.context.copy().run(claim.take, response, send.provider)
@@ -205,7 +206,7 @@ async def _recheck(send: OpenSend, claim: SendClaim) -> None:
 
 def _wanted_claims(
     sends: Sequence[OpenSend], changes: list[Change]
-) -> list[tuple[OpenSend, SendClaim, WantedClaim]]:
+) -> list[tuple[OpenSend, SendClaim, WantedSend]]:
     """End the sends that are stopped. Returns the new claims, and adds moved ones to `changes`."""
     wanted = []
     for send in sends:
@@ -213,7 +214,7 @@ def _wanted_claims(
             send.end(None)
         elif send.claim is not None:
             step = send.claim.step_for(send.provider, in_batch=send.in_batch)
-            if isinstance(step, WantedClaim):
+            if isinstance(step, WantedSend):
                 wanted.append((send, send.claim, step))
             elif isinstance(step, Change):
                 changes.append(step)

@@ -26,6 +26,7 @@ from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore
+from tidings.gateway.sending.claims.store import NEXT_EXPIRED_CLAIM, ClaimStore
 from tidings.gateway.sending.dead_letters.app import build_dead_letters
 from tidings.gateway.sending.digests.closed_store import NEXT_CHANGE
 from tidings.gateway.sending.digests.closing import DigestCloser
@@ -71,6 +72,7 @@ def build_sending(
     origins = Origins(database, resolver, RunningChecks(users, resolver.templates))
     letters = build_dead_letters(database, dispatcher, states, origins)
     digests = DigestFollower(database, users, states, dispatcher.hand_over)
+    claims = ClaimStore(database)
     canceller = Canceller(CancelStore(database, states), ledger)
     removals = Removals(RemovalStore(database), canceller, digests)
     acceptance = Acceptance(store, dispatcher, resolver, removals)
@@ -92,6 +94,7 @@ def build_sending(
             DryBatches(dry_runs),
             ScheduleStore(database),
             Planner(resolver),
+            claims,
             canceller,
             removals,
             Resender(ResendStore(database), origins, dispatcher, channels),
@@ -103,6 +106,9 @@ def build_sending(
             _schedule_job(connections, resolver, access.limits, acceptance),
             *_digest_and_time_zone_jobs(connections, notifications, digests),
             Job("removals", removals.look_again, due=NEXT_REMOVAL, polls=True, waits="removals_wait"),
+            Job(
+                "expired_claims", claims.delete_expired, due=NEXT_EXPIRED_CLAIM, pause=60, waits="claims_wait"
+            ),
             *broadcasts.jobs,
             *letters.jobs,
         ],

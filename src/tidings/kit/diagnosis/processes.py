@@ -11,11 +11,8 @@ from tidings.kit.diagnosis.reports import STOP_OUTDATED, ProcessReport
 
 _SHARED = {"broker_url": Area.BROKER, "public_url": Area.SETTINGS}
 """Settings that are the same for all services."""
-_NEEDED_BESIDE = {
-    "email_sender": (None, "email", "`sender` has no name in templates"),
-    "gateway_url": ("users", "inbox", "inboxes stay open when an external id takes over a user"),
-}
-"""For each setting, its service (None: any), the service that makes it necessary, and its effect."""
+_NOT_CHANNELS = ("users", "templates")
+"""The services with optional settings that are not channels."""
 
 
 def judge_processes(
@@ -71,9 +68,15 @@ def _unreported(running: Iterable[ProcessReport], answered: Mapping[str, str | N
 
 def _lacking(running: Sequence[ProcessReport]) -> Iterable[Finding]:
     services = {one.service for one in running}
-    for setting, (needing, beside, effect) in _NEEDED_BESIDE.items():
-        lacking = sorted({one.service for one in running if setting in one.lacks} - {beside})
-        lacking = [one for one in lacking if needing in {None, one}]
+    channels = services.difference(_NOT_CHANNELS)
+    # Each setting, the services that need it, the service that makes it necessary, and the effect without it.
+    needs = [
+        ("email_sender", channels - {"email"}, "email", "`sender` has no name in templates"),
+        ("gateway_url", {"users"}, "inbox", "inboxes stay open when an external id takes over a user"),
+        ("gateway_url", channels, "gateway", "cancelled notifications may be sent if Redis fails"),
+    ]
+    for setting, needing, beside, effect in needs:
+        lacking = sorted({one.service for one in running if setting in one.lacks} & needing)
         if lacking and beside in services:
             message = f"TIDINGS_{setting.upper()} is not set for {', '.join(lacking)}, so {effect}"
             yield replace(Subject(Area.SETTINGS, setting).warning(message, "Set it there"), services=lacking)

@@ -2,7 +2,8 @@
 
 If the sweeper has not taken the notification yet, PostgreSQL decides. If it may be at the broker or with a
 worker, the delivery ledger decides, because the worker has to claim it there just before it sends the body.
-The state changes only after that. If this process dies in between, the worker reports the cancellation.
+The state changes only after that, unless a worker without Redis has claimed the send in PostgreSQL. If this
+process dies in between, the worker reports the cancellation.
 """
 
 from collections.abc import Sequence
@@ -75,9 +76,11 @@ class Canceller:
             await self._store.cancel(some, some, terms)
             CANCELS.labels("cancelled").inc(len(some))
 
-    async def stop_retries(self, ids: Sequence[UUID]) -> None:
-        """Bar further attempts of those notifications that wait after an unknown outcome."""
-        await self._ledger.stop_retries(ids)
+    async def stop_retries(self, ids: Sequence[UUID]) -> list[UUID]:
+        """Bar further attempts of the notifications that wait after an unknown outcome; returns their ids."""
+        if stopped := await self._ledger.stop_retries(ids):
+            await self._store.bar_retries(stopped)
+        return stopped
 
     async def _decide(
         self, ids: Sequence[UUID], terms: CancelTerms
@@ -87,7 +90,9 @@ class Canceller:
         decisions = await self._ledger.bar(waiting)
         if barred := [one for one, is_barred in decisions.items() if is_barred]:
             states |= await self._store.cancel(barred, barred, terms)
-        stopped = await self._ledger.stop_retries([one for one in decisions if not decisions[one]])
+        stopped = await self.stop_retries([one for one in decisions if not decisions[one]])
+        # These were claimed in PostgreSQL first. Their mark in Redis still bars further attempts.
+        stopped += [one for one in barred if not states[one].status.settled]
         # A stopped notification fails, which would cause its fallback, or the fallbacks of its events.
         fallbacks = [fallback for one in stopped if (fallback := states[one].fallback_id)]
         if stopped and terms.whole_digests:

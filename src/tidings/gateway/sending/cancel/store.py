@@ -15,6 +15,7 @@ from tidings.gateway.history.search.search import Search
 from tidings.gateway.notifications.progress import LockedNotification
 from tidings.gateway.notifications.states import WAITING, Locked, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.sending.claims.store import bar_retries, unclaimed
 from tidings.kit.audit.store import record as audit
 from tidings.kit.auth import Principal
 from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
@@ -168,7 +169,7 @@ class CancelStore:
         """Cancel, in one transaction, what no worker can have taken; returns the states of all `ids`.
 
         Those are the notifications that the sweeper has not taken yet, and those that are `barred` in the
-        ledger. Finished notifications do not change, and unknown ids are left out.
+        ledger and have no claim here. Finished notifications do not change, and unknown ids are left out.
         """
         limit = DATABASE_TIMEOUT if len(ids) == 1 else CANCEL_MANY_TIMEOUT
         async with self._states.transaction(limit=limit) as connection:
@@ -177,7 +178,8 @@ class CancelStore:
             if not terms.replaceable:
                 await _keep_from_broadcasts(connection, found)
             waiting = [one for one in found if not one.status.settled]
-            moving = [one.id for one in waiting if one.is_untouched or one.id in barred]
+            unsent = await unclaimed(connection, barred)
+            moving = [one.id for one in waiting if one.is_untouched or one.id in unsent]
             if moving:
                 await self._finish(connection, moving, terms)
             late = [one.id for one in found if one.id in barred and one.status.settled]
@@ -185,6 +187,11 @@ class CancelStore:
                 await connection.execute(_EXPLAIN, *span_of(late), terms.reason)
         cancelled = {one: msgspec.structs.replace(locked[one], status=Status.CANCELLED) for one in moving}
         return {one.id: one for one in found} | cancelled
+
+    async def bar_retries(self, ids: Sequence[UUID]) -> None:
+        """Store that notifications get no further attempt."""
+        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+            await bar_retries(connection, ids)
 
     async def fallbacks_of_events(self, digest_ids: Sequence[UUID]) -> list[UUID]:
         """The fallbacks of the events in these digests."""

@@ -19,6 +19,7 @@ from tidings.gateway.notifications.states import SETTLED, UNTOUCHED, Notificatio
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.gateway.sending.broadcasts.recipients import forget_recipient
 from tidings.gateway.sending.cancel.ledger import CancelLedger
+from tidings.gateway.sending.claims.store import delete_claims, unclaimed
 from tidings.gateway.sending.schedules.store import end_for_erased
 from tidings.gateway.upkeep.retention.actors import caused_by, forget_actor
 from tidings.kit.audit.store import ACTOR
@@ -86,6 +87,7 @@ class HistoryErasures:
             await forget_recipient(connection, row["user_id"])
             redacted = [*settled, *waiting]
             await redact(connection, redacted, erased=True)
+            await delete_claims(connection, redacted)
             # Including notifications that arrived after the others were redacted.
             letters = await connection.fetch(_LETTERS, chosen.letters, names)
             await redact_letters(connection, letters, erased=True)
@@ -145,7 +147,7 @@ async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], li
     own = {*chosen.scheduled, *chosen.settled, *chosen.barred}
     locked = await lock(connection, [*own, *chosen.caused])
     await connection.execute(_LOCK_LETTERS, chosen.letters, list(locked))
-    barred = set(chosen.barred)
+    barred = await unclaimed(connection, chosen.barred)
     unsent = [
         one for one in locked.values() if one.is_untouched or (one.id in barred and not one.status.settled)
     ]

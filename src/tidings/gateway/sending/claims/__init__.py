@@ -1,0 +1,1 @@
+"""Decides about sends in PostgreSQL, if the delivery ledger in Redis cannot."""

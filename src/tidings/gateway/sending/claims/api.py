@@ -1,0 +1,19 @@
+"""The route through which workers claim sends."""
+
+from litestar.di import NamedDependency
+from litestar.params import JSONBody
+
+from tidings.contracts.claims import CLAIMS_PATH, ClaimsRequest, ClaimsResponse
+from tidings.gateway.sending.claims.store import ClaimStore
+from tidings.kit.auth import only_services, requires
+from tidings.kit.http.routes import Routes
+
+routes = Routes(CLAIMS_PATH, guards=[requires("sends:claim"), only_services], include_in_schema=False)
+
+
+@routes.post(status_code=200)
+async def exchange_claims(
+    data: JSONBody[ClaimsRequest], claim_store: NamedDependency[ClaimStore]
+) -> ClaimsResponse:
+    """For workers: end claims, make new ones, and read those of earlier deliveries."""
+    return await claim_store.exchange(data)

@@ -1,0 +1,147 @@
+"""Decides whether a worker may send, from the stored claims and the state of the notification.
+
+PostgreSQL does not learn whether an unconfirmed send has moved to another provider. So its entry always has
+`IN_BATCH`, and no worker relies on an idempotency key for it.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Final
+
+import msgspec
+
+from tidings.contracts.claims import ClaimsRequest, EndedClaim, NewClaim
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.ledger import CANCELLED, IN_BATCH, REPLACED, STOPPED
+from tidings.gateway.notifications.progress import LockedNotification
+
+GRANTED: Final = ""
+BUSY: Final = "busy"
+
+
+@dataclass(slots=True)
+class StoredClaim:
+    """A row of `send_claims`. If it `is_stale`, its owner may have died."""
+
+    owner: str
+    call: int
+    provider: str | None = None
+    entry: str | None = None
+    is_stale: bool = False
+
+    @property
+    def is_sent(self) -> bool:
+        return (self.entry or "").startswith("sent ")
+
+    @property
+    def known_entry(self) -> str | None:
+        """The entry for other workers. A send that has not ended has an unknown outcome."""
+        return f"unsure 0 {self.provider}{IN_BATCH}" if self.provider and not self.is_sent else self.entry
+
+    def is_newer_than(self, request: ClaimsRequest) -> bool:
+        return self.owner == request.owner and self.call > request.call
+
+
+@dataclass(frozen=True, slots=True)
+class ReportedStep:
+    """A worker's step in a timeline. Without a `target`, it is about the notification as a whole."""
+
+    target: str | None
+    status: str
+    reason: str | None
+    attempt: int
+    at: datetime
+    provider: str | None
+    provider_ref: str | None
+
+
+@dataclass(slots=True)
+class NotificationSends:
+    """Everything that PostgreSQL knows about the sends of one notification, which may have been deleted."""
+
+    notification: LockedNotification | None
+    is_broadcast_halted: bool = False
+    steps: list[ReportedStep] = field(default_factory=list)
+    claims: dict[str, StoredClaim] = field(default_factory=dict)
+    changed: set[str] = field(default_factory=set)
+    """The targets whose claims have to be stored."""
+
+    def end_claim(self, ended: EndedClaim, request: ClaimsRequest) -> None:
+        """Record an outcome. If another worker has taken the claim over, only an accepted send counts."""
+        stored = self.claims.get(ended.target) or StoredClaim(request.owner, request.call)
+        new = StoredClaim(request.owner, request.call, entry=ended.entry or stored.entry)
+        is_own = stored.owner == request.owner and not stored.is_newer_than(request)
+        if not stored.is_sent and (is_own or new.is_sent):
+            self._change(ended.target, new)
+
+    def claim(self, wanted: NewClaim, request: ClaimsRequest) -> str:
+        """Claim a send if nothing forbids it. Returns the same responses as the script in Redis."""
+        stored = self.claims.get(wanted.target) or StoredClaim(request.owner, request.call)
+        steps = self._steps_of(wanted.target)
+        sent = stored.entry if stored.is_sent else self._reported_send(steps)
+        if refusal := sent or self._bar(wanted):
+            return refusal
+        is_held = stored.provider is not None and stored.owner != request.owner
+        if (is_held and not stored.is_stale) or stored.is_newer_than(request):
+            return BUSY
+        doubt = stored.known_entry if is_held else stored.entry or _reported_doubt(steps)
+        provider = wanted.provider.removesuffix(IN_BATCH)
+        self._change(wanted.target, StoredClaim(request.owner, request.call, provider, doubt))
+        return f"abandoned {stored.provider}{IN_BATCH}" if is_held else doubt or GRANTED
+
+    def history(self) -> dict[str, str]:
+        """The entry of each send that has arrived, or may have."""
+        return {target: entry for target, claim in self.claims.items() if (entry := claim.known_entry)}
+
+    def _change(self, target: str, claim: StoredClaim) -> None:
+        self.claims[target] = claim
+        self.changed.add(target)
+
+    def _bar(self, wanted: NewClaim) -> str | None:
+        """The reason why no further send of the notification may begin."""
+        if self.notification is None:
+            return None
+        status, reason = self.notification.status, self.notification.reason
+        if status is Status.CANCELLED:
+            return CANCELLED
+        if reason is Reason.DIGESTED:
+            return REPLACED
+        if STOPPED in self.claims or (status is Status.FAILED and reason is Reason.OUTCOME_UNKNOWN):
+            return STOPPED
+        # Without Redis, the gateway cannot cancel the notifications of such a broadcast itself.
+        if self.is_broadcast_halted and not wanted.in_doubt and not self._has_begun():
+            return CANCELLED
+        return None
+
+    def _has_begun(self) -> bool:
+        return bool(self.history() or self._reported_send(self.steps) or _reported_doubt(self.steps))
+
+    def _steps_of(self, target: str) -> list[ReportedStep]:
+        """The steps of a user's address, and those of a user's only device, name no target."""
+        is_address = self.notification is not None and target == self.notification.channel
+        named = None if is_address or not any(step.target for step in self.steps) else target
+        return [step for step in self.steps if step.target == named]
+
+    def _reported_send(self, steps: Sequence[ReportedStep]) -> str | None:
+        """The entry of a send that the timeline shows, with the copies of an email that still wait."""
+        sent = next((step for step in steps if step.status == Status.SENT and step.provider), None)
+        if sent is None:
+            return None
+        latest = {step.target: step.status for step in self.steps if step.target and not sent.target}
+        record = {
+            "provider": sent.provider,
+            "provider_ref": sent.provider_ref,
+            "at": sent.at,
+            "attempt": sent.attempt,
+            "deferred": [copy for copy, status in latest.items() if not Status(status).settled],
+        }
+        return f"sent {msgspec.json.encode(record).decode()}"
+
+
+def _reported_doubt(steps: Sequence[ReportedStep]) -> str | None:
+    """The entry of the last send that a provider has not confirmed."""
+    for step in reversed(steps):
+        if step.reason == Reason.OUTCOME_UNKNOWN and step.provider:
+            return f"unsure {step.attempt} {step.provider}{IN_BATCH}"
+    return None

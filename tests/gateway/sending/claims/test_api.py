@@ -1,0 +1,58 @@
+"""The gateway's decisions about claims, also if requests arrive late or their workers die."""
+
+from uuid import uuid4
+
+import pytest
+
+
+@pytest.fixture
+async def exchange(gateway, new_body, service_token):
+    """Sends a worker's steps for one new notification; returns the response to its claim."""
+    send = {"notification_id": (await gateway.post("/v1/notifications", json=new_body())).json()["id"]}
+    send["target"] = "email"
+
+    async def exchange(owner, call, **end):
+        steps = {"ended": [{**send, **end}]} if end else {"claims": [{**send, "provider": "smtp"}]}
+        answer = await gateway.post(
+            "/internal/claims",
+            json={"owner": owner, "call": call, **steps},
+            headers={"Authorization": f"Bearer {service_token('gateway')}"},
+        )
+        return next(iter(answer.raise_for_status().json()["claims"]), None)
+
+    return exchange
+
+
+async def test_api_key_cannot_claim(gateway):
+    body = {"owner": "one", "call": 1, "histories": [str(uuid4())]}
+    assert (await gateway.post("/internal/claims", json=body)).status_code == 403
+
+
+async def test_late_release_keeps_a_newer_claim(exchange):
+    assert await exchange("one", 3) == ""
+    await exchange("one", 2, entry=None)
+    assert await exchange("other", 1) == "busy"
+
+
+async def test_late_claim_does_not_undo_its_release(exchange):
+    await exchange("one", 2, entry=None)
+    await exchange("one", 1)
+    assert await exchange("other", 1) == ""
+
+
+async def test_claim_of_a_silent_worker_stays_in_doubt_until_it_reports(exchange, admin):
+    await exchange("one", 1)
+    await admin.execute("update send_claims set changed_at = now() - interval '1 minute'")
+    assert await exchange("other", 1) == "abandoned smtp+batch"
+    await exchange("other", 2, entry=None)
+    assert await exchange("third", 1) == "unsure 0 smtp+batch"
+    await exchange("one", 2, entry="sent {}")
+    await exchange("third", 2, entry=None)
+    assert await exchange("other", 3) == "sent {}"
+
+
+async def test_old_claims_are_deleted(exchange, admin, gateway):
+    await exchange("one", 1)
+    await admin.execute("update send_claims set expires_at = now()")
+    await gateway.drain()
+    assert await admin.fetchval("select count(*) from send_claims") == 0

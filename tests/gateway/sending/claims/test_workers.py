@@ -1,0 +1,321 @@
+"""Cancels and `give_up` hold if Redis is unreachable, full or emptied: a gateway with real email workers."""
+
+import asyncio
+from contextlib import asynccontextmanager, nullcontext
+from dataclasses import dataclass, replace
+from uuid import uuid4
+
+import msgspec
+import pytest
+
+from delivery.handler import delivery_of, open_handler
+from delivery.outside import emails_to, fault_fired, misbehave
+from gateway.conftest import Gateway
+from simulator.running import Simulator, running, settings_in
+from support.polling import eventually
+from support.ports import free_port
+from support.servers import PATIENCE, ValkeyNode
+from support.serving import serving
+from support.world import WELCOME, World, fresh_address
+from tidings.contracts.messages import REPUBLISHED, SENT_AGAIN, DeliveryMessage
+from tidings.contracts.queues import topology
+from tidings.email.settings import EmailSettings
+from tidings.gateway.app import open_app
+from tidings.kit.broker import open_broker
+from tidings.kit.broker.port import Acknowledge, Delay, Reject
+from tidings.kit.cache import open_redis
+
+
+@dataclass
+class Installation:
+    """A gateway and one user. The test starts the workers, and hands them the queued messages."""
+
+    gateway: Gateway
+    world: World
+    settings: EmailSettings
+    valkey: ValkeyNode
+    simulator: Simulator
+    queued: dict
+    address: str = ""
+
+    def worker(self, **changed):
+        return open_handler(msgspec.structs.replace(self.settings, **changed))
+
+    @asynccontextmanager
+    async def worker_without_redis(self, **changed):
+        """A worker whose writes Redis rejects, while it works for all other processes."""
+        full = ValkeyNode(maxmemory="1")
+        try:
+            async with self.worker(cache_url=full.url, **changed) as worker:
+                yield worker
+        finally:
+            full.stop()
+
+    async def tell_redis(self, *command):
+        async with open_redis(self.valkey.url) as redis:
+            await redis.execute_command(*command)
+
+    async def send(self, template_id="welcome"):
+        body = {
+            "request_id": str(uuid4()),
+            "channel": "email",
+            "to": {"email": self.address},
+            "template_id": template_id,
+            "variables": {"name": "Ada"},
+        }
+        sent = (await self.gateway.post("/v1/notifications", json=body)).raise_for_status().json()["id"]
+        await eventually(lambda: sent in self.queued)
+        return self.queued[sent]
+
+    async def cancel(self, message):
+        return await self.gateway.post(f"/v1/notifications/{message.notification_id}/cancel")
+
+    async def wait_for(self, message, status):
+        found = {}
+
+        async def is_there():
+            found.update((await self.gateway.get(f"/v1/notifications/{message.notification_id}")).json())
+            return found["status"] == status
+
+        await eventually(is_there)
+        return found
+
+    async def arrivals(self):
+        return len(await emails_to(self.simulator, self.address))
+
+    @asynccontextmanager
+    async def unanswered_send(self, worker, message):
+        """The mail server has the email during the block. Then the send is interrupted, without a report."""
+        await misbehave(self.simulator, {"latency_s": 600, "times": 1, "match": self.address})
+        sending = asyncio.create_task(deliver(worker, message))
+        try:
+            await eventually(lambda: fault_fired(self.simulator))
+            yield
+        finally:
+            sending.cancel()
+            await asyncio.wait([sending])
+
+
+async def deliver(worker, message, *, republished=False, **marks):
+    delivery = delivery_of(message, **marks)
+    if republished:
+        delivery = replace(delivery, message=replace(delivery.message, headers={REPUBLISHED: "1"}))
+    (settlement,) = await worker.deliver_list([delivery])
+    return settlement
+
+
+def is_parked(settlement):
+    return isinstance(settlement, Delay) and not settlement.counted
+
+
+@pytest.fixture(scope="module")
+async def shared(world, settings, tmp_path_factory):
+    body = {"id": "only-once", "content": {"en": WELCOME}, "when_ambiguous": "give_up"}
+    await world.templates.add("/templates", body)
+    queued = {}
+
+    async def keep(delivery):
+        queued[delivery.message.id] = msgspec.json.decode(delivery.message.body, type=DeliveryMessage)
+        return Acknowledge()
+
+    valkey = ValkeyNode(appendonly="yes", appendfsync="always")
+    async with (
+        running(settings_in(tmp_path_factory.mktemp("simulator"))) as simulator,
+        open_app(msgspec.structs.replace(settings, cache_url=valkey.url)) as app,
+        serving(app, free_port()) as url,
+        Gateway(app) as gateway,
+        open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
+    ):
+        email = EmailSettings(
+            environment="development",
+            **{**world.connections, "cache_url": valkey.url},
+            gateway_url=url,
+            look_up_seconds=60,
+            sender="hello@mail.example.com",
+            smtp_host="127.0.0.1",
+            smtp_port=simulator.smtp_port,
+            smtp_tls="none",
+        )
+        consumer = await broker.consume("email.queue", keep, concurrency=1)
+        yield Installation(gateway, world, email, valkey, simulator, queued)
+        await consumer.stop(limit=PATIENCE)
+    valkey.stop()
+
+
+@pytest.fixture
+async def system(shared):
+    await shared.tell_redis("CONFIG", "SET", "maxmemory", 0, "maxmemory-policy", "noeviction")
+    await shared.tell_redis("FLUSHALL")
+    await misbehave(shared.simulator)
+    return replace(shared, address=fresh_address())
+
+
+@pytest.mark.parametrize("command", ["FLUSHALL", "CONFIG SET maxmemory 1"])
+@pytest.mark.parametrize("restarted", [False, True])
+async def test_cancel_holds_if_redis_is_emptied_or_full(system, command, restarted):
+    async with system.worker() as earlier:
+        cancelled, other = await system.send(), await system.send()
+        assert (await system.cancel(cancelled)).status_code == 200
+        await system.tell_redis(*command.split())
+        async with system.worker() if restarted else nullcontext(earlier) as worker:
+            assert await deliver(worker, cancelled) == Acknowledge()
+            assert await system.arrivals() == 0
+            assert await deliver(worker, other) == Acknowledge()
+    assert await system.arrivals() == 1
+
+
+async def test_cancel_holds_if_one_worker_cannot_reach_redis(system):
+    async with system.worker(), system.worker(cache_url=f"redis://127.0.0.1:{free_port()}") as cut_off:
+        message = await system.send()
+        assert (await system.cancel(message)).status_code == 200
+        assert await deliver(cut_off, message) == Acknowledge()
+    assert await system.arrivals() == 0
+
+
+async def test_cancel_holds_if_redis_restarts_without_its_last_writes(system):
+    async with system.worker():
+        message = await system.send()
+        before_cancel = system.valkey.written()
+        assert (await system.cancel(message)).status_code == 200
+    system.valkey.crash(keep=before_cancel)
+    async with system.worker() as worker:
+        assert await deliver(worker, message) == Acknowledge()
+    assert await system.arrivals() == 0
+
+
+async def test_cancel_holds_if_redis_evicts_it(system):
+    async with system.worker():
+        message = await system.send()
+        assert (await system.cancel(message)).status_code == 200
+    await system.tell_redis("CONFIG", "SET", "maxmemory", 1, "maxmemory-policy", "volatile-lru")
+    await system.tell_redis("CONFIG", "SET", "maxmemory", 0)
+    async with system.worker() as worker:
+        assert await deliver(worker, message) == Acknowledge()
+    assert await system.arrivals() == 0
+
+
+async def test_send_without_redis_cannot_be_cancelled(system):
+    """The cancel still prevents another attempt, and the notification never counts as cancelled."""
+    async with system.worker() as other:
+        message = await system.send()
+        async with system.worker_without_redis() as worker, system.unanswered_send(worker, message):
+            assert (await system.cancel(message)).json()["code"] == "already_sending"
+        assert isinstance(await deliver(other, message, redelivered=True), Reject)
+    assert (await system.wait_for(message, "failed"))["reason"] == "outcome_unknown"
+
+
+async def test_rejected_send_without_redis_can_be_cancelled(system):
+    async with system.worker(), system.worker_without_redis() as worker:
+        message = await system.send()
+        await misbehave(system.simulator, {"smtp_code": 451, "stage": "data", "times": 1})
+        assert isinstance(await deliver(worker, message), Delay)
+        assert (await system.cancel(message)).status_code == 200
+
+
+async def test_withdrawal_holds_if_redis_is_emptied(system):
+    async with system.worker() as worker:
+        message = await system.send()
+        await misbehave(system.simulator, {"drop_response": True, "times": 1})
+        assert isinstance(await deliver(worker, message), Delay)
+        assert "no further attempt" in (await system.cancel(message)).json()["detail"]
+        await system.tell_redis("FLUSHALL")
+        assert isinstance(await deliver(worker, message, attempt=2), Reject)
+    assert await system.arrivals() == 1
+
+
+async def test_interrupted_give_up_without_redis_is_not_repeated(system):
+    async with system.worker() as other:
+        message = await system.send("only-once")
+        async with system.worker_without_redis() as worker, system.unanswered_send(worker, message):
+            assert is_parked(await deliver(other, message, republished=True))
+        assert isinstance(await deliver(other, message, redelivered=True), Reject)
+    assert (await system.wait_for(message, "failed"))["reason"] == "outcome_unknown"
+
+
+async def test_interrupted_send_without_redis_is_repeated_with_a_remark(system):
+    async with system.worker() as other:
+        message = await system.send()
+        async with system.worker_without_redis() as worker, system.unanswered_send(worker, message):
+            assert is_parked(await deliver(other, message, redelivered=True))
+        assert await deliver(other, message, redelivered=True) == Acknowledge()
+    assert SENT_AGAIN in str(await system.wait_for(message, "sent"))
+
+
+@pytest.mark.parametrize("is_emptied", [False, True])
+async def test_give_up_is_not_repeated_after_redis_has_lost_its_claim(system, is_emptied):
+    """A message that no worker had before is still sent."""
+    async with system.worker() as worker:
+        message, waiting = await system.send("only-once"), await system.send("only-once")
+        before_claim = system.valkey.written()
+        async with system.unanswered_send(worker, message):
+            pass
+    if is_emptied:
+        await system.tell_redis("FLUSHALL")
+    else:
+        system.valkey.crash(keep=before_claim)
+    async with system.worker() as worker:
+        assert isinstance(await deliver(worker, message, redelivered=True), Reject)
+        assert await deliver(worker, waiting) == Acknowledge()
+    assert (await system.wait_for(message, "failed"))["reason"] == "outcome_unknown"
+    await system.wait_for(waiting, "sent")
+
+
+@pytest.mark.parametrize("is_upgrade", [False, True])
+async def test_redelivered_give_up_is_sent_if_redis_has_its_data(system, is_upgrade):
+    async with system.worker():
+        message = await system.send("only-once")
+    if is_upgrade:
+        await system.tell_redis("DEL", "delivery-ledger:losses")
+    else:
+        system.valkey.stop()
+        system.valkey.start()
+    async with system.worker() as worker:
+        assert await deliver(worker, message, redelivered=True) == Acknowledge()
+    assert await system.arrivals() == 1
+
+
+@pytest.mark.parametrize("template_id", ["welcome", "only-once"])
+async def test_reported_send_is_not_repeated_after_redis_was_emptied(system, template_id):
+    async with system.worker() as worker:
+        message = await system.send(template_id)
+        await deliver(worker, message)
+    await system.wait_for(message, "sent")
+    await system.tell_redis("FLUSHALL")
+    async with system.worker() as worker:
+        assert await deliver(worker, message, redelivered=True) == Acknowledge()
+    assert await system.arrivals() == 1
+
+
+async def test_give_up_that_was_published_twice_arrives_once(system):
+    async with system.worker() as worker, system.worker_without_redis() as cut_off:
+        message = await system.send("only-once")
+        assert is_parked(await deliver(cut_off, message, republished=True))
+        assert await deliver(worker, message, republished=True) == Acknowledge()
+        assert await deliver(cut_off, message) == Acknowledge()
+    assert await system.arrivals() == 1
+
+
+async def test_sends_wait_if_neither_redis_nor_the_gateway_decides(system):
+    async with system.worker_without_redis(gateway_url=f"http://127.0.0.1:{free_port()}") as worker:
+        settlement = await deliver(worker, await system.send())
+    assert is_parked(settlement)
+    assert not settlement.redelivered
+    assert await system.arrivals() == 0
+
+
+async def test_healthy_redis_needs_no_gateway(system):
+    async with system.worker(gateway_url=f"http://127.0.0.1:{free_port()}") as worker:
+        assert await deliver(worker, await system.send("only-once")) == Acknowledge()
+        assert await deliver(worker, await system.send(), attempt=2) == Acknowledge()
+    assert await system.arrivals() == 2
+
+
+@pytest.mark.parametrize("is_set", [False, True])
+async def test_only_give_up_waits_without_a_gateway_that_knows_claims(system, is_set):
+    """Like a gateway of release 1.0, the template service lacks the route."""
+    async with system.worker_without_redis(
+        gateway_url=system.world.templates.url if is_set else None
+    ) as worker:
+        assert is_parked(await deliver(worker, await system.send("only-once")))
+        assert await deliver(worker, await system.send()) == Acknowledge()
+    assert await system.arrivals() == 1
