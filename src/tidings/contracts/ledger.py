@@ -41,3 +41,8 @@ slots evenly, so each is small and moves quickly.
 def ledger_key(notification_id: UUID) -> str:
     """The hash of one notification, with a field for each address or device."""
     return f"delivery:{id_text(notification_id)}"
+
+
+def losses_key(mark: str) -> str:
+    """The hash beside a key of `WORKERS_HERE`. Its field `began_at` says when that server's data began."""
+    return f"{mark}:losses"

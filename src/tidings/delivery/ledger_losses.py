@@ -12,7 +12,7 @@ from typing import Any, Final
 from redis.asyncio import Redis
 from redis.exceptions import ResponseError
 
-from tidings.contracts.ledger import WORKERS_HERE
+from tidings.contracts.ledger import WORKERS_HERE, losses_key
 from tidings.kit.ids import now
 from tidings.kit.redis_cluster import Cluster
 from tidings.kit.redis_slots import tagged
@@ -89,7 +89,7 @@ class LedgerLosses:
     async def sign_off(self) -> None:
         """Note that this worker stops, and that Redis has all its entries."""
         for mark in await primaries_by_mark(self._redis):
-            await self._redis.hdel(f"{mark}:losses", self._field)
+            await self._redis.hdel(losses_key(mark), self._field)
 
     async def _compare(self, mark: str, server: dict[str, Any]) -> list[datetime]:
         # Workers of release 1.0 only wrote the mark, so a missing hash beside it is no loss.
@@ -98,7 +98,7 @@ class LedgerLosses:
         times = await self._redis.eval(
             _COMPARE,
             1,
-            f"{mark}:losses",
+            losses_key(mark),
             self._field,
             str(server.get("run_id")),
             server.get("evicted_keys", 0),

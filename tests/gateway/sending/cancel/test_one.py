@@ -14,6 +14,7 @@ from support.polling import eventually
 from support.servers import ValkeyNode
 from support.world import World, fresh_address
 from tidings.contracts.codes import Reason, Status
+from tidings.contracts.ledger import WORKERS_HERE, losses_key
 from tidings.contracts.messages import StatusEvent
 from tidings.delivery.ledger import Ledger, open_ledger
 from tidings.delivery.ledger_entries import Claim, UnconfirmedSend
@@ -179,6 +180,8 @@ async def test_cancelling_queued_without_redis(
         # This Redis is empty, and no worker has used it yet.
         assert (await caller.cancel(sent)).status_code == 503
         async with open_ledger(redis):
+            # The loss is no longer recent.
+            await redis.hset(losses_key(WORKERS_HERE), "began_at", in_a_while(minutes=-1))
             assert (await caller.cancel(sent)).status_code == 200
     assert await ledger.history(sent) == {}  # the ledger of another Redis
 

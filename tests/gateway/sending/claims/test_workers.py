@@ -204,6 +204,17 @@ async def test_send_without_redis_cannot_be_cancelled(system):
     assert (await system.wait_for(message, "failed"))["reason"] == "outcome_unknown"
 
 
+async def test_send_that_redis_has_just_lost_cannot_be_cancelled(system):
+    async with system.worker() as worker:
+        message = await system.send()
+        async with system.unanswered_send(worker, message):
+            pass
+    await system.tell_redis("FLUSHALL")
+    async with system.worker():
+        assert (await system.cancel(message)).status_code == 503
+        assert (await system.cancel(await system.send())).status_code == 200
+
+
 async def test_rejected_send_without_redis_can_be_cancelled(system):
     async with system.worker(), system.worker_without_redis() as worker:
         message = await system.send()

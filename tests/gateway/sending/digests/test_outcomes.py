@@ -184,12 +184,12 @@ async def test_fallbacks_after_a_mute_and_a_removal(comments, topics, ender):
 @pytest.mark.parametrize(("action", "other"), [("cancel", ("cancelled", None)), ("removal", QUEUED)])
 async def test_fallbacks_after_an_unknown_outcome(comments, world, open_quiet, action, other):
     """Cancelling a digest that may have arrived cancels all fallbacks. A removal only cancels its event's."""
-    digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
     async with (
         open_redis(world.cache_url) as redis,
         open_ledger(redis) as ledger,
         open_quiet(cache_url=world.cache_url) as gateway,
     ):
+        digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
         await ledger.release(UUID(digest), "device", UnconfirmedSend("fcm", 1))
         if action == "cancel":
             answer = await gateway.post(f"/v1/notifications/{digest}/cancel", json={})

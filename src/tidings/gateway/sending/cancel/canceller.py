@@ -86,8 +86,8 @@ class Canceller:
         self, ids: Sequence[UUID], terms: CancelTerms
     ) -> list[tuple[LockedNotification, ProblemError | None]]:
         states = await self._store.cancel(ids, (), terms)
-        waiting = [one.id for one in states.values() if not one.status.settled]
-        decisions = await self._ledger.bar(waiting)
+        waiting = {one.id: one.due_at for one in states.values() if not one.status.settled}
+        decisions = await self._ledger.bar(await self._ledger.find_decidable(waiting))
         if barred := [one for one, is_barred in decisions.items() if is_barred]:
             states |= await self._store.cancel(barred, barred, terms)
         stopped = await self.stop_retries([one for one in decisions if not decisions[one]])
@@ -129,8 +129,8 @@ def _problem(
         ) + (", but it gets no further attempt" if is_stopped else "")
         return Conflict(message, code="already_sending")
     message = (
-        f"Cannot find out whether the notification {state.id} was sent. Either Redis is not "
-        "responding, or the workers use another one (compare TIDINGS_CACHE_URL). The "
+        f"Cannot find out whether the notification {state.id} was sent. Redis is not responding, or has "
+        "just lost its data, or the workers use another one (compare TIDINGS_CACHE_URL). The "
         "notification may still be sent. Try again"
     )
     return Unavailable(message, code="cache_unavailable")

@@ -1,7 +1,8 @@
 """The gateway's side of the delivery ledger. It bars notifications that no worker has begun to send."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, nullcontext
+from datetime import datetime, timedelta
 from typing import Final, cast
 from uuid import UUID
 
@@ -17,14 +18,18 @@ from tidings.contracts.ledger import (
     STOPPED,
     WORKERS_HERE,
     ledger_key,
+    losses_key,
 )
 from tidings.kit.cache import open_redis
+from tidings.kit.ids import now
 from tidings.kit.redis_cluster import Cluster
 from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 from tidings.kit.redis_slots import ListScript, check_writes, tagged
 
 AT_ONCE: Final = 100
 """Number of notifications in one call, so that no call blocks Redis for long."""
+REDELIVERY_TIME: Final = timedelta(seconds=30)
+"""How long other workers may need to take over the messages of one that has died."""
 
 log = structlog.get_logger(__name__)
 
@@ -81,6 +86,19 @@ class CancelLedger:
         """
         return await self._decide(_bar, ids)
 
+    async def find_decidable(self, due_at: Mapping[UUID, datetime]) -> list[UUID]:
+        """Those of the notifications whose claims Redis has not just lost, perhaps with their worker."""
+        if self._redis is None or not due_at:
+            return []
+        try:
+            began_at = await _read_beginning(self._redis)
+        except UNREACHABLE as error:
+            log.warning("cancels_undecided", count=len(due_at), error=redis_reason(error))
+            return []
+        if began_at is None or began_at + REDELIVERY_TIME < now():
+            return list(due_at)
+        return [one for one, at in due_at.items() if at >= began_at]
+
     async def stop_retries(self, ids: Sequence[UUID]) -> list[UUID]:
         """Bar further attempts of notifications that wait after an unknown outcome; returns their ids.
 
@@ -109,6 +127,15 @@ class CancelLedger:
                 break
             decisions |= {one: answer == 1 for one, answer in zip(some, answers, strict=True)}
         return decisions
+
+
+async def _read_beginning(redis: Redis) -> datetime | None:
+    """The time from which all primaries have their data, if a worker has noted it."""
+    marks = [WORKERS_HERE]
+    if type(redis) is Cluster:
+        marks = cast("bytes", await redis.get(WORKERS_HERE) or b"").decode().split()
+    times = [cast("bytes | None", await redis.hget(losses_key(mark), "began_at")) for mark in marks]
+    return max((datetime.fromisoformat(one.decode()) for one in times if one), default=None)
 
 
 async def _bar(redis: Redis, keys: list[str]) -> Sequence[int]:
