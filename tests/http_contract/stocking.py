@@ -37,7 +37,7 @@ class Stock:
         ids = dict(self.ids)
         if operation.creates_what_it_names:
             ids[operation.names_in_path[-1]] = self._fresh("made")
-        body = shown and (shown[0], self._own(shown[1], ids))
+        body = shown and (shown[0], self.adapt(shown[1], ids))
         answer = await api.ask(operation, EVERYTHING, ids=ids, body=body)
         name = api.made_by(operation)
         if name and answer.status_code < 300:
@@ -47,15 +47,15 @@ class Stock:
         elif name:  # changes of existing things may come too early or too late
             self.refused.append(f"{operation}: {answer.text}")
 
-    def _own(self, example, ids, name=""):
+    def adapt(self, example, ids, name=""):
         """An example with existing ids, and with new values where they must be unique."""
         known = {"variables": VARIABLES, "add": self._users}.get(name)  # users are added to an audience
         if known and example and not (name == "add" and isinstance(example[0], dict)):  # mutes are not users
             return known
         if isinstance(example, dict):
-            return {key: self._own(value, ids, key) for key, value in example.items()}
+            return {key: self.adapt(value, ids, key) for key, value in example.items()}
         if isinstance(example, list):
-            return [self._own(item, ids) for item in example]
+            return [self.adapt(item, ids) for item in example]
         if not isinstance(example, str):
             return example
         if name == "id" or name.endswith("_id"):

@@ -8,7 +8,6 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 from uuid import uuid4
 
-import asyncpg
 import pytest
 
 from support.certificates import Certificates
@@ -97,11 +96,15 @@ async def test_system_authorities_are_trusted(
 
 
 async def test_first_working_host_is_used(postgres_admin_url: str) -> None:
-    """Hosts that are silent or reject the connection are skipped."""
+    """Hosts that are silent or reject the connection are skipped. If none is left, each error is named."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         async with reachable_by_tcp(postgres_admin_url) as port:
             hosts = f"127.0.0.1:{silent.getsockname()[1]},127.0.0.1:1,127.0.0.1:{port}"
             url = f"postgresql://postgres@{hosts}/postgres?sslmode=disable&target_session_attrs="
             await (await connect(f"{url}read-write", timeout=PATIENCE / 5)).close()
-            with pytest.raises(asyncpg.TargetServerAttributeNotMatched):
+            with pytest.raises(ConnectionError) as failure:
                 await connect(f"{url}standby", timeout=PATIENCE / 5)
+    errors = dict(one.split(": ", 1) for one in str(failure.value).split("; "))
+    assert list(errors) == hosts.split(",")
+    assert errors[hosts.partition(",")[0]] == "no response within 6 s"
+    assert "target attribute" in errors[f"127.0.0.1:{port}"]

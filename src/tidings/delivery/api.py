@@ -18,9 +18,16 @@ from tidings.delivery.preparation import Preparation
 from tidings.delivery.provider_states.worker import ChannelProviders
 from tidings.kit.auth import only_services, requires
 from tidings.kit.errors import Conflict, Unavailable
+from tidings.kit.http.durability import READS_ONLY
 
 
-@post("/contents", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
+@post(
+    "/contents",
+    guards=[requires("deliveries:rehearse")],
+    status_code=200,
+    include_in_schema=False,
+    opt=READS_ONLY,
+)
 async def show_content(
     data: JSONBody[DeliveryMessage], preparation: NamedDependency[Preparation[object, object]]
 ) -> NotificationContent:
@@ -38,7 +45,13 @@ async def show_content(
     return msgspec.structs.replace(found, files=files)
 
 
-@post("/rehearsals", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
+@post(
+    "/rehearsals",
+    guards=[requires("deliveries:rehearse")],
+    status_code=200,
+    include_in_schema=False,
+    opt=READS_ONLY,
+)
 async def dry_run(
     data: JSONBody[NewChannelDryRun], dry_runs: NamedDependency[ChannelDryRuns[object, object]]
 ) -> ChannelDryRun:
@@ -46,7 +59,13 @@ async def dry_run(
     return await dry_runs.predict(data.message, data.at, data.contact)
 
 
-@post("/forecasts", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
+@post(
+    "/forecasts",
+    guards=[requires("deliveries:rehearse")],
+    status_code=200,
+    include_in_schema=False,
+    opt=READS_ONLY,
+)
 async def forecast(data: JSONBody[NewForecast], forecasts: NamedDependency[Forecasts]) -> Forecast:
     """For the gateway's dry runs of broadcasts."""
     return await forecasts.of(data)

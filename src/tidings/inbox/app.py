@@ -60,7 +60,7 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
                 runtime,
                 API,
                 look_at_database(database, settings.database_url, schema="inbox", production=production),
-                provides=[ItemStore(database), changes, due, AuditLog(database)],
+                provides=[database.barrier, ItemStore(database), changes, due, AuditLog(database)],
                 checks={"postgresql": database.ping},
                 on_stop=[changes.end_streams],
             ) as app,

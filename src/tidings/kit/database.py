@@ -12,7 +12,8 @@ import structlog
 from asyncpg.pool import PoolConnectionProxy
 
 from tidings.kit.background import background
-from tidings.kit.database_urls import close_pool, create_pool
+from tidings.kit.commit_barrier import EMPTY_COMMIT, CommitBarrier
+from tidings.kit.database_urls import CONNECT_SHARE, close_pool, create_pool
 from tidings.kit.errors import Unavailable
 from tidings.kit.failures import CallKind
 from tidings.kit.fair_queuing import current_flow
@@ -78,6 +79,7 @@ class Database:
         self._pool = pool
         self._places = PoolPlaces(pool.get_max_size())
         self._patience = patience
+        self.barrier = CommitBarrier(self._commit_nothing)
 
     @asynccontextmanager
     async def connection(
@@ -95,13 +97,20 @@ class Database:
         seconds, abandoning = max(limit, self._patience), list[asyncio.Task[None]]()
         holder, wait = (current_flow.get(), limit > DATABASE_TIMEOUT), self._patience * ACQUIRE_SHARE
         try:
-            async with self._places.taken(holder, wait), self._pool.acquire(timeout=wait) as connection:
+            async with (
+                self._places.taken(holder, wait),
+                self._pool.acquire(timeout=self._patience) as connection,
+            ):
+                self.barrier.note_use(connection.primary_id)  # type: ignore[attr-defined] # the proxy passes it on
                 abandon, plans = connection.abandon, connection.plans  # type: ignore[attr-defined] # the proxy passes them on
                 timer = SteadyTimer(seconds, lambda: abandoning.append(asyncio.create_task(abandon())))
                 try:
                     await plans.choose(connection.execute, by_key=by_key and self._keeps_plans)
                     with plans.in_use():
                         yield connection
+                except (*_PASSING, asyncio.CancelledError):
+                    self.barrier.note_interruption()
+                    raise
                 finally:
                     timer.cancel()
                     if abandoning:
@@ -160,8 +169,15 @@ class Database:
             return await connection.execute(statement, *values)
 
     async def ping(self) -> None:
-        """Raise unless PostgreSQL responds."""
-        await self.fetchval("select 1")
+        """Raise unless PostgreSQL can commit: it responds, accepts writes and reaches its standby."""
+        await self._commit_nothing()
+
+    async def _commit_nothing(self) -> str:
+        async with self.connection() as connection:
+            primary_id: str = await connection.fetchval(EMPTY_COMMIT)
+            if primary_id != connection.primary_id:  # type: ignore[attr-defined] # the proxy passes it on
+                await self._pool.expire_connections()  # connections to a pooler outlast their server
+            return primary_id
 
 
 def sparse(column: list[Any]) -> list[Any]:
@@ -212,8 +228,7 @@ async def open_database(
         url,
         min_size=0,
         max_size=pool_size,
-        writable=True,
-        timeout=patience * ACQUIRE_SHARE,
+        timeout=patience * CONNECT_SHARE,
         max_cached_statement_lifetime=PLAN_SECONDS,
         **options,
     )
@@ -221,11 +236,15 @@ async def open_database(
     try:
         if direct_url is not None:
             await migrator.run(partial(keep_settings, schema=schema, timeout=max(CONNECT_TIMEOUT, patience)))
-        await when_there(partial(pool.execute, "select"), url, schema)
+        await when_there(partial(_open_first_connection, pool, max(CONNECT_TIMEOUT, patience)), url, schema)
         async with background(*building):
             yield Database(pool, patience=patience, keeps_plans=direct_url is None)
     finally:
         await close_pool(pool)
+
+
+async def _open_first_connection(pool: asyncpg.Pool, seconds: float) -> None:
+    await pool.release(await pool.acquire(timeout=seconds))
 
 
 def _options(schema: str, patience: float) -> dict[str, Any]:

@@ -6,19 +6,25 @@ knows some of them. It treats all others as settings of the server, which then r
 
 import asyncio
 import os
-import random
 import ssl
-from collections.abc import AsyncIterator, Iterable
-from contextlib import ExitStack, asynccontextmanager
-from typing import Any, ClassVar, Final, cast
-from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
+from collections import defaultdict
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, asynccontextmanager, suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Final, cast
+from urllib.parse import parse_qsl, urlsplit
+from weakref import WeakSet
 
 import asyncpg
 
-from tidings.kit.session_limits import CANCEL_SECONDS
-from tidings.kit.session_plans import SessionPlans
+from tidings.kit.database_connection import Connection
+from tidings.kit.database_hosts import connect_to_any, split_hosts
 
-CONNECT_SECONDS: Final = 60.0
+CONNECT_SECONDS: Final = 30.0
+CONNECT_SHARE: Final = 0.8
+"""The part of a caller's time limit for connecting. With all of it, the hosts' errors would come too late."""
+FAILOVER_CHECK_SECONDS: Final = 15.0
 _SYSTEM: Final = "system"
 _FILES: Final = frozenset({"sslrootcert", "sslcert", "sslkey", "sslcrl"})
 _WITHOUT_EFFECT: Final = frozenset(
@@ -65,46 +71,26 @@ _REJECTED: Final = (
     asyncpg.InvalidParameterValueError,
     asyncpg.CantChangeRuntimeParamError,
 )
-_NEXT_HOST: Final = (OSError, asyncpg.CannotConnectNowError, asyncpg.TargetServerAttributeNotMatched)
-_BUILT_IN_TYPES: Final = range(10_000)
-"""Every PostgreSQL server uses the same numbers for these types."""
 
 
-class Connection(asyncpg.Connection):
-    """A connection that can be abandoned, and looks up built-in types once per process.
+@dataclass
+class _Primary:
+    """The host on which a URL has last led to a primary, and the connections with that URL to primaries."""
 
-    asyncpg looks up types such as `uuid[]` again on each connection, which takes the server 10 to 20 ms each.
-    """
+    host: str | None = None
+    connections: WeakSet[Connection] = field(default_factory=WeakSet)
 
-    __slots__ = ("plans",)
-    _known_types: ClassVar[dict[frozenset[int], Any]] = {}
+    def follow(self, host: str, connection: Connection) -> None:
+        """Remember a new connection. Those to a former primary may never get a response, so they end."""
+        self.host = host
+        for other in list(self.connections):
+            if other.primary_id != connection.primary_id:
+                other.disconnect()
+        self.connections.add(connection)
 
-    def __init__(self, *arguments: Any, **named: Any) -> None:  # noqa: ANN401 - as asyncpg has it
-        super().__init__(*arguments, **named)
-        self.plans = SessionPlans()
 
-    async def abandon(self) -> None:
-        """Cancel the statement in the server, and close the connection, even if the server hangs.
-
-        No response is read: PostgreSQL confirms a commit if its wait for a synchronous replica is cancelled.
-        With `close`, a statement that loses its connection meanwhile would also seem to have succeeded.
-        """
-        try:
-            if not self.is_closed():
-                self._transport.pause_reading()  # type: ignore[attr-defined] # its stubs lack it
-                sent = asyncio.get_running_loop().create_future()
-                self._cancel_current_command(sent)  # type: ignore[attr-defined] # the same
-                await asyncio.wait([sent], timeout=CANCEL_SECONDS)
-        finally:
-            self.terminate()
-
-    async def _introspect_types(self, typeoids: Iterable[int], timeout: float | None) -> Any:  # noqa: ANN401, ASYNC109 - as asyncpg has it
-        numbers = frozenset(typeoids)
-        if (found := self._known_types.get(numbers)) is None:
-            found = await super()._introspect_types(numbers, timeout)  # type: ignore[misc] # its stubs lack it
-            if all(number in _BUILT_IN_TYPES for number in numbers):
-                self._known_types[numbers] = found
-        return found
+_PRIMARIES: Final[defaultdict[str, _Primary]] = defaultdict(_Primary)
+"""By URL. If one pool, listener or consumer finds a new primary, the others of the process follow."""
 
 
 def create_pool(url: str, **options: Any) -> "asyncpg.Pool[Any]":  # noqa: ANN401 - as asyncpg has it
@@ -138,13 +124,13 @@ async def connect(
     url: str,
     *,
     timeout: float = CONNECT_SECONDS,  # noqa: ASYNC109 - as asyncpg has it
-    writable: bool = False,
+    writable: bool = True,
     **options: Any,  # noqa: ANN401 - the same
-) -> asyncpg.Connection:
-    """Connect to the first host of `url` that responds and matches `target_session_attrs`.
+) -> Connection:
+    """Connect to a host of `url` that accepts writes, beginning with the last one that did.
 
-    Each host gets a part of `timeout`, because a machine that is switched off never responds. With
-    `writable`, the default is a host that accepts writes. `options` are those of `asyncpg.connect`.
+    Without `writable`, any host will do. `target_session_attrs` replaces both. `options` are those of
+    `asyncpg.connect`.
 
     Raises:
         ValueError: a parameter of the URL is not supported, or PostgreSQL rejects it.
@@ -153,40 +139,62 @@ async def connect(
     address = urlsplit(url)
     parameters = _supported(dict(parse_qsl(address.query, strict_parsing=bool(address.query))))
     writable &= "target_session_attrs" not in parameters and "PGTARGETSESSIONATTRS" not in os.environ
-    hosts = _hosts(address.netloc, parameters)
     if tls := _tls_of_system(parameters):
         options["ssl"] = tls
-    for left in reversed(range(len(hosts))):
-        way = urlunsplit(address._replace(netloc=hosts[-left - 1], query=urlencode(parameters)))
-        try:
-            connection = await asyncpg.connect(way, timeout=timeout / len(hosts), **options)
-            return await _if_writable(connection, timeout / len(hosts)) if writable else connection
-        except _NEXT_HOST:
-            if not left:
-                raise
-        except _REJECTED as error:
-            raise ValueError(f"PostgreSQL rejects a parameter of the URL: {error}") from error
-    raise AssertionError
+    primary = _PRIMARIES[url]
+    hosts = split_hosts(address, parameters, first=primary.host)
+    connect_to_host = partial(_connect_to_host, writable=writable, timeout=timeout, **options)
+    host, connection = await connect_to_any(hosts, connect_to_host, timeout)
+    if connection.primary_id:
+        primary.follow(host.name, connection)
+    return connection
 
 
-async def _if_writable(connection: asyncpg.Connection, seconds: float) -> asyncpg.Connection:
-    """Ask the server. `read-write` would trust a pooler, which describes the first server that it has met."""
+async def _connect_to_host(url: str, *, writable: bool, **options: Any) -> Connection:  # noqa: ANN401 - as asyncpg has it
+    try:
+        connection: Connection = await asyncpg.connect(url, **options)
+    except _REJECTED as error:
+        raise ValueError(f"PostgreSQL rejects a parameter of the URL: {error}") from error
     with ExitStack() as on_error:
-        on_error.callback(connection.terminate)  # within a transaction, so that a pooler discards its session
-        question = "begin; select where current_setting('transaction_read_only')::boolean"
-        if await connection.execute(question, timeout=seconds) == "SELECT 1":
-            raise asyncpg.TargetServerAttributeNotMatched("The server is a standby, or read-only")
-        await connection.execute("commit", timeout=seconds)
+        on_error.callback(connection.terminate)
+        connection.enable_keepalives()
+        if writable:
+            await _require_writes(connection)
+        await connection.identify_server()
         on_error.pop_all()
     return connection
 
 
+async def _require_writes(connection: Connection) -> None:
+    """Ask the server. `read-write` would trust a pooler, which describes the first server that it has met."""
+    question = "begin; select where current_setting('transaction_read_only')::boolean"
+    if await connection.execute(question) == "SELECT 1":
+        # The transaction stays open, so that a pooler discards its session.
+        raise asyncpg.TargetServerAttributeNotMatched("The server is a standby, or read-only")
+    await connection.execute("commit")
+
+
 @asynccontextmanager
-async def connected(url: str, **options: Any) -> AsyncIterator[asyncpg.Connection]:  # noqa: ANN401 - those of `connect`
+async def connected(
+    url: str,
+    *,
+    check_seconds: float = FAILOVER_CHECK_SECONDS,
+    **options: Any,  # noqa: ANN401 - those of `connect`
+) -> AsyncIterator[asyncpg.Connection]:
+    """A connection for work without a time limit, such as a migration. After a failover, that work fails."""
+
+    async def look_for_new_primary() -> None:
+        while True:
+            await asyncio.sleep(check_seconds)
+            with suppress(Exception):  # the work may still succeed, and reports its own errors
+                await (await connect(url)).close()
+
     connection = await connect(url, **options)
+    looking = asyncio.create_task(look_for_new_primary())
     try:
         yield connection
     finally:
+        looking.cancel()
         await connection.close()
 
 
@@ -211,17 +219,6 @@ def _supported(parameters: dict[str, str]) -> dict[str, str]:
         if parameters[name] != _SYSTEM and not os.access(parameters[name], os.R_OK):
             raise ValueError(f"{name} in the URL is not a file that can be read: {parameters[name]}")
     return {name: value for name, value in parameters.items() if name not in _WITHOUT_EFFECT}
-
-
-def _hosts(netloc: str, parameters: dict[str, str]) -> list[str]:
-    """The login with each host, to be tried in order. If asyncpg has to compare hosts, they stay together."""
-    login, at, names = netloc.rpartition("@")
-    hosts = names.split(",")
-    if parameters.pop("load_balance_hosts", None) == "random":
-        random.shuffle(hosts)
-    if "port" in parameters or parameters.get("target_session_attrs") == "prefer-standby":
-        return [netloc]
-    return [f"{login}{at}{host}" for host in hosts]
 
 
 def _tls_of_system(parameters: dict[str, str]) -> ssl.SSLContext | None:

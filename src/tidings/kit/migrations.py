@@ -15,7 +15,7 @@ import structlog
 from tidings.kit.database_urls import connected
 from tidings.kit.indexes import Index, build_small, missing_indexes
 from tidings.kit.pooler import OTHER_SESSION, is_from_pooler
-from tidings.kit.session_limits import TABLE_WAIT, for_schema_changes, lock_wait
+from tidings.kit.session_limits import KEEPALIVES, TABLE_WAIT, for_schema_changes, lock_wait
 from tidings.kit.settings import SettingsError
 from tidings.kit.waiting import Waiting
 
@@ -138,6 +138,8 @@ async def when_there(
             waiting.say(at=place, error=str(error) or type(error).__name__)
         except _REFUSED as error:
             raise _refused(schema, setting, place, f"{error}. Correct it") from error
+        except asyncpg.InterfaceError as error:  # the connection ended within a transaction
+            waiting.say(at=place, error=str(error))
         except _FORBIDDEN as error:
             owner = urlsplit(url).username
             remedy = (
@@ -170,6 +172,7 @@ async def migrate(url: str, schema: str, package: str, patience: float = CONNECT
     """
     waiting, wait, before = Waiting("migration_waits_for_lock"), TABLE_WAIT, None
     async with connected(url, timeout=max(CONNECT_TIMEOUT, patience)) as connection:
+        await connection.execute(KEEPALIVES)
         while True:
             with suppress(asyncpg.LockNotAvailableError, asyncpg.DeadlockDetectedError):
                 # No savepoint: a migration asks whether its own transaction has created the schema.
@@ -207,7 +210,8 @@ async def _run_missing(connection: asyncpg.Connection, schema: str, package: str
 
 async def _missing(url: str, schema: str, package: str, patience: float) -> Missing:
     # The doctor may come through a pooler, so nothing outlasts the transaction.
-    async with connected(url, timeout=max(CONNECT_TIMEOUT, patience), statement_cache_size=0) as connection:
+    timeout = max(CONNECT_TIMEOUT, patience)
+    async with connected(url, timeout=timeout, writable=False, statement_cache_size=0) as connection:
         await connection.execute(f'begin; set local search_path to "{schema}"')
         for table, column in (("migrations", "number"), ("alembic_version", "version_num")):
             if await connection.fetchval("select to_regclass($1) is not null", table):

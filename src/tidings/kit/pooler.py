@@ -10,7 +10,8 @@ from typing import Any, Final
 
 import asyncpg
 
-from tidings.kit.database_urls import Connection, connected
+from tidings.kit.database_connection import Connection
+from tidings.kit.database_urls import connected
 from tidings.kit.session_limits import for_schema_changes
 
 OTHER_SESSION: Final = (asyncpg.DuplicatePreparedStatementError, asyncpg.InvalidSQLStatementNameError)

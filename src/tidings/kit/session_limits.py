@@ -12,6 +12,15 @@ CANCEL_SECONDS: Final = 0.25
 """How long a client that gives up waits for the server to end its statement."""
 TABLE_WAIT: Final = 0.2
 """How long to wait for a lock on a whole table. Meanwhile, all later statements on the table wait too."""
+KEEPALIVE_SECONDS: Final = 10
+KEEPALIVE_PROBES: Final = 2
+DEAD_PEER_SECONDS: Final = KEEPALIVE_SECONDS * (1 + KEEPALIVE_PROBES)
+"""Both sides end a connection if the other machine has not responded for this long. That frees its locks."""
+
+KEEPALIVES: Final = f"""
+set tcp_keepalives_idle = {KEEPALIVE_SECONDS}; set tcp_keepalives_interval = {KEEPALIVE_SECONDS};
+set tcp_keepalives_count = {KEEPALIVE_PROBES}; set tcp_user_timeout = '{DEAD_PEER_SECONDS}s'
+"""
 
 # Without the check, a statement that waits for a lock keeps its connection after its client has gone.
 _WHERE_SUPPORTED: Final = """
@@ -61,11 +70,14 @@ def _limits(*, statement: float, idle: float, local: bool) -> str:
     """A statement may wait for locks as long as it may run. 0 seconds mean no limit."""
     scope = "local" if local else "session"
     timeouts = _timeouts(statement=statement, idle=idle, scope=scope)
-    return f"{timeouts}; set {scope} lock_timeout = 0; {_WHERE_SUPPORTED.format(scope=scope)}"
+    limits = f"{timeouts}; set {scope} lock_timeout = 0; {_WHERE_SUPPORTED.format(scope=scope)}"
+    return limits if local else f"{limits}; {KEEPALIVES}"
 
 
 def _timeouts(*, statement: float, idle: float, scope: str) -> str:
+    # A warning is the only sign of a commit that has stopped waiting for its standby.
     return (
+        f"set {scope} client_min_messages = warning; "
         f"set {scope} statement_timeout = '{statement:g}s'; "
         f"set {scope} idle_in_transaction_session_timeout = '{idle:g}s'"
     )

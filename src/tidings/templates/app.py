@@ -68,6 +68,7 @@ async def open_app(settings: TemplatesSettings, *, background: bool = True) -> A
             checks={"postgresql": database.ping},
             optional_checks={"redis": partial(check_writes, redis), **concerns},
             provides=[
+                database.barrier,
                 store,
                 partial_store,
                 versions,

@@ -110,6 +110,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                 checks={"postgresql": database.ping},
                 optional_checks={"redis": partial(check_writes, redis), **concerns},
                 provides=[
+                    database.barrier,
                     database,
                     people,
                     mutes,

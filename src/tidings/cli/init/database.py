@@ -269,7 +269,7 @@ class DatabaseInit:
             return
         url = with_login(self._url, login.role + self._project, login.password)
         try:
-            connection = await open_connection(url)
+            connection = await open_connection(url, writable=False)
         except asyncpg.InvalidPasswordError:
             file = self._folder.root / login.file
             raise CannotContinue(

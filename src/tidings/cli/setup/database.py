@@ -71,7 +71,13 @@ async def connect(url: str) -> asyncpg.Connection:
             f"PostgreSQL at {without_login(url)} cannot be used: {error}. Correct the name, or create the "
             f'database: CREATE DATABASE "{name}";'
         ) from error
-    except (OSError, TimeoutError, asyncpg.PostgresError, asyncpg.InterfaceError, ValueError) as error:
+    except (
+        OSError,
+        ValueError,
+        asyncpg.PostgresError,
+        asyncpg.InterfaceError,
+        asyncpg.TargetServerAttributeNotMatched,
+    ) as error:
         reason = str(error) or f"no answer within {CONNECT_TIMEOUT:.0f} s"
         raise CannotContinue(f"PostgreSQL at {without_login(url)} cannot be used: {reason}") from error
 

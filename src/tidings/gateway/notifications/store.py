@@ -62,6 +62,7 @@ class NotificationStore:
     ) -> None:
         self._database = database
         self._states = states
+        self.barrier = database.barrier
         self.lifetime = lifetime
         self._lines: dict[float, Batcher[ResolvedRequest, AcceptReceipt]] = {
             DATABASE_TIMEOUT: Batcher(self._commit, isolating=True),
@@ -107,7 +108,10 @@ class NotificationStore:
         return [earlier.get((one.owner, one.key)) or fresh_receipt(one) for one in requests]
 
     def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
-        """The receipt of the request that used a key within `lifetime`, if there is one."""
+        """The receipt of the request that used a key within `lifetime`, if there is one.
+
+        Only the `barrier` makes it durable. `commit` needs none: it locks a used key, which is a write.
+        """
         return self._look_ups.add((owner, key))
 
     async def holders(self, request: ResolvedRequest) -> dict[str, DedupeHolder]:

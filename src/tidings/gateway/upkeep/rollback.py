@@ -43,7 +43,7 @@ _OBSTACLES: Final = {
 async def find_obstacles(url: str) -> list[str]:
     """A line for each kind of thing that the gateway's schema contains, with its count and what to do."""
     lines = []
-    async with connected(url, server_settings={"search_path": "gateway"}) as connection:
+    async with connected(url, writable=False, server_settings={"search_path": "gateway"}) as connection:
         for name, (query, advice) in _OBSTACLES.items():
             arguments = [first_id_at(now() - RECENT)] if "$1" in query else []
             if count := await connection.fetchval(query, *arguments):

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from datetime import datetime
+from time import monotonic
 from typing import NamedTuple
 from uuid import UUID
 
@@ -44,10 +45,13 @@ class ArrivalStore(SqlStore):
     async def add(self, arrivals: Sequence[Arrival], lock_seconds: float) -> list[Arrived] | None:
         """Add messages and notify open streams. Returns the changed inboxes; None if one stays locked."""
         columns = [list(column) for column in zip(*arrivals, strict=True)]
+        began = monotonic()
         try:
             rows = await self._database.fetch(_ADD, *columns, f"{lock_seconds}s", limit=BATCH_TIMEOUT)
         except LockNotAvailableError:
             return None
+        if not rows:  # all were stored already, so the statement has committed nothing
+            await self._database.barrier.confirm_reads(since=began)
         return [
             Arrived(Person(row["user_id"], row["sandbox"]), row["latest"], row["revision"]) for row in rows
         ]

@@ -17,6 +17,7 @@ from tidings.contracts.inboxes import ChangedInboxes, CountedInboxes, InboxOwner
 from tidings.inbox.items.store import ItemStore
 from tidings.inbox.people import Part, Person, people_in
 from tidings.kit.auth import only_services, requires
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
 from tidings.kit.jobs import Wakeup
 from tidings.kit.timeouts import is_set_within
@@ -102,7 +103,7 @@ async def follow_changes(inbox_changes: NamedDependency[InboxChanges]) -> Stream
     return Stream(inbox_changes.lines(), media_type="application/x-ndjson")
 
 
-@routes.post("/counts", status_code=200)
+@routes.post("/counts", status_code=200, opt=READS_ONLY)
 async def count_inboxes(
     data: JSONBody[InboxOwners], item_store: NamedDependency[ItemStore]
 ) -> CountedInboxes:

@@ -68,7 +68,7 @@ def look_at_dead_messages(broker_url: str) -> DiagnosticCheck:
 
     async def examine() -> Iterable[Finding]:
         try:
-            async with connected(broker_url) as connection:
+            async with connected(broker_url, writable=False) as connection:
                 holder = await connection.fetchval(_KEEPS_DEAD_MESSAGES)
         except (OSError, ValueError, asyncpg.PostgresError):
             return []  # the check of the connection reports this

@@ -9,6 +9,7 @@ from litestar.openapi import ResponseSpec
 from litestar.types import AnyCallable, Guard
 
 from tidings.kit.http.dry_runs import DRY_RUN
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.problems import refusals
 
 Decorator = Callable[[AnyCallable], HTTPRouteHandler]
@@ -79,7 +80,7 @@ class Routes:
             others = {status: one for status, one in responses.items() if status != of.status_code}
             responses = {**others, 200: answer}
         own = {"operation_id": name, "summary": summary, "description": text, "status_code": 200}
-        marked = {**options.get("opt", {}), DRY_RUN: True}
+        marked = {**options.get("opt", {}), **READS_ONLY, DRY_RUN: True}
         changed: dict[str, Any] = {**options, **own, "responses": responses, "opt": marked}
         self._handlers.append(post(f"{path}/dry-run", **changed)(of.fn))
 

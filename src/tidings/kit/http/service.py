@@ -14,11 +14,13 @@ from litestar.routes import HTTPRoute
 from litestar.types import ControllerRouterHandler, ExceptionHandlersMap, Scope
 
 from tidings.kit.auth import Authenticator
+from tidings.kit.commit_barrier import CommitBarrier
 from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.gauges import GaugeReading
 from tidings.kit.http import monitoring
 from tidings.kit.http.collaborators import check_collaborators, link_collaborators, resolve_in_turn
 from tidings.kit.http.description import SCHEMA_PATH, complete_descriptions, document_of, openapi_config
+from tidings.kit.http.durability import confirm_writes
 from tidings.kit.http.json_bodies import JsonRequest
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.query_parameters import refuse_unknown_parameters
@@ -114,7 +116,8 @@ def build_app(
     `/health/ready` runs the `checks`: a failing one means 503, an optional one only `warn`. Route handlers
     get the objects in `provides` by type: `NamedDependency[<type>]`. When the process stops, `on_stop` is
     called to end endless responses. `readings` are refreshed before metrics are shown. `shortcut` may respond
-    to plain requests before the framework sees them.
+    to plain requests before the framework sees them. A service with a database must provide its
+    `CommitBarrier`, which then applies to all writes.
 
     Serve it without ASGI's lifespan events: their state would be that of all applications of `api`.
     """
@@ -138,6 +141,8 @@ def build_app(
             "shortcut": shortcut,
         }
     )
+    if isinstance(barrier := provided.get(CommitBarrier), CommitBarrier):
+        app.asgi_handler = confirm_writes(app.asgi_handler, barrier)
     # Litestar's own middleware runs after the router, so requests for unknown paths would have no ids.
     app.asgi_handler = follow_requests(keep_slashes(app.asgi_handler))
     if tracing.begin is not None:

@@ -11,6 +11,7 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.templates import RenderRequest, TestRequest, TestResult
 from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.errors import Forbidden
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
 from tidings.templates import examples
 from tidings.templates.errors import template_id_in
@@ -40,6 +41,7 @@ routes = Routes("/templates/{template_id:str}/render", guards=READ, tags=["rende
         description="The content for each channel, with sizes, locales and warnings",
     ),
     errors={404: UNKNOWN_SOURCE, 422: UNRENDERABLE},
+    opt=READS_ONLY,
 )
 async def render_template(
     template_id: TemplateId,
@@ -67,6 +69,7 @@ trial_routes = Routes("/templates/{template_id:str}/test", guards=WRITE, tags=["
         422: f"`template_lacks_channel`, {UNRENDERABLE}",
         503: "`email_unavailable`",
     },
+    opt=READS_ONLY,
 )
 async def send_trial(
     template_id: TemplateId,

@@ -21,6 +21,7 @@ from tidings.contracts.audiences import (
 from tidings.contracts.base import is_slug
 from tidings.contracts.users import Users
 from tidings.kit.auth import AuthenticatedRequest, requires
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of, position_of
 from tidings.kit.http.routes import Routes
@@ -213,6 +214,7 @@ async def check_member(
     ),
     request_max_body_size=MAX_FILTER_BYTES,
     errors={413: TOO_LARGE, 422: INVALID},
+    opt=READS_ONLY,
 )
 async def preview_filter(
     data: JSONBody[FilterQuery], audience_store: Store, audience_members: Members

@@ -27,6 +27,7 @@ from tidings.contracts.sms import PHONE_NUMBER
 from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Database
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
 from tidings.kit.phone_numbers import country_of
 from tidings.kit.session_plans import BY_KEY
@@ -179,7 +180,9 @@ routes = Routes(guards=[requires("audiences:read"), only_services], include_in_s
 
 
 # The body has no limit, because `definitions` can contain hundreds of filters.
-@routes.post("/audience-slices/{audience_id:str}", request_max_body_size=None, status_code=200)
+@routes.post(
+    "/audience-slices/{audience_id:str}", request_max_body_size=None, status_code=200, opt=READS_ONLY
+)
 async def read_slice(
     audience_id: FromPath[str], data: JSONBody[AudienceSliceQuery], slices: NamedDependency[AudienceSlices]
 ) -> AudienceSlice:
@@ -187,7 +190,7 @@ async def read_slice(
     return await slices.slice(audience_id, data)
 
 
-@routes.post("/audience-reach/{audience_id:str}", status_code=200)
+@routes.post("/audience-reach/{audience_id:str}", status_code=200, opt=READS_ONLY)
 async def read_reach(
     audience_id: FromPath[str], data: JSONBody[AudienceReachQuery], slices: NamedDependency[AudienceSlices]
 ) -> AudienceReach:
@@ -195,7 +198,7 @@ async def read_reach(
     return await slices.reach(audience_id, data)
 
 
-@routes.post("/reachable-users", status_code=200)
+@routes.post("/reachable-users", status_code=200, opt=READS_ONLY)
 async def read_reachable(
     data: JSONBody[ReachableQuery],
     slices: NamedDependency[AudienceSlices],
@@ -206,7 +209,7 @@ async def read_reachable(
     return await slices.reachable(data, contact_finder, sender_store)
 
 
-@routes.post("/address-keys", status_code=200)
+@routes.post("/address-keys", status_code=200, opt=READS_ONLY)
 async def read_address_keys(
     data: JSONBody[AddressKeysQuery], database: NamedDependency[Database]
 ) -> dict[str, str]:

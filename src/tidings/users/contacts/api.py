@@ -9,6 +9,7 @@ from msgspec import structs
 from tidings.contracts.kept_contacts import compact
 from tidings.contracts.users import AddressedContactQuery, Contact, ContactQuery, Contacts
 from tidings.kit.auth import only_services, requires
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
@@ -53,6 +54,7 @@ async def read_contact(
     summary="Read many contacts at once",
     operation_class=example_of(request=examples.QUERY, answer=examples.CONTACTS),
     errors={422: "`invalid_request`: `errors` lists each invalid field"},
+    opt=READS_ONLY,
 )
 async def read_contacts(
     data: JSONBody[ContactQuery],
@@ -74,14 +76,14 @@ async def read_contacts(
 internal_routes = Routes("/contacts", guards=[requires("users:read"), only_services], include_in_schema=False)
 
 
-@internal_routes.post("/addressed", status_code=200)
+@internal_routes.post("/addressed", status_code=200, opt=READS_ONLY)
 async def read_addressed_contact(data: JSONBody[AddressedContactQuery], contact_store: Store) -> Contacts:
     """For workers: the contact for a notification to an address that its user does not have any more."""
     found = await contact_store.addressed(data)  # this is rare, so it is not cached
     return Contacts(contacts={} if found is None else {str(data.user_id): found})
 
 
-@internal_routes.post("/details", status_code=200)
+@internal_routes.post("/details", status_code=200, opt=READS_ONLY)
 async def read_details(data: JSONBody[ContactQuery], contact_store: Store) -> dict[str, dict[str, Any]]:
     """For workers: the details that templates get as `person` or `actor`, by id."""
     return await contact_store.details([parsed for text in data.user_ids if (parsed := uuid_of(text))])

@@ -16,6 +16,7 @@ from tidings.kit.fair_queuing import time_sliced
 from tidings.kit.http.callers import check_caller
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.duplex import DuplexResponse
+from tidings.kit.http.durability import CONFIRMS_ITSELF, READS_ONLY
 from tidings.kit.http.routes import Routes
 from tidings.kit.phone_numbers import unknown_country
 from tidings.users import examples
@@ -109,6 +110,7 @@ routes = Routes(
     responses=RESPONSES,
     operation_class=upload_of({NDJSON: examples.NDJSON, CSV: examples.CSV}),
     errors={422: "`unreadable_import`, `unknown_audience` or `audience_has_filter`"},
+    opt=CONFIRMS_ITSELF,
 )
 async def import_users(
     request: AuthenticatedRequest,
@@ -162,6 +164,7 @@ async def import_users(
     tags=["users"],
     summary="List the columns of a table",
     operation_class=upload_of({CSV: examples.CSV}, answer=examples.CSV_OUTLINE),
+    opt=READS_ONLY,
 )
 async def outline_user_import(
     request: AuthenticatedRequest, *, workbooks: NamedDependency[Workbooks], sheet: Sheet = None
@@ -187,6 +190,7 @@ async def outline_user_import(
     summary="Import suppressions",
     responses=RESPONSES,
     operation_class=upload_of({NDJSON: examples.SUPPRESSED_NDJSON, CSV: examples.SUPPRESSED_CSV}),
+    opt=CONFIRMS_ITSELF,
 )
 async def import_suppressions(
     request: AuthenticatedRequest,

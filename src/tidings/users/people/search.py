@@ -10,6 +10,7 @@ from tidings.contracts.users import Users, UserSearch
 from tidings.kit.auth import requires
 from tidings.kit.database import Database
 from tidings.kit.errors import invalid_field
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.users import examples
@@ -33,6 +34,7 @@ routes = Routes("/users/search", guards=[requires("users:read")], tags=["users"]
     status_code=200,
     operation_class=example_of(request=UserSearch(text="love"), answer=examples.PEOPLE),
     errors={422: "`invalid_request`: `errors` lists each invalid field"},
+    opt=READS_ONLY,
 )
 async def search_users(
     data: JSONBody[UserSearch],

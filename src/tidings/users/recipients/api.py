@@ -2,9 +2,10 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 from uuid import UUID
 
-from litestar import Response
+from litestar import Request, Response
 from litestar.background_tasks import BackgroundTask
 from litestar.di import NamedDependency
 from litestar.params import FromQuery, JSONBody
@@ -13,7 +14,9 @@ from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.recipients import FoundRecipient, FoundRecipients, RecipientFault, RecipientQuery
 from tidings.contracts.users import Contact
 from tidings.kit.auth import only_services, requires
+from tidings.kit.commit_barrier import CommitBarrier
 from tidings.kit.errors import FieldFault
+from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.routes import Routes
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.users.contacts.cache import ContactFinder
@@ -32,6 +35,8 @@ async def find_recipients(
     phone_numbers: NamedDependency[PhoneNumbers],
     finder: NamedDependency[ContactFinder],
     *,
+    request: Request[Any, Any, Any],
+    barrier: NamedDependency[CommitBarrier],
     for_token: FromQuery[bool] = False,
     skip_locked: FromQuery[bool] = False,
 ) -> Response[FoundRecipients]:
@@ -50,6 +55,9 @@ async def find_recipients(
             for one, faults in read:
                 if one.key in error.keys and not faults and (error.fault is LOCKED or one.person.attributes):
                     faults.append(error.fault)
+    # Ordinary sending must not wait twice, and the gateway's commit confirms all earlier ones on its server.
+    if data.dry_run or not (for_token or barrier.has_commits_in_doubt):
+        skip_barrier(request)
     # A changed user is barred from the cache, and a suppression that is being committed cannot see a new one.
     return Response(found, background=BackgroundTask(finder.prefetch, unchanged) if unchanged else None)
 

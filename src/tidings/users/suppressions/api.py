@@ -24,6 +24,7 @@ from tidings.contracts.users import (
 )
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
@@ -84,6 +85,7 @@ routes = Routes(
         answer=SuppressionFindings(suppressed=[GONE]),
     ),
     errors={422: INVALID},
+    opt=READS_ONLY,
 )
 async def check_suppressions(
     data: JSONBody[SuppressionCheck],

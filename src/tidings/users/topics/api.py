@@ -28,6 +28,7 @@ from tidings.contracts.topics import Mute, StoredMute, Topic, TopicOrPrefix, is_
 from tidings.contracts.users import Category
 from tidings.kit.auth import AuthenticatedRequest, only_services, requires
 from tidings.kit.errors import FieldFault, invalid_field
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of, position_of
 from tidings.kit.http.routes import Routes
@@ -201,7 +202,7 @@ internal_routes = Routes(
 )
 
 
-@internal_routes.post(status_code=200)
+@internal_routes.post(status_code=200, opt=READS_ONLY)
 async def read_participants(data: JSONBody[ParticipantQuery], follower_store: Store) -> Participants:
     """For the gateway: the actor of an event, and the followers of its topic."""
     return await follower_store.participants(data)

@@ -16,6 +16,7 @@ from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.upgrades import IntakeGate
 from tidings.kit.auth import AuthenticatedRequest, authenticated, only_services, requires
 from tidings.kit.errors import NotFound
+from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.routes import Routes
@@ -160,7 +161,7 @@ internal_routes = Routes(
 )
 
 
-@internal_routes.post(status_code=200)
+@internal_routes.post(status_code=200, opt=READS_ONLY)
 async def check_key(data: JSONBody[KeyCheck], session_checks: NamedDependency[SessionChecks]) -> KeyOwner:
     """For our own services: whose key a caller showed them."""
     principal = await session_checks.check(data.key)

@@ -27,6 +27,7 @@ from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, 
 from tidings.kit.auth import AuthenticatedRequest, ServiceTokens, only_services, requires
 from tidings.kit.errors import Forbidden, Unprocessable
 from tidings.kit.http.collaborators import collaborator
+from tidings.kit.http.durability import FORWARDS
 
 TIMEOUT = aiohttp.ClientTimeout(total=20, sock_connect=2)
 MAX_BODY_BYTES = 64 * 1024
@@ -62,6 +63,7 @@ async def may_change_preferences(connection: ASGIConnection[Any, Any, Any, Any],
     status_code=200,
     include_in_schema=False,
     request_max_body_size=MAX_BODY_BYTES,
+    opt=FORWARDS,
 )
 async def forward_inbox(request: AuthenticatedRequest, forwarder: Forwarding, tokens: Tokens) -> ASGIResponse:
     path = request.scope["raw_path"].decode("ascii").removeprefix("/v1") + query_of(request)
@@ -110,6 +112,7 @@ async def forward_module(
     "/internal/inboxes/{user_id:uuid}/closure",
     guards=[requires("inboxes:close"), only_services],
     include_in_schema=False,
+    opt=FORWARDS,
 )
 async def close_inbox(
     user_id: FromPath[UUID], request: AuthenticatedRequest, forwarder: Forwarding, tokens: Tokens
@@ -139,6 +142,7 @@ def _to_users(
         status_code=200,
         include_in_schema=False,
         request_max_body_size=MAX_BODY_BYTES,
+        opt=FORWARDS,
     )
     async def forward_to_users(
         request: AuthenticatedRequest, forwarder: Forwarding, tokens: Tokens

@@ -19,6 +19,7 @@ from tidings.client.internal.links import UNSUBSCRIBED_FROM
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy
 from tidings.gateway.history.results.reactions import Unsubscriptions
 from tidings.kit.errors import Unavailable
+from tidings.kit.http.durability import FORWARDS
 from tidings.kit.http.requests import UNLOGGED_PATH
 
 TIMEOUT = aiohttp.ClientTimeout(total=10)
@@ -48,7 +49,7 @@ def public_page(page: str) -> HTTPRouteHandler:
         status_code=200,
         include_in_schema=False,
         request_max_body_size=MAX_FORM_BYTES,
-        opt={UNLOGGED_PATH: True},
+        opt={**FORWARDS, UNLOGGED_PATH: True},
     )
     async def show(
         token: FromPath[str],

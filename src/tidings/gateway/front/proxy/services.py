@@ -25,6 +25,7 @@ from tidings.kit.auth import Principal, ServiceTokens, authenticated
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.http.callers import until_caller_leaves
+from tidings.kit.http.durability import FORWARDS
 from tidings.kit.ids import in_one_form
 
 LIMIT = aiohttp.ClientTimeout(total=None, sock_connect=2, sock_read=10)
@@ -88,6 +89,7 @@ def _route(name: str) -> HTTPRouteHandler:
         status_code=200,
         include_in_schema=False,
         request_max_body_size=MOST_READ_BYTES.get(name),
+        opt=FORWARDS,
     )
     async def hand_on(
         *,

@@ -24,6 +24,7 @@ from tidings.contracts.codes import Channel
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.kit.breaker import CallBreaker
 from tidings.kit.errors import NotFound, Unavailable
+from tidings.kit.http.durability import FORWARDS
 from tidings.kit.http.routes import Routes
 
 TIMEOUT = aiohttp.ClientTimeout(total=5)
@@ -104,7 +105,7 @@ async def open_webhooks(channel_urls: Mapping[str, str]) -> AsyncIterator[Webhoo
         yield WebhookForwarder(session, urls)
 
 
-routes = Routes("/webhooks", include_in_schema=False, request_max_body_size=MAX_BODY_BYTES)
+routes = Routes("/webhooks", include_in_schema=False, request_max_body_size=MAX_BODY_BYTES, opt=FORWARDS)
 
 
 @routes.route(

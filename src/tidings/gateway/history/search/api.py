@@ -17,6 +17,7 @@ from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
 from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
+from tidings.kit.http.durability import READS_ONLY, skip_barrier
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath
@@ -59,7 +60,10 @@ async def search_notifications(
     status_code=200,
     summary="Find notifications by words of their subjects",
     operation_class=example_of(request=examples.SUBJECT_SEARCH, answer=examples.SUBJECT_MATCHES),
-    opt={HAS_KEYS_OF_ITS_OWN: True},  # a stored response would keep subjects after their erasure
+    opt={
+        **READS_ONLY,
+        HAS_KEYS_OF_ITS_OWN: True,
+    },  # a stored response would keep subjects after their erasure
     errors={400: BAD_PAGE, 422: "`invalid_request` or `naive_time`", 503: UNAVAILABLE},
 )
 async def search_subjects(
@@ -121,4 +125,7 @@ async def look_up_notifications(
     """
     if (data.ids is None) == (data.request_ids is None):
         raise invalid_field("$", "Give exactly one of `ids` and `request_ids`")
+    # By `request_ids`, callers such as the outbox relay learn that they need not send a request again.
+    if data.request_ids is None:
+        skip_barrier(request)
     return Lookup(notifications=await search_store.outcomes(data, sandbox=request.user.sandbox))

@@ -4,6 +4,7 @@ import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
+from time import monotonic
 from typing import Any
 
 import msgspec
@@ -327,10 +328,18 @@ class Acceptance:
                 one.counted = counted
 
     async def find_earlier(self, submissions: Sequence[Submission]) -> None:
-        """Find the receipts of requests whose keys were used before."""
+        """Find the receipts of requests whose keys were used before, and make sure that they are durable."""
+        began = monotonic()
         await _add_receipts(
             submissions, [self._store.receipt(one.caller.owner, one.key) for one in submissions]
         )
+        if repeated := [one for one in submissions if one.receipt]:
+            try:
+                await self._store.barrier.confirm_reads(since=began)
+            except Exception as error:  # noqa: BLE001 - it belongs to these requests alone
+                for one in repeated:
+                    one.receipt = None
+                    one.error = error
 
     def error_of(self, one: Submission) -> Exception | None:
         """The reason why a request is rejected, as far as its steps have found one."""

@@ -22,6 +22,7 @@ from tidings.kit.auth import Principal, requires
 from tidings.kit.errors import ContentTooLarge, Problem
 from tidings.kit.fair_queuing import current_flow
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
+from tidings.kit.http.durability import CONFIRMS_ITSELF
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.routes import Routes
@@ -82,7 +83,7 @@ routes = Routes(PATH, guards=[requires(SCOPE)], tags=["notifications"])
     operation_class=example_of(requests=examples.REQUESTS),
     request_max_body_size=MAX_BODY_BYTES,
     exception_handlers={RequestEntityTooLarge: explain_size},
-    opt={COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
+    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
     errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: UNPROCESSABLE, 429: BUSY, 503: AWAY},
 )
 async def send_notification(

@@ -21,6 +21,7 @@ from tidings.kit.auth import Principal, requires
 from tidings.kit.errors import ContentTooLarge, Problem
 from tidings.kit.fair_queuing import current_flow
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
+from tidings.kit.http.durability import CONFIRMS_ITSELF
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.routes import Routes
 
@@ -55,7 +56,7 @@ routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write
     responses={202: examples.BATCH_ANSWER},
     request_max_body_size=MAX_BODY_BYTES,
     exception_handlers={RequestEntityTooLarge: explain_size},
-    opt={COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
+    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
     errors={
         413: "`body_too_large`: Split the batch, and give large files by `url`",
         422: "`invalid_request`: The batch as a whole cannot be read. With `all_or_nothing`, also "

@@ -16,6 +16,7 @@ from tidings.gateway.sending.filters import refuse_null_filters
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Forbidden, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
+from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
@@ -96,6 +97,8 @@ async def cancel_notifications(
         )
     if is_dry_run(request):
         data = msgspec.structs.replace(data, dry_run=True)
+    if data.dry_run:
+        skip_barrier(request)
     return await canceller.cancel_many(data, request.user)
 
 

@@ -22,9 +22,9 @@ from tidings.kit.broker.port import (
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.consumer import PostgresConsumer
 from tidings.kit.broker.postgres.schema import Connection
-from tidings.kit.broker.postgres.session import TROUBLE, describe, prepare
+from tidings.kit.broker.postgres.session import TROUBLE, check_publishing, describe, prepare
 from tidings.kit.broker.postgres.watch import QueueWatch, Subscriber
-from tidings.kit.database_urls import close_pool, create_pool
+from tidings.kit.database_urls import CONNECT_SHARE, close_pool, create_pool
 from tidings.kit.session_limits import CANCEL_SECONDS
 
 _POOL_SIZE = 4
@@ -42,13 +42,19 @@ class PostgresBroker(Broker):
         self._limit = limit
         self._watch = QueueWatch(url)
         self._consumers: list[PostgresConsumer] = []
+        self._has_publish_failed = False
 
     async def publish(self, queue: str, messages: Sequence[Message], *, bundled: bool = False) -> None:  # noqa: ARG002 - one statement writes them all
         """Publish messages, and return when they are committed: all of them, or none."""
         self._check(queue)
-        if messages:
+        if not messages:
+            return
+        try:
             async with self._connection(f"publishing to {queue}") as connection:
                 await store.insert(connection, queue, messages)
+        except BrokerUnavailable:
+            self._has_publish_failed = True
+            raise
 
     async def consume_lists(
         self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = LONGEST_LIST
@@ -85,12 +91,13 @@ class PostgresBroker(Broker):
             )
 
     async def ping(self) -> None:
-        """Raise unless PostgreSQL responds."""
+        """Raise unless messages can be published."""
         async with self._in_time("asking for a response"):
-            # An idle process then needs no second connection.
-            if not await self._watch.responds():
+            # With the watch, an idle process needs no second connection.
+            if self._has_publish_failed or not await self._watch.responds():
                 async with self._pooled() as connection:
-                    await connection.execute("SELECT")
+                    await check_publishing(connection, always_writes=self._has_publish_failed)
+                self._has_publish_failed = False
 
     async def close(self) -> None:
         """Stop the remaining consumers, and disconnect."""
@@ -142,6 +149,7 @@ async def open_postgres(url: str, topology: BrokerTopology, publish_limit: float
         url,
         min_size=0,
         max_size=_POOL_SIZE,
+        timeout=publish_limit * CONNECT_SHARE,
         init=partial(prepare, seconds=publish_limit),
         server_settings={"application_name": "tidings-broker"},
     )

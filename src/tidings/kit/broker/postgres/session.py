@@ -206,6 +206,20 @@ async def prepare(connection: Connection, *, seconds: float) -> None:
     await connection.execute(for_broker(seconds))
 
 
+async def check_publishing(connection: Connection, *, always_writes: bool = False) -> None:
+    """Raise unless a message can be committed. No consumer sees it.
+
+    To spare the disk of an idle server, it is only written by default if a standby has to confirm it.
+    """
+    await connection.execute(
+        f"""
+        INSERT INTO broker.message (queue, id, body, headers) SELECT '', '', '', 'null'
+        WHERE {always_writes} OR current_setting('synchronous_standby_names') <> '';
+        DELETE FROM broker.message WHERE queue = '' AND owner IS NULL
+        """  # noqa: S608 - a boolean
+    )
+
+
 def describe(error: BaseException) -> str:
     if is_from_pooler(error):
         return "TIDINGS_BROKER_URL leads to a pooler such as PgBouncer. Set it to PostgreSQL itself"

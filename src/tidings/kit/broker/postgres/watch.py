@@ -8,7 +8,7 @@ import structlog
 
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.schema import Connection
-from tidings.kit.broker.postgres.session import IDLE_POLL, Reconnecting, open_connection
+from tidings.kit.broker.postgres.session import IDLE_POLL, Reconnecting, check_publishing, open_connection
 from tidings.kit.jobs import Wakeup
 
 _CLOSE_LIMIT = 1.0
@@ -54,7 +54,7 @@ class QueueWatch:
         await subscriber.has_work.wait()
 
     async def responds(self) -> bool:
-        """Whether PostgreSQL responds on this connection; False if there is none."""
+        """Whether a message can be committed on this connection; False if there is none."""
         if self._pings is None:
             return False
         response: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
@@ -95,6 +95,8 @@ class QueueWatch:
                 asked = len(pings)
                 shown = await self._show(connection, shown)
                 self._look.wake_in(await self._wake_consumers(connection))
+                if asked:
+                    await check_publishing(connection)
                 _respond(pings[:asked], responds=True)
                 del pings[:asked]
                 await self._look.wait()

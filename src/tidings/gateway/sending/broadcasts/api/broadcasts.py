@@ -43,6 +43,7 @@ from tidings.gateway.sending.broadcasts.warnings import READ_ONLY
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
+from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
@@ -140,6 +141,7 @@ async def send_broadcast(
     """
     key = data.request_id if idempotency_key is None else read_key(idempotency_key)
     if data.dry_run or is_dry_run(request):
+        skip_barrier(request)
         planned = await broadcast_planner.plan(data, key or "dry-run", request.user)
         return Response(await audience_counter.count_quickly(planned), status_code=200)
     if key is None:

@@ -24,6 +24,7 @@ from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
+from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
@@ -93,6 +94,7 @@ async def retry_broadcast(
     if request.user.senders and (message := await broadcasts.message(found.id)):
         await broadcast_planner.check_sender(message, request.user)
     if dry_run or is_dry_run(request):
+        skip_barrier(request)
         return await broadcast_retrier.count(found.id)
     started = await broadcast_retrier.start(found.id, actor=request.user.owner)
     broadcast_states.wake()

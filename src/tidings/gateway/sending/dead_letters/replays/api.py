@@ -19,6 +19,7 @@ from tidings.gateway.sending.filters import refuse_null_filters
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict
 from tidings.kit.http.dry_runs import is_dry_run
+from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
@@ -73,6 +74,7 @@ async def start_replay_job(
     await refuse_null_filters(request)
     data = replace(data, filter=await user_ids.in_filter(data.filter))
     if data.dry_run or is_dry_run(request):
+        skip_barrier(request)
         return Response(await replays.plan(data, sandbox=request.user.sandbox), status_code=200)
     job_id = await replays.start(data, actor=request.user.owner, sandbox=request.user.sandbox)
     replayer.wakeup.wake()

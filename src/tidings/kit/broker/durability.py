@@ -1,0 +1,26 @@
+"""Keeps a message until its effect in PostgreSQL is as durable as a commit (`kit/commit_barrier.py`)."""
+
+from time import monotonic
+from typing import Final
+
+from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Handler, Settlement
+from tidings.kit.commit_barrier import CommitBarrier
+from tidings.kit.errors import Unavailable
+
+RETRY_SECONDS: Final = 1.0
+
+
+def confirm_acknowledgements(handler: Handler, barrier: CommitBarrier) -> Handler:
+    """A handler that waits for the barrier, because `handler` may only have found its work done."""
+
+    async def handle(delivery: Delivery) -> Settlement:
+        began = monotonic()
+        settlement = await handler(delivery)
+        if isinstance(settlement, Acknowledge):
+            try:
+                await barrier.confirm_reads(since=began)
+            except Unavailable:
+                return Delay(RETRY_SECONDS, counted=False)
+        return settlement
+
+    return handle
