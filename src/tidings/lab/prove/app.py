@@ -184,7 +184,7 @@ async def _run_kills(
             orders = await run.callers.read_orders() if isinstance(run.callers, Application) else []
             await read_stored_messages(tidings, users, options.channels, end.record)
     mailboxes = {str(user.id): mailbox_of(user, options.channels[0]) for user in users}
-    findings, responses, arrivals = _compare(run, recorded, mailboxes, events, orders)
+    findings, responses, arrivals = _compare(run, callers, recorded, mailboxes, events=events, orders=orders)
     troubles = [
         downtime(f"{name} {one.what}", one.at - started, one.seconds)
         for one in faults.past
@@ -226,6 +226,7 @@ async def _run_network_faults(
             end=end,
             killer=killer,
             channels=channels,
+            services=list(ours.stack.pids),
         )
         run = Run(
             notifications=requested, seconds=0, callers=workload, killer=killer, troubles=runner, end=end
@@ -299,8 +300,10 @@ def _build_report(
 
 def _compare(
     run: Run,
+    callers: Callers | BroadcastSender | Application,
     recorded: Mapping[UUID, Notification],
     users: Mapping[str, str],
+    *,
     events: Sequence[Event],
     orders: Sequence[Order],
 ) -> tuple[Reconciliation, Mapping[str, AcceptedRequest], Mapping[str, Sequence[float]]]:
@@ -308,7 +311,7 @@ def _compare(
 
     `users` maps users to their mailboxes.
     """
-    callers, end = run.callers, run.end
+    end = run.end
     arrivals: Mapping[str, Sequence[float]] = end.arrivals
     if isinstance(callers, Application):
         placed = OrderComparison(orders, recorded, end.mailboxes)

@@ -11,7 +11,6 @@ from tidings.cli.errors import CannotContinue
 from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Channel
-from tidings.lab.prove.installation import SERVICES_AT_WORK
 from tidings.lab.prove.kills import ProcessKiller
 from tidings.lab.prove.network.injector import FaultInjector
 from tidings.lab.prove.network.plan import FaultKind, PlannedFault
@@ -37,6 +36,7 @@ class FaultRunner:
     end: ReceivingEnd
     killer: ProcessKiller
     channels: Sequence[Channel]
+    services: Sequence[str]
     outages: list[Outage] = field(default_factory=list, init=False)
     flushes: list[float] = field(default_factory=list, init=False)
     now: list[str] = field(default_factory=list, init=False)
@@ -99,7 +99,7 @@ class FaultRunner:
         """Help as an operator would. The proof has failed, but the remaining faults may find more."""
         if fault.kind is FaultKind.FAILOVER:
             await self.network.fence_old_primary()
-        await asyncio.gather(*(self.killer.kill(str(name)) for name in (*SERVICES_AT_WORK, *self.channels)))
+        await asyncio.gather(*map(self.killer.kill, self.services))
 
     async def _wait_until_finished(self) -> bool:
         """Returns False if notifications stop finishing. Later calls do not wait for those again."""

@@ -114,7 +114,7 @@ class Network:
         for proxy in self._select_primary_proxies():
             proxy.silence()
         await self._replication.close()
-        async with connected(self._standby.admin_url) as standby:
+        async with connected(f"{self._standby.admin_url}?target_session_attrs=any") as standby:
             self._is_promoted = await standby.fetchval("select pg_promote(true, $1)", STANDBY_TIMEOUT)
         if not self._is_promoted:
             log = self._home.last_lines("standby")
