@@ -60,8 +60,8 @@ async def build_beside(url: str, *, schema: str, indexes: Sequence[Index]) -> No
         try:
             if await _build_alone(url, schema, indexes):
                 return
-        except (asyncpg.PostgresError, asyncpg.InterfaceError, OSError) as error:
-            log.warning("indexes_wait", schema=schema, error=str(error))
+        except Exception as error:  # On a broken connection, asyncpg raises even `ValueError`.
+            log.warning("indexes_wait", schema=schema, error=str(error) or repr(error))
             if is_from_pooler(error):
                 raise
         await asyncio.sleep(AGAIN_SECONDS)

@@ -21,9 +21,11 @@ EXIT_INTERRUPTED = 130
 def run_service(name: str) -> None:
     """Run a service, or `all`, configured by the environment, until SIGTERM.
 
-    Wrong settings end the process with code 2, and a port in use with code 1. Both are printed to stderr.
+    Wrong settings end the process with code 2, and a port in use or a failed task with code 1. The reason is
+    printed to stderr.
     """
-    from tidings.kit.http.process import CannotListen, run_process  # noqa: PLC0415 - slow, and few commands need it
+    from tidings.kit.background import TaskFailed  # noqa: PLC0415 - slow, and few commands need it
+    from tidings.kit.http.process import CannotListen, run_process  # noqa: PLC0415 - as above
     from tidings.kit.http.shared_process import run_together  # noqa: PLC0415 - as above
 
     with exit_on_wrong_settings():
@@ -34,7 +36,7 @@ def run_service(name: str) -> None:
                 )
             else:
                 run_process(_service(name))
-        except CannotListen as error:
+        except (CannotListen, TaskFailed) as error:
             _print_error(error)
             sys.exit(EXIT_FAILED)
 

@@ -19,6 +19,7 @@ import structlog
 import uvicorn
 from litestar import Litestar
 
+from tidings.kit.background import has_task_failed, supervising
 from tidings.kit.diagnosis.reports import report_failed_start, reporting
 from tidings.kit.errors import Unavailable
 from tidings.kit.event_loop import run_in_loop
@@ -41,7 +42,7 @@ LONGEST_INTEGER = 640
 length."""
 COLLECT_EVERY = 5_000
 """New objects between two garbage collections. Python's usual 700 would cost a busy service 5 % of its time.
-Large objects are collected immediately (`slow_clients`, `email/channel`)."""
+Large objects are collected sooner (`slow_clients`, `email/attachments`)."""
 LAST_REQUEST_SECONDS = 0.1
 """How long new connections can still send their first request after the server has stopped listening."""
 START_AGAIN_SECONDS = 1.0
@@ -133,6 +134,7 @@ def run_process(service: Service[S]) -> None:
     Raises:
         SettingsError: names every variable that is missing or malformed.
         CannotListen: another program has the port.
+        TaskFailed: a long-lived task failed, and the service has stopped.
     """
     settings = service.load_settings(os.environ)
     with process_of(service.name, settings):
@@ -145,12 +147,12 @@ def run_process(service: Service[S]) -> None:
 
 @contextmanager
 def process_of(name: str, settings: LogSettings) -> Iterator[None]:
-    """Set up the parts that belong to the whole process: log, limits, traces."""
+    """Set up the parts that belong to the whole process: log, limits, traces, supervision of tasks."""
     configure_logging(name, settings.log_level, settings.log_format)
     structlog.configure(cache_logger_on_first_use=True)  # faster, but the log cannot be set up again
     _allow_many_connections()
     sys.set_int_max_str_digits(LONGEST_INTEGER)
-    with open_tracing(name, os.environ):
+    with open_tracing(name, os.environ), supervising():
         yield
 
 
@@ -260,6 +262,8 @@ class _Server(uvicorn.Server):
             while not await self.on_tick(0):  # this also sets the header Date
                 self._slow_heads.cut_off(self.server_state.connections, monotonic())
                 await is_set_within(self._stopping, 1)
+                if has_task_failed():
+                    self.handle_exit(signal.SIGTERM, None)
 
     def handle_exit(self, sig: int, frame: FrameType | None) -> None:
         super().handle_exit(sig, frame)

@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import structlog
 
-from tidings.kit.background import background
+from tidings.kit.background import background, has_task_failed
 from tidings.kit.diagnosis.reports import report_failed_start
 from tidings.kit.event_loop import run_in_loop
 from tidings.kit.gauges import GaugeReading
@@ -39,6 +39,7 @@ def run_together(name: str, services: Sequence[Service[Any]], *, metrics_of: str
     Raises:
         SettingsError: names every variable that is missing or malformed, for each service.
         CannotListen: another program has the port of a service.
+        TaskFailed: a long-lived task failed, and all services have stopped.
     """
     configured, faults = [], []
     for service in services:
@@ -119,7 +120,7 @@ class _SharedProcess:
         for task in chain((one for one in tasks if one in ended), tasks):
             if task.done() and not task.cancelled():
                 task.result()
-        if signalled not in ended:
+        if signalled not in ended and not has_task_failed():
             raise ServiceEnded(f"{', '.join(one.get_name() for one in tasks if one in ended)} ended")
 
     async def _stop(self) -> None:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from time import monotonic
 
+from tidings.kit.background import start_supervised, stop_supervised
 from tidings.kit.broker.handling import Handling
 from tidings.kit.broker.port import ListHandler
 from tidings.kit.broker.postgres.session import POLL, ConsumerSession, Reconnecting, open_session
@@ -38,7 +39,7 @@ class PostgresConsumer:
         self._stopping = False
         self._finished = asyncio.Event()
         self._reclaim_at = self._renew_at = 0.0
-        self._loop = asyncio.create_task(self._keep_consuming())
+        self._loop = start_supervised(self._keep_consuming())
 
     @property
     def in_flight(self) -> int:
@@ -51,8 +52,7 @@ class PostgresConsumer:
         if self._session is not None:
             self._session.wake.set()
             await asyncio.wait([self._loop], timeout=_FLUSH_LIMIT)
-        self._loop.cancel()
-        await asyncio.gather(self._loop, return_exceptions=True)
+        await stop_supervised(self._loop)
         self.watch.remove(self.subscriber)
 
     async def _keep_consuming(self) -> None:

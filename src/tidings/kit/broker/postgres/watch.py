@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 import structlog
 
+from tidings.kit.background import start_supervised, stop_supervised
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.schema import Connection
 from tidings.kit.broker.postgres.session import IDLE_POLL, Reconnecting, check_publishing, open_connection
@@ -33,7 +34,7 @@ class QueueWatch:
         self._url = url
         self._subscribers: set[Subscriber] = set()
         self._look = Wakeup()
-        self._task: asyncio.Task[None] | None = None
+        self._task: asyncio.Task[object] | None = None
         self._closing = False
         self._pings: list[asyncio.Future[bool]] | None = None
         """None while there is no connection."""
@@ -41,7 +42,7 @@ class QueueWatch:
     def add(self, subscriber: Subscriber) -> None:
         self._subscribers.add(subscriber)
         self._look.wake()
-        self._task = self._task or asyncio.create_task(self._keep_watching())
+        self._task = self._task or start_supervised(self._keep_watching())
 
     def remove(self, subscriber: Subscriber) -> None:
         self._subscribers.discard(subscriber)
@@ -69,8 +70,7 @@ class QueueWatch:
         self._look.wake()
         if self._pings is not None:  # Interrupting a statement would need another connection.
             await asyncio.wait([self._task], timeout=_CLOSE_LIMIT)
-        self._task.cancel()
-        await asyncio.gather(self._task, return_exceptions=True)
+        await stop_supervised(self._task)
 
     async def _keep_watching(self) -> None:
         reconnecting = Reconnecting()
