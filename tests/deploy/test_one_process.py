@@ -86,6 +86,21 @@ async def arrived(installation: Installation) -> Counter[str]:
     return Counter(one["message_id"].strip("<>").split("@")[0] for one in messages)
 
 
+async def test_stop_gives_sends_the_whole_time(installation: Installation) -> None:
+    """A send that needs more than half of the shutdown time is finished before the process ends."""
+    await installation.spawn("all", TIDINGS_SHUTDOWN_SECONDS="12")
+    await installation.until_ready(*PORTS)
+    await installation.start()  # reads the API key
+    await misbehave(installation.simulator, {"latency_s": 9, "stage": "data", "match": "late@example.com"})
+    callers = Callers(installation)
+    await callers.send_to("late@example.com")
+    await eventually(partial(fault_fired, installation.simulator))
+    assert await installation.stop("all") == 0
+    lines = [json.loads(line) for line in (installation.folder / "all.log").read_text().splitlines()]
+    sent = [line.get("notification_id") for line in lines if line.get("status") == "sent"]
+    assert callers.accepted[0] in sent
+
+
 async def test_split_under_load(installation: Installation) -> None:
     """A process for each service replaces `all`, with the same settings, and no notification is lost."""
     await installation.start("all")

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Any
 
-import msgspec
 import structlog
 
 from tidings.kit.background import background, has_task_failed
@@ -19,8 +18,10 @@ from tidings.kit.loop_delay import watching_loop
 from tidings.kit.settings import HttpSettings, LogSettings, SettingsError
 from tidings.kit.telemetry import service_at_work
 
+OVERTIME = 0.25
+"""The part of the shutdown time that is added for stopping the services in order, and handing work back."""
 CLOSING = 0.1
-"""The part of the shutdown time that is reserved for closing connections, after work was handed back."""
+"""The part that is added for closing connections. With both, 20 s become 27, and Compose waits for 30."""
 LOG_LEVELS = ("debug", "info", "warning", "error")
 
 log = structlog.get_logger(__name__)
@@ -64,9 +65,7 @@ class _Member:
 
     def __init__(self, service: Service[Any], settings: HttpSettings) -> None:
         self.name = service.name
-        self.seconds = settings.shutdown_seconds
-        # Its requests and then its messages may each take that long, and the process has it only once.
-        self.settings = msgspec.structs.replace(settings, shutdown_seconds=self.seconds / 2)
+        self.settings = settings
         self._service = service
 
     def start(self, server: SharedServer) -> None:
@@ -100,7 +99,7 @@ class _SharedProcess:
     def __init__(self, members: Sequence[_Member], metrics_of: str) -> None:
         self._members = members
         self._metrics_of = metrics_of
-        self._seconds = max(one.seconds for one in members)
+        self._seconds = max(one.settings.shutdown_seconds for one in members)
         self._signalled = asyncio.Event()
 
     async def run(self) -> None:
@@ -126,11 +125,12 @@ class _SharedProcess:
     async def _stop(self) -> None:
         """Stop each service before the services it depends on.
 
-        A slow one does not use up the time of the others. Unfinished work is handed back at the end.
+        Current work gets the whole shutdown time, and a slow service does not use up the time of the others.
+        Unfinished work is handed back at the end.
         """
         tasks = {one.task for one in self._members}
         try:
-            async with asyncio.timeout(self._seconds * (1 - CLOSING)):
+            async with asyncio.timeout(self._seconds * (1 + OVERTIME)):
                 for one in reversed(self._members):
                     one.stop()
                     await asyncio.wait([one.task], timeout=self._seconds / (2 * len(tasks)))
