@@ -1,6 +1,7 @@
 """Situations that only exist on RabbitMQ, such as deleted queues and messages from other programs."""
 
 import re
+from contextlib import suppress
 from typing import cast
 from urllib.parse import urlsplit
 
@@ -9,7 +10,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from broker.conftest import Engine
-from broker.scripted import Script, messages
+from broker.scripted import Gate, Script, messages
 from support.polling import eventually
 from support.rabbitmq import RabbitNode
 from support.relay import relay_to
@@ -188,3 +189,28 @@ async def _publishes_to_existing(broker: Broker, queue: str) -> bool:
     except BrokerUnavailable:
         return False
     return True
+
+
+@pytest.mark.parametrize("fault", ["reset", pytest.param("silence", marks=pytest.mark.long)])
+async def test_delivery_resumes_after_broken_connections(engine, topology, queue, fault):
+    """The publisher and the consumer reconnect, and no message loses an attempt."""
+    gate = Gate()
+    async with (
+        relay_to(urlsplit(engine.url).port or 0) as (url, relay),
+        open_broker(f"amqp://guest:guest@{urlsplit(url).netloc}/", topology) as broker,
+    ):
+        await broker.consume(queue, gate, concurrency=1)
+        await eventually(lambda: _publishes_to_existing(broker, queue))
+        await eventually(lambda: gate.waiting == 1)
+        getattr(relay, fault)()
+        gate.open.set()
+
+        async def publishes():
+            with suppress(BrokerUnavailable):
+                await broker.publish(queue, [Message("later", b"{}")])
+                return True
+            return False
+
+        await eventually(publishes)
+        await eventually(lambda: any(one.message.id == "later" for one in gate.deliveries))
+    assert {one.attempt for one in gate.deliveries} == {1}

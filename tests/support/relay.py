@@ -1,7 +1,9 @@
 """A proxy between a client and a server, which a test may interrupt."""
 
 import asyncio
+import socket
 import ssl
+import struct
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -18,12 +20,24 @@ class Relay:
         self.connections = 0
         """The number of connections so far."""
 
+    @property
+    def is_in_use(self) -> bool:
+        return bool(self._writers)
+
     def cut(self) -> None:
         """Break all connections, like a network failure. New ones are possible."""
         for writer in self._writers:
             # Python 3.11.2, in Debian 12, fails if a TLS connection is closed twice.
             with suppress(AttributeError):
                 writer.transport.abort()
+
+    def reset(self) -> None:
+        """Break all connections with RST, like a load balancer that ends idle ones."""
+        no_lingering = struct.pack("ii", 1, 0)
+        for writer in self._writers:
+            with suppress(OSError):  # it is closed already
+                writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, no_lingering)
+        self.cut()
 
     def silence(self) -> None:
         """Discard all data on the current connections silently, like a firewall that drops quiet ones."""

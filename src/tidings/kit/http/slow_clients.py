@@ -128,6 +128,8 @@ def _awaits_head(connection: HttpToolsProtocol) -> bool:
 
 
 def _close(connection: HttpToolsProtocol) -> None:
+    if connection.transport.is_closing():  # After a reset, a write would raise, and end the server.
+        return
     last = last_request(connection)
     if connection.scope is not (last and last.scope):  # a head has started, so its sender gets an error
         connection.transport.write(_SLOW_HEAD)

@@ -75,8 +75,9 @@ class Wire(asyncio.Protocol):
         Raises:
             ConnectionError: the connection has ended.
         """
-        if self._end is not None or self._transport is None:
-            raise ConnectionError(self._end or "The connection was never made")
+        # After a reset, uvloop raises `RuntimeError` for a write until it has called `connection_lost`.
+        if self._end is not None or self._transport is None or self._transport.is_closing():
+            raise ConnectionError(self._end or "The connection is closed")
         self._expected += answers
         self._transport.write(data)
 
