@@ -24,9 +24,10 @@ STEP = 5_000
 async def requeue() -> None:
     """Requeue notifications that the broker has lost.
 
-    Run this after you have restored RabbitMQ or the database. It queues every notification again that is
-    queued or waiting for a retry. Notifications that were sent in the meantime may arrive twice if Redis has
-    also lost its data. Reads TIDINGS_GATEWAY_DATABASE_URL.
+    Run this after you have restored the database, or if `tidings doctor` asks for it. Other losses are
+    requeued automatically. It queues every notification again that is queued or waiting for a retry.
+    Notifications that were sent in the meantime may arrive twice if Redis has also lost its data. Reads
+    TIDINGS_GATEWAY_DATABASE_URL.
     """
     settings = load_settings(MigrationSettings, "gateway", os.environ)
     configure_logging("requeue", settings.log_level, settings.log_format)

@@ -9,6 +9,7 @@ import msgspec
 from tidings.contracts.allowances import RANKED
 from tidings.contracts.codes import Priority, Reason
 from tidings.contracts.providers import BreakerState, LanePlace, ProviderRefusal
+from tidings.contracts.worker_reports import HeldMessages
 from tidings.delivery.providers_file import Lane, Providers
 from tidings.delivery.routing.calls import CallCounts
 from tidings.delivery.routing.routes import Route, Routes, rejected_senders
@@ -41,7 +42,7 @@ class ProviderReport(msgspec.Struct, frozen=True, kw_only=True):
         return self.until is not None
 
 
-class WorkerReport(msgspec.Struct, frozen=True, kw_only=True):
+class WorkerReport(HeldMessages, frozen=True, kw_only=True):
     """All providers of a channel, in the order of the worker's providers file."""
 
     worker: str

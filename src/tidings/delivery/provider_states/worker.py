@@ -3,28 +3,33 @@
 import asyncio
 import os
 import socket
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
+from math import inf
+from time import monotonic
 from typing import Any
 
+import msgspec
 import structlog
 from redis.asyncio import Redis
 
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.providers import BudgetLeft, ChannelStates
+from tidings.contracts.worker_reports import REPORT_KEPT_SECONDS, worker_reports_key
 from tidings.delivery.provider_states.reports import WorkerReport, report_on
 from tidings.delivery.provider_states.rules import merged
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.routes import Routes
+from tidings.kit.broker.port import Consumer
 from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 from tidings.kit.report_exchange import ReportExchange
 
-KEPT_SECONDS = 20
-"""How long the report of a killed worker counts."""
 REPORT_SECONDS = 5.0
 SHORTEST_PAUSE = 0.25
 """The least seconds between two reports. While a provider is probed, its breaker changes with each call."""
+STARTING_SECONDS = 2.0
+"""New consumers are not reported for this time, because they are about to receive the waiting messages."""
 _NOT_REPORTED = "provider_states_not_told"
 WITHOUT_REDIS = "Redis does not answer, so only one worker is known"
 
@@ -38,9 +43,18 @@ class ChannelProviders:
         self._channel = channel
         self._routes = routes
         self._file = file
-        self._exchange = ReportExchange(redis, f"providers:{channel}", WorkerReport, seconds=KEPT_SECONDS)
+        self._exchange = ReportExchange(
+            redis, worker_reports_key(channel), WorkerReport, seconds=REPORT_KEPT_SECONDS
+        )
         self._worker = f"{socket.gethostname()}:{os.getpid()}"
         self._failed = False
+        self._consumers: Mapping[Priority, Consumer] = {}
+        self._consuming_since = inf
+
+    def report_consumers(self, consumers: Mapping[Priority, Consumer]) -> None:
+        """Also report which messages these consumers hold, so that gateways do not requeue them."""
+        self._consumers = consumers
+        self._consuming_since = monotonic()
 
     async def read(self) -> ChannelStates:
         """The state from all workers; without Redis, from this one only."""
@@ -78,8 +92,12 @@ class ChannelProviders:
     async def _report(self) -> None:
         # The end of a pause changes the state, too.
         self._routes.wakeup.wake_in(min(REPORT_SECONDS, self._routes.next_end()))
+        report = report_on(self._worker, self._routes, self._file)
+        if monotonic() > self._consuming_since + STARTING_SECONDS:
+            lowest_ids = {priority: one.lowest_id for priority, one in self._consumers.items()}
+            report = msgspec.structs.replace(report, lowest_ids=lowest_ids)
         try:
-            await self._exchange.put(self._worker, report_on(self._worker, self._routes, self._file))
+            await self._exchange.put(self._worker, report)
             self._failed = False
         except UNREACHABLE as error:
             if not self._failed:

@@ -74,3 +74,7 @@ create index notifications_repeated on notifications (request_id) where replay_o
 create index notifications_changed_late on notifications (updated_at)
     where date_bin('7 days', updated_at, '2001-01-01 00:00+00')
         > to_timestamp(('x' || translate(left(id::text, 13), '-', ''))::bit(48)::bigint / 1000);
+
+-- Notifications that the broker should have, by the time at which a worker should get them (dispatch/overdue_store.py).
+create index notifications_expected on notifications (greatest(updated_at, expected_at))
+    where status in ('queued', 'retrying', 'parked') and dispatch_at is null;

@@ -13,6 +13,8 @@ from tidings.gateway.notifications.callbacks.app import Callbacks, open_callback
 from tidings.gateway.notifications.callbacks.changes import ChangeFollower
 from tidings.gateway.notifications.callbacks.lease_store import NEXT_CALLBACK
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
+from tidings.gateway.notifications.dispatch.losses import CONFIRM_SECONDS, LossRecovery, QueueInspector
+from tidings.gateway.notifications.dispatch.overdue_store import NEXT_OVERDUE, OverdueStore
 from tidings.gateway.notifications.dispatch.store import DispatchStore, next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.states import NotificationStates
@@ -40,6 +42,7 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
         bundled=settings.bundle_notifications,
         window_size=settings.window_size,
     )
+    recovery = LossRecovery(OverdueStore(database), QueueInspector(broker, settings.cache_url))
     delete_secrets = SecretsStore(database).delete_due
     async with open_callbacks(settings, database) as callbacks:
         states = NotificationStates(database, callbacks.recorder)
@@ -53,6 +56,13 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
             consumers=[QueueConsumer(CALLBACKS_QUEUE, callbacks.dispatcher.take_over, concurrency=1)],
             jobs=[
                 *dispatching(dispatcher),
+                Job(
+                    "lost_messages",
+                    recovery.check_queues,
+                    due=NEXT_OVERDUE,
+                    pause=CONFIRM_SECONDS,
+                    waits="lost_messages_not_checked",
+                ),
                 *_callback_jobs(callbacks, changes),
                 Job("secrets", delete_secrets, due=NEXT_SECRET, retry=10, waits="secrets_wait"),
             ],

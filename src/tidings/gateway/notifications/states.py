@@ -210,7 +210,7 @@ async def _decide_fallbacks(connection: Connection, firsts: Iterable[First]) -> 
 
 
 def _advance_columns(progress: Progress, labels: Mapping[UUID, str]) -> list[list[Any]]:
-    """For each changed notification: id, last state, reason, last provider, time of queueing, labels."""
+    """For each changed notification: id, state, reason, provider, time of queueing, labels, next attempt."""
     moves, events = progress.moves, progress.events
     last = {event.notification_id: event for event in moves}
     # For a push notification to several devices, only the events of single devices name a provider.
@@ -224,6 +224,7 @@ def _advance_columns(progress: Progress, labels: Mapping[UUID, str]) -> list[lis
         [providers.get(one) for one in last],
         [queued[one] for one in last],
         [labels.get(one) for one in last],
+        sparse([event.next_attempt_at for event in last.values()]),
     ]
 
 
@@ -263,13 +264,14 @@ except select id from locked
 _ADVANCE = """
 update notifications n
 set status = moved.status, reason = moved.reason, provider = coalesce(moved.provider, n.provider),
-    updated_at = $7, queued_at = case when n.status = any($10::text[])
-        then coalesce(n.queued_at, greatest(n.accepted_at, least(moved.queued_at, $7))) else n.queued_at end,
-    dispatch_at = case when n.status = any($10::text[]) then null else n.dispatch_at end,
-    result_labels = coalesce(moved.labels, n.result_labels)
-from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::timestamptz[], $6::text[])
-    as moved (id, status, reason, provider, queued_at, labels)
-where n.id = moved.id and n.id between $8 and $9
+    updated_at = $8, queued_at = case when n.status = any($11::text[])
+        then coalesce(n.queued_at, greatest(n.accepted_at, least(moved.queued_at, $8))) else n.queued_at end,
+    dispatch_at = case when n.status = any($11::text[]) then null else n.dispatch_at end,
+    result_labels = coalesce(moved.labels, n.result_labels),
+    expected_at = case when moved.next_attempt_at is not null then greatest(moved.next_attempt_at, $8) end
+from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::timestamptz[], $6::text[], $7::timestamptz[])
+    as moved (id, status, reason, provider, queued_at, labels, next_attempt_at)
+where n.id = moved.id and n.id between $9 and $10
 """
 _ENDING_COLUMNS = [attrgetter(name) for name in ("status", "reason", "at", "queued_at")]
 _END = """

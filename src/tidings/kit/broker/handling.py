@@ -73,6 +73,10 @@ class Handling:
     def in_flight(self) -> int:
         return self._in_work + sum(map(len, self._telling.values()))
 
+    @property
+    def lowest_id(self) -> str | None:
+        return min((message_id for message_id, _, _ in self._runs), default=None)
+
     def start(self, arrived: Sequence[tuple[Delivery, TellBroker]]) -> None:
         """Handle messages that arrived together, then settle them. After `stop`, this does nothing."""
         if self._stopped:

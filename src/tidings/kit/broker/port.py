@@ -103,6 +103,10 @@ class Consumer(Protocol):
     def in_flight(self) -> int:
         """How many messages handlers have got, and the broker has no settlement for."""
 
+    @property
+    def lowest_id(self) -> str | None:
+        """The lowest id of the messages that the consumer has received and not settled."""
+
     async def stop(self, *, limit: float) -> None:
         """Accept no more messages, let handlers finish for `limit` seconds, and hand the rest back."""
 

@@ -11,10 +11,9 @@ from tidings.gateway.front.diagnosis.buffering import look_at_stream
 from tidings.gateway.front.diagnosis.callbacks import look_at_outbox_callbacks
 from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, Diagnoses
 from tidings.gateway.front.diagnosis.lost import look_for_lost_messages
-from tidings.gateway.front.diagnosis.store import ExpectedStore
 from tidings.gateway.front.diagnosis.stored_settings import look_at_digests, look_at_senders
-from tidings.gateway.history.explain.outages import OutageFinder
-from tidings.gateway.history.providers.client import ProviderReader
+from tidings.gateway.notifications.dispatch.losses import QueueInspector
+from tidings.gateway.notifications.dispatch.overdue_store import OverdueStore
 from tidings.gateway.parts import Connections
 from tidings.kit.diagnosis.configuration import look_at_settings
 from tidings.kit.diagnosis.examination import Examination, known_finding
@@ -40,9 +39,7 @@ def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagno
         look_at_digests(services["users"], TemplatesClient(services["templates"])),
         look_at_broker(broker),
         look_at_queues(broker, queues),
-        look_for_lost_messages(
-            ExpectedStore(database), broker, OutageFinder(ProviderReader(services), broker)
-        ),
+        look_for_lost_messages(OverdueStore(database), QueueInspector(broker, settings.cache_url)),
     ]
     if settings.rabbitmq_api_url is not None:
         # Imported here, because RabbitMQ's client takes megabytes that other installations do not need.

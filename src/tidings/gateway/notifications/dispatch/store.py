@@ -10,6 +10,7 @@ import msgspec
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.messages import REPUBLISHED, REQUEUED, SOURCE
 from tidings.contracts.queues import work_queue
+from tidings.gateway.notifications.dispatch.overdue_store import WITH_BROKER
 from tidings.gateway.notifications.states import HELD, UNTOUCHED, mark_queued
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
@@ -18,8 +19,6 @@ from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.ids import now
 from tidings.kit.stores import SqlStore
 
-_WITH_BROKER = [Status.QUEUED, Status.RETRYING, Status.PARKED]
-"""In these states a notification is a message on a queue."""
 OLDEST, NEWEST = 200_000, 5_000
 """A sweeper only looks at both ends of what is due, so that no backlog makes its search too slow."""
 SOURCE_OF_ROW = f"coalesce(headers ->> '{SOURCE}', channel || owner || template_id)"
@@ -112,9 +111,7 @@ class DispatchStore(SqlStore):
         This is for a broker that has lost messages. If it still has some of them, they are sent only once, as
         long as the delivery ledger contains them.
         """
-        rows = await self._database.fetch(
-            _REQUEUE, after, limit, now(), _WITH_BROKER, limit=BACKGROUND_TIMEOUT
-        )
+        rows = await self._database.fetch(_REQUEUE, after, limit, now(), limit=BACKGROUND_TIMEOUT)
         return [row["id"] for row in rows]
 
     async def drop_expired_keys(self, *, limit: int) -> int:
@@ -171,12 +168,12 @@ with locked as (
 )
 update notifications n set dispatch_at = $4 from locked where n.id = locked.id and n.id between $2 and $3
 """
-_REQUEUE = """
+_REQUEUE = f"""
 with lost as (
-    select id from notifications where id > $1 and status = any($4::text[]) and dispatch_at is null
+    select id from notifications where id > $1 and {WITH_BROKER}
     order by id limit $2 for update
 )
-update notifications n set dispatch_at = $3 from lost where n.id = lost.id returning n.id
+update notifications n set dispatch_at = $3, expected_at = $3 from lost where n.id = lost.id returning n.id
 """
 _EXPIRING = ("dedupe_keys", "dedupe_recipients", "dedupe_warnings", "stored_responses", "idempotency_keys")
 # Keys that are being claimed again are skipped, because waiting for them could deadlock.

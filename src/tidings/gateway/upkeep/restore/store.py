@@ -12,6 +12,7 @@ from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
+from tidings.gateway.notifications.dispatch.overdue_store import WITH_BROKER
 from tidings.gateway.notifications.states import WAITING, NotificationStates, mark_queued
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
@@ -63,6 +64,7 @@ async def hold_work(database: Database) -> HeldWork:
         # Backlogs were probably sent after the backup. Like queues, they wait for `tidings requeue`.
         while ids := [row["id"] for row in await database.fetch(_ACCEPTED, PAGE)]:
             await mark_queued(database, ids, at=[now()] * len(ids))
+    await database.execute(_WAIT_FOR_REQUEUE)
     await leave_out_restored_steps(database)
     async with database.connection() as connection:
         overdue, newest = await connection.fetchval(_OVERDUE), await connection.fetchval(_NEWEST)
@@ -113,5 +115,10 @@ where broadcast_id = any(array(
 order by id
 """
 _ACCEPTED = "select id from notifications where status = 'accepted' and dispatch_at is not null limit $1"
+# Otherwise a gateway would requeue them before the operator has repeated the opt-outs and erasures.
+_WAIT_FOR_REQUEUE = f"""
+update notifications set expected_at = 'infinity'
+where id in (select id from notifications where {WITH_BROKER} order by id for update)
+"""
 _OVERDUE = "select count(*) from notifications where status = 'scheduled' and dispatch_at <= now()"
 _NEWEST = "select accepted_at from notifications order by id desc limit 1"
