@@ -1,5 +1,6 @@
 """Situations that only exist on RabbitMQ, such as deleted queues and messages from other programs."""
 
+import asyncio
 import re
 from contextlib import suppress
 from typing import cast
@@ -15,6 +16,7 @@ from support.polling import eventually
 from support.rabbitmq import RabbitNode
 from support.relay import relay_to
 from support.servers import PATIENCE
+from support.timeouts import TIMEOUT
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker, BrokerTopology, BrokerUnavailable, Message, QueueSpec
 
@@ -214,3 +216,20 @@ async def test_delivery_resumes_after_broken_connections(engine, topology, queue
         await eventually(publishes)
         await eventually(lambda: any(one.message.id == "later" for one in gate.deliveries))
     assert {one.attempt for one in gate.deliveries} == {1}
+
+
+async def test_closing_with_unsent_data(engine, open_another, queue):
+    """A process can stop although RabbitMQ does not read the rest of a large message."""
+
+    async def publish_and_close():
+        async with open_another(publish_limit=1) as broker:
+            await eventually(lambda: _publishes_to_existing(broker, queue))
+            engine.node.pause()
+            with pytest.raises(BrokerUnavailable):
+                await broker.publish(queue, [Message("large", bytes(15_000_000))])
+
+    closing = asyncio.create_task(publish_and_close())
+    closed, _ = await asyncio.wait([closing], timeout=TIMEOUT)
+    engine.node.resume()
+    await closing
+    assert closed

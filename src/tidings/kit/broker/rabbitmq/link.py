@@ -4,14 +4,23 @@ import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import Any
 
 import aio_pika
 import structlog
 from aio_pika.abc import AbstractChannel, AbstractConnection, TimeoutType
 from aio_pika.exceptions import AuthenticationError, ProbableAuthenticationError
+from aiormq.abc import ExceptionType
 from aiormq.channel import Channel
-from aiormq.exceptions import ChannelAccessRefused, ChannelInvalidStateError, InvalidFrameError
+from aiormq.connection import TCPTransportFactory, TLSTransportFactory, TransportFactory
+from aiormq.exceptions import (
+    ChannelAccessRefused,
+    ChannelInvalidStateError,
+    ConnectionClosed,
+    InvalidFrameError,
+)
 from pamqp.commands import Basic
+from yarl import URL
 
 from tidings.kit.batching import Batcher
 from tidings.kit.broker.port import BrokerUnavailable, QueueCounts
@@ -25,6 +34,7 @@ AT_ONCE = 1000
 RESPONSE_TIMEOUT = 10.0
 
 _HEARTBEAT = 12  # seconds; the client gives up on a silent broker after three heartbeats
+_ABORT_SECONDS = 2.0
 _CLOSE_LIMIT = 3.0
 CONNECT_SECONDS = 10.0
 DECLARE_SECONDS = 30.0
@@ -119,9 +129,7 @@ class Link:
     async def close(self) -> None:
         """Close the connection. Unsettled messages return to their queue."""
         self.lose()
-        with suppress(BrokerUnavailable):
-            async with trouble_as_unavailable("closing", _CLOSE_LIMIT):
-                await self.connection.close()
+        await self.connection.close()
 
 
 async def _underlay(channel: AbstractChannel) -> Channel:
@@ -131,15 +139,39 @@ async def _underlay(channel: AbstractChannel) -> Channel:
     return found
 
 
+class _AbortableTransport(TransportFactory):
+    """Opens the socket of one connection, and keeps it for `abort`."""
+
+    _writer: asyncio.StreamWriter | None = None
+
+    async def create(self, url: URL, **options: Any) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:  # noqa: ANN401 - as the library has it
+        factory = TLSTransportFactory() if url.scheme == "amqps" else TCPTransportFactory()
+        reader, self._writer = await factory.create(url, **options)
+        return reader, self._writer
+
+    def abort(self) -> None:
+        if self._writer is not None:
+            self._writer.transport.abort()
+
+
 class _Connection(aio_pika.Connection):
     """A connection that is closed if opening fails. Otherwise garbage collection would try to close it."""
 
     async def connect(self, timeout: TimeoutType = None) -> None:  # noqa: ASYNC109 - as the library has it
+        self.kwargs["transport_factory"] = _AbortableTransport()
         try:
             await super().connect(timeout)
         except BaseException:
             await self.close()
             raise
+
+    async def close(self, exc: ExceptionType | None = ConnectionClosed) -> None:
+        """Close within seconds. With unsent data, the library waits for a silent broker even if cancelled."""
+        aborting = self.loop.call_later(_ABORT_SECONDS, self.kwargs["transport_factory"].abort)
+        with suppress(BrokerUnavailable):
+            async with trouble_as_unavailable("closing", _CLOSE_LIMIT):
+                await super().close(exc)
+            aborting.cancel()
 
 
 async def open_link(url: str, layout: Layout, *, purpose: str) -> Link:
