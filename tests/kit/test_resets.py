@@ -4,6 +4,7 @@ import asyncio
 from contextlib import suppress
 from urllib.parse import urlsplit
 
+import pytest
 import uvloop
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
@@ -25,19 +26,26 @@ async def reset_idle(relay):
 
 
 async def count_across_resets(url, relay):
-    async with open_redis(url) as pooled, own_connection(pooled) as own:
-        for count in (0, 2, 4):
-            assert [await pooled.incr("resets"), await own.incr("resets")] == [count + 1, count + 2]
+    async with open_redis(url) as redis:
+        for count in (1, 2, 3):
+            assert await redis.incr("resets") == count
             await reset_idle(relay)
 
 
 async def test_reset_connections_to_redis(valkey_url):
-    """The next command succeeds and runs once, from the pool and on a connection of its own."""
+    """The pool's next command succeeds. The ledger's own connection first shows that Redis may be new."""
     port = urlsplit(valkey_url).port
 
     async def run():
         async with relay_to(port) as (url, relay):
-            await count_across_resets(valkey_url.replace(f":{port}", f":{urlsplit(url).port}"), relay)
+            relayed = valkey_url.replace(f":{port}", f":{urlsplit(url).port}")
+            await count_across_resets(relayed, relay)
+            async with open_redis(relayed) as redis, own_connection(redis) as own:
+                await own.ping()
+                await reset_idle(relay)
+                with pytest.raises(RedisError):
+                    await own.ping()
+                assert await own.ping()
 
     await asyncio.to_thread(uvloop.run, run())
 

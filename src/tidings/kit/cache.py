@@ -194,14 +194,6 @@ async def _delete(key: str, connection: Connection) -> None:
     await connection.read_response()
 
 
-async def _disconnect_if_closed(connection: Connection) -> None:
-    """Let the next command reconnect if an idle connection was closed or reset, as the pool does."""
-    try:
-        await connection.can_read()
-    except UNREACHABLE:
-        await connection.disconnect(nowait=True)
-
-
 class _OwnConnection(Redis):
     """A client that sends each command straight to one connection, and stays closed after `aclose`.
 
@@ -226,7 +218,6 @@ class _OwnConnection(Redis):
     async def _ask(self, own: Connection, args: tuple[Any, ...], options: Mapping[str, Any]) -> object:
         try:
             async with asyncio.timeout(self._seconds):
-                await _disconnect_if_closed(own)
                 await own.send_packed_command(
                     [hiredis.pack_command((*args[0].split(), *args[1:]))], check_health=False
                 )
@@ -246,8 +237,8 @@ class _OwnConnection(Redis):
 async def own_connection(redis: Redis) -> AsyncIterator[Redis]:
     """A client with a connection of its own, for frequent calls that are made one after the other.
 
-    Taking a connection from the pool for each call needs about as much of the processor as the call. Every
-    call after the block fails.
+    Taking a connection from the pool for each call needs about as much of the processor as the call. The
+    first call after the server closed the connection fails, and so does every call after the block.
     """
     if type(redis) is Cluster:  # it has one connection to each node
         yield redis
