@@ -28,7 +28,7 @@ services:
     <<: *container
     command: [run, all]
     restart: unless-stopped
-    stop_grace_period: 30s # more than TIDINGS_SHUTDOWN_SECONDS
+    stop_grace_period: 30s # more than 1.35 times TIDINGS_SHUTDOWN_SECONDS
     env_file: [tidings.env]
     environment:
       TIDINGS_CACHE_URL: redis://:${STORAGE_PASSWORD:?Set it in the file .env}@valkey:6379/0

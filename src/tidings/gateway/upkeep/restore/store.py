@@ -118,7 +118,7 @@ _ACCEPTED = "select id from notifications where status = 'accepted' and dispatch
 # Otherwise a gateway would requeue them before the operator has repeated the opt-outs and erasures.
 _WAIT_FOR_REQUEUE = f"""
 update notifications set expected_at = 'infinity'
-where id in (select id from notifications where {WITH_BROKER} order by id for update)
+where id = any(array(select id from notifications where {WITH_BROKER} order by id for update))
 """
 _OVERDUE = "select count(*) from notifications where status = 'scheduled' and dispatch_at <= now()"
 _NEWEST = "select accepted_at from notifications order by id desc limit 1"
