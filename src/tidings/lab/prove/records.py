@@ -3,10 +3,12 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
+from functools import partial
 from time import monotonic
 from typing import TypeVar
 from uuid import UUID
 
+from tidings.cli.errors import CannotContinue
 from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Status
@@ -52,14 +54,33 @@ async def find_unfinished(tidings: Tidings) -> set[UUID]:
 
 
 async def read_all(tidings: Tidings) -> dict[UUID, Notification]:
-    """Read all notifications with their timelines."""
+    """Read all notifications with their timelines.
+
+    Raises:
+        CannotContinue: the API stays unavailable.
+    """
     found: dict[UUID, Notification] = {}
 
-    async def read(notification_id: UUID) -> None:
-        found[notification_id] = await tidings.notifications.read(notification_id)
+    async def list_ids() -> list[UUID]:
+        return [notification.id async for notification in tidings.notifications.find()]
 
-    await for_each([notification.id async for notification in tidings.notifications.find()], read)
+    async def read(notification_id: UUID) -> None:
+        found[notification_id] = await _retry_read(partial(tidings.notifications.read, notification_id))
+
+    await for_each(await _retry_read(list_ids), read)
     return found
+
+
+async def _retry_read(read: Callable[[], Awaitable[Item]]) -> Item:
+    """Retry for longer than the client does, so that a busy moment does not cost the result of a run."""
+    deadline = monotonic() + STALL_SECONDS
+    while True:
+        try:
+            return await read()
+        except RemoteUnavailable as error:
+            if monotonic() > deadline:
+                raise CannotContinue(f"Cannot read the results: {error}") from error
+        await asyncio.sleep(LOOK_EVERY)
 
 
 async def for_each(items: Iterable[Item], call: Callable[[Item], Awaitable[None]]) -> None:
