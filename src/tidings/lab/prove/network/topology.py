@@ -143,5 +143,4 @@ class Network:
         parts = urlsplit(url)
         login = parts.netloc.rpartition("@")[0]
         hosts = ",".join(f"{LOOPBACK}:{proxy.port}" for proxy in self._proxies[link])
-        query = "target_session_attrs=read-write" if parts.scheme == "postgresql" else parts.query
-        return parts._replace(netloc=f"{login}@{hosts}", query=query).geturl()
+        return parts._replace(netloc=f"{login}@{hosts}").geturl()
