@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 import structlog
 
 from tidings.kit.broker.port import Delay, Delivery, ListHandler, Reject, Requeue, Settlement
+from tidings.kit.broker.quarantine import DEFERRAL_SECONDS, QUARANTINE, SUSPECT_FROM
 
 RAISED_DELAY = 5.0
 """Seconds before a message is retried if its handler raised an error."""
@@ -43,6 +44,7 @@ class _Run:
     key: _Key
     delivery: Delivery
     copies: list[TellBroker]
+    is_suspect: bool
 
 
 class Handling:
@@ -84,11 +86,13 @@ class Handling:
         for delivery, tell in arrived:
             # Different messages may have the same id, and must not settle each other.
             key = (delivery.message.id, delivery.attempt, hash(delivery.message.body))
-            run = _Run(key, delivery, [tell])
+            run = _Run(key, delivery, [tell], is_suspect=delivery.returns >= SUSPECT_FROM)
             if delivery.redelivered and key in self._runs:
                 self._runs[key].copies.append(tell)
             elif delivery.redelivered and key in self._untold:
                 self._tell(run, self._untold.pop(key))
+            elif run.is_suspect:
+                self._start_or_defer(run)
             else:
                 self._runs.setdefault(key, run)
                 self._waiting.append(run)
@@ -115,6 +119,15 @@ class Handling:
         for told in self._telling:
             told.cancel()
 
+    def _start_or_defer(self, suspect: _Run) -> None:
+        returns = suspect.delivery.returns
+        if self._in_work < self._places and QUARANTINE.admit(suspect, returns):
+            self._runs.setdefault(suspect.key, suspect)
+            self._in_work += 1
+            self._start_list([suspect])
+        elif told := self._tell(suspect, Delay(DEFERRAL_SECONDS, counted=False, returns=returns)):
+            QUARANTINE.note_deferral(told)
+
     def _start_waiting(self) -> None:
         if self._next_start is not None:
             self._next_start.cancel()
@@ -139,6 +152,7 @@ class Handling:
 
         bug: BaseException | None = None
         try:
+            await QUARANTINE.wait_for_start(is_suspect=runs[0].is_suspect)
             await self._handler([run.delivery for run in runs], settle)
             if unsettled:
                 bug = RuntimeError("the handler returned without settling the message")
@@ -175,11 +189,13 @@ class Handling:
 
     def _finish(self, run: _Run, settlement: Settlement) -> None:
         self._in_work -= 1
+        if run.is_suspect:
+            QUARANTINE.release(run)
         self._tell(run, settlement)
         if self._waiting and (self._next_start is None or not self._in_work):
             self._start_waiting()
 
-    def _tell(self, run: _Run, settlement: Settlement) -> None:
+    def _tell(self, run: _Run, settlement: Settlement) -> asyncio.Future[bool] | None:
         """Settle every copy. If the message is delivered again from now on, this run does not settle it."""
         if self._runs.get(run.key) is run:
             del self._runs[run.key]
@@ -190,6 +206,7 @@ class Handling:
                 told.add_done_callback(self._remember_if_lost)
         if told is not None:  # only the connection of the last copy counts
             self._telling[told].append((run.key, settlement))
+        return told
 
     def _remember_if_lost(self, told: asyncio.Future[bool]) -> None:
         settlements = self._telling.pop(told)

@@ -33,7 +33,8 @@ class Delivery:
     """A message for a handler. `attempt` starts at 1 and grows with each counted `Delay`.
 
     `redelivered` means that the message may have been delivered before without being settled. A `Delay` can
-    also set it. With tracing, `span` is the value of `span_under_way` for work on this message alone.
+    also set it. `returns` counts those deliveries. With tracing, `span` is the value of `span_under_way` for
+    work on this message alone.
     """
 
     queue: str
@@ -41,6 +42,7 @@ class Delivery:
     attempt: int
     redelivered: bool
     span: str | None = field(default=None, compare=False)
+    returns: int = field(default=0, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,12 +54,19 @@ class Acknowledge:
 class Delay:
     """Deliver the message again, at least `seconds` from now. `counted=False` uses up no attempt.
 
-    `redelivered=True` marks the next delivery as redelivered, because this one may have had effects.
+    `redelivered=True` marks the next delivery as redelivered, because this one may have had effects. So do
+    `returns`, which continue to count towards the delivery limit.
     """
 
     seconds: float
     counted: bool = True
     redelivered: bool = False
+    returns: int = 0
+
+    @property
+    def next_returns(self) -> int:
+        """The `returns` of the next delivery."""
+        return max(self.returns, int(self.redelivered))
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,7 +175,8 @@ class Broker(Protocol):
         a message, has a bug: the error is logged, and each unsettled message is tried in a list of its own.
         If that fails too, it is retried later with a counted attempt, and finally dead-lettered as
         `handler_failed`. A message that was delivered some 20 times without being settled (consumers died or
-        handed it back) is dead-lettered as `delivery_limit`.
+        handed it back) is dead-lettered as `delivery_limit`. Before that, it is separated from other
+        messages, so that they do not reach the limit with it (quarantine.py).
         """
 
     async def consume(self, queue: str, handler: Handler, *, concurrency: int) -> Consumer:

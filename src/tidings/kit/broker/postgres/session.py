@@ -85,7 +85,9 @@ class ConsumerSession:
         self._held += len(claimed)
         arrived: list[tuple[Delivery, TellBroker]] = []
         for seq, message, attempt, hand_outs in claimed:
-            delivery = Delivery(self._queue, message, attempt, redelivered=hand_outs > 1)
+            delivery = Delivery(
+                self._queue, message, attempt, redelivered=hand_outs > 1, returns=hand_outs - 1
+            )
             if hand_outs > HANDOUT_LIMIT and self._queue != self._failed_queue:
                 self._settle(seq, delivery, handed_out_too_often())
             else:
@@ -148,7 +150,7 @@ class ConsumerSession:
 
     async def _write(self, batch: list[_Due]) -> None:
         acknowledged, returned = [], []
-        waits: list[tuple[int, float, int, bool]] = []
+        waits: list[tuple[int, float, int, int]] = []
         letters: list[tuple[int, dict[str, str]]] = []
         for seq, delivery, settlement in batch:
             match settlement:
@@ -156,8 +158,8 @@ class ConsumerSession:
                     acknowledged.append(seq)
                 case Requeue():
                     returned.append(seq)
-                case Delay(seconds, counted, redelivered):
-                    waits.append((seq, max(seconds, 0.0), delivery.attempt + counted, redelivered))
+                case Delay(seconds, counted) as delay:
+                    waits.append((seq, max(seconds, 0.0), delivery.attempt + counted, delay.next_returns))
                 case Reject() as why:
                     letters.append((seq, dead_letter_headers(delivery, why)))
         if acknowledged:

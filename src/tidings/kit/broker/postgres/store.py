@@ -163,25 +163,25 @@ async def hand_back(connection: Connection, owner: int, seqs: Sequence[int]) -> 
     )
 
 
-async def delay(connection: Connection, owner: int, waits: Sequence[tuple[int, float, int, bool]]) -> None:
+async def delay(connection: Connection, owner: int, waits: Sequence[tuple[int, float, int, int]]) -> None:
     """Hide messages for a while.
 
-    Each is a seq, the seconds, the number of its next attempt, and whether that counts as a redelivery.
+    Each is a seq, the seconds, the number of its next attempt, and the returns that it keeps.
     """
-    seqs, seconds, attempts, redelivered = zip(*waits, strict=True)
+    seqs, seconds, attempts, returns = zip(*waits, strict=True)
     await connection.execute(
         """
         UPDATE broker.message AS m
-        SET owner = NULL, leased_until = NULL, hand_outs = w.redelivered::int, attempt = w.attempt,
+        SET owner = NULL, leased_until = NULL, hand_outs = w.hand_outs, attempt = w.attempt,
             available_at = clock_timestamp() + make_interval(secs => w.seconds)
-        FROM unnest($1::bigint[], $2::float8[], $3::integer[], $4::boolean[])
-            AS w(seq, seconds, attempt, redelivered)
+        FROM unnest($1::bigint[], $2::float8[], $3::integer[], $4::integer[])
+            AS w(seq, seconds, attempt, hand_outs)
         WHERE m.seq = w.seq AND m.owner = $5
         """,
         seqs,
         seconds,
         attempts,
-        redelivered,
+        returns,
         owner,
     )
 

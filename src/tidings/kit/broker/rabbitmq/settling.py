@@ -85,15 +85,15 @@ class MessageSettler:
         If one of them crashes its consumers, the broker then dead-letters only that message.
         """
         route = self._layout.route(members[0].queue)
-        copies = [outgoing(one.message, attempt=one.attempt, redelivered=True) for one in members]
+        copies = [outgoing(one.message, attempt=one.attempt, returns=1) for one in members]
         return await self._replace(original, [(route, copy) for copy in copies])
 
     def _copy(self, settled: Settled) -> _Copy | None:
         """The copy that replaces a message; None if the message is finished."""
         delivery = settled.delivery
         match settled.settlement:
-            case Delay(seconds, counted, redelivered):
-                following = replace(delivery, attempt=delivery.attempt + counted, redelivered=redelivered)
+            case Delay(seconds, counted) as delay:
+                following = replace(delivery, attempt=delivery.attempt + counted, returns=delay.next_returns)
                 return self._following(following, settled.at + seconds)
             case Reject() as rejected:
                 headers = dead_letter_headers(delivery, rejected)
@@ -109,8 +109,9 @@ class MessageSettler:
             route = self._layout.waiting_route(following.queue, seconds)
         else:
             route = self._layout.route(following.queue)
-        message, attempt, redelivered = following.message, following.attempt, following.redelivered
-        return route, outgoing(message, attempt=attempt, not_before=not_before, redelivered=redelivered)
+        return route, outgoing(
+            following.message, attempt=following.attempt, not_before=not_before, returns=following.returns
+        )
 
     async def _replace(self, original: Original, copies: Iterable[_Copy]) -> bool:
         publishing = [self._publish(original, *copy) for copy in copies]

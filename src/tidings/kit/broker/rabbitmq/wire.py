@@ -17,6 +17,7 @@ _PERSISTENT = 2
 _ATTEMPT = "x-attempt"
 _NOT_BEFORE = "x-not-before"
 _REDELIVERED = "x-redelivered"
+"""The returns before this copy was published. Release 1.0 writes `True`, which counts as one."""
 _DEATHS = "x-death"
 
 # Headers that the broker adds. RabbitMQ 3.10 continues to count in an `x-death` that it receives, so it must
@@ -34,14 +35,14 @@ class WireMessage:
 
 
 def outgoing(
-    message: Message, *, attempt: int = 1, not_before: float | None = None, redelivered: bool = False
+    message: Message, *, attempt: int = 1, not_before: float | None = None, returns: int = 0
 ) -> WireMessage:
     """The persistent message with our headers. `not_before` is in seconds since the epoch."""
     headers: dict[str, FieldValue] = {**message.headers, _ATTEMPT: attempt}
     if not_before is not None:
         headers[_NOT_BEFORE] = math.ceil(not_before * 1000)
-    if redelivered:
-        headers[_REDELIVERED] = True
+    if returns:
+        headers[_REDELIVERED] = returns
     properties = Basic.Properties(headers=headers, delivery_mode=_PERSISTENT, message_id=message.id)
     return WireMessage(message.body, properties)
 
@@ -54,8 +55,11 @@ def early_by(incoming: DeliveredMessage) -> float:
 
 def returns_of(incoming: DeliveredMessage) -> int:
     """How often the message has returned to its queue without being settled."""
-    count = _headers(incoming).get("x-delivery-count")
-    return count if isinstance(count, int) else int(bool(incoming.redelivered))
+    headers = _headers(incoming)
+    count = headers.get("x-delivery-count")
+    earlier = headers.get(_REDELIVERED)
+    own = count if isinstance(count, int) else 0
+    return max(own, bool(incoming.redelivered)) + (earlier if isinstance(earlier, int) else 0)
 
 
 def delivery_of(incoming: DeliveredMessage, queue: str) -> Delivery:
@@ -68,13 +72,14 @@ def delivery_of(incoming: DeliveredMessage, queue: str) -> Delivery:
         message=Message(message_id, incoming.body, _own_headers(headers)),
         attempt=attempt if isinstance(attempt, int) else 1,
         redelivered=bool(incoming.redelivered or _REDELIVERED in headers),
+        returns=returns_of(incoming),
     )
     origin = _given_up_in(headers)
     if not origin:
         return delivery
     # It gets the headers of our own dead letters.
     dead = dead_letter_headers(replace(delivery, queue=origin), handed_out_too_often())
-    return replace(delivery, message=replace(delivery.message, headers=dead), attempt=1)
+    return replace(delivery, message=replace(delivery.message, headers=dead), attempt=1, returns=0)
 
 
 def _headers(incoming: DeliveredMessage) -> Mapping[str, object]:
