@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from delivery.conftest import RETRY_DELAYS, NewMessage, Several
-from delivery.outside import emails_to, ends_of, fault_fired, misbehave, publish, subjects_at
+from delivery.outside import emails_to, ends_of, fault_fired, misbehave, publish, smtp, subjects_at
 from delivery.situations import SITUATIONS
 from simulator.running import Simulator
 from support.answering import answering, http
@@ -22,12 +22,14 @@ from support.rabbitmq import RabbitNode
 from support.reports import Reports, collecting
 from support.servers import PATIENCE, ValkeyNode
 from support.serving import SERVICE_PROCESSES, service_process
+from support.timeouts import TIMEOUT
 from support.world import World, fresh_address
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.email import Attachment, EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.queues import topology, work_queue
 from tidings.email.app import open_app
+from tidings.email.composed_email import LARGE_BYTES
 from tidings.email.settings import EmailSettings
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker import open_broker
@@ -113,6 +115,37 @@ async def test_each_notification_of_a_bundle_has_its_own_outcome(
             await eventually(partial(_has_ended, reports, message, ends))
     steps = {message.notification_id: reports.steps(message.notification_id) for message, _ in expected}
     assert {key: found for key, found in steps.items() if len(found) > len(set(found))} == {}
+
+
+async def test_small_emails_pass_large_ones(*, settings, ways, world, broker, simulator, reports, several):
+    """Large emails that hang fill neither the prefetch window, the slots nor the connections."""
+    stuck = fresh_address()
+    user_id = await world.add_user(email=stuck)
+    await misbehave(simulator, {"hang": True, "stage": "rcpt", "match": stuck})
+    async with answering(http(200, "x" * LARGE_BYTES)) as scans, answering(http(200, "x")) as notes:
+        large = several(30, user_id=user_id, email=_with_file(scans.url))
+        small = [*several(2), *several(2, email=_with_file(notes.url))]
+        settings = msgspec.structs.replace(
+            ways(smtp("relay", simulator, connections=4, seconds=TIMEOUT)),
+            concurrency=8,
+            shutdown_seconds=0.1,
+            attachment_hosts=(urlsplit(scans.url).netloc, urlsplit(notes.url).netloc),
+        )
+        async with service_process("email", settings):
+            await publish(broker, *large, *small)
+            assert {one.status for one in await ends_of(reports, small)} == {Status.SENT}
+            waits = {
+                (event.status, event.reason) for one in large for event in reports.of(one.notification_id)
+            }
+            assert waits == {(Status.PARKED, Reason.PACED)}
+        await misbehave(simulator)
+        async with service_process("email", settings):
+            assert {(one.status, one.attempt) for one in await ends_of(reports, large)} == {(Status.SENT, 1)}
+    assert await subjects_at(simulator, stuck) == (30, 30)
+
+
+def _with_file(url: str) -> EmailParts:
+    return EmailParts(attachments=[Attachment(filename="file.txt", content_type="text/plain", url=url)])
 
 
 @ONE_BROKER

@@ -8,11 +8,12 @@ from aiohttp import web
 
 from support.ports import free_port
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.contracts.codes import Reason
+from tidings.contracts.codes import Priority, Reason
 from tidings.contracts.email import Attachment, EmailParts
 from tidings.delivery.outcome import Failed, Retry
 from tidings.email.attachments import Attachments
 from tidings.email.composed_email import AttachedFile
+from tidings.email.file_memory import FileMemory
 from tidings.kit.errors import Problem
 from tidings.kit.outbound import Outbound, open_outbound
 
@@ -49,7 +50,7 @@ async def outbound(shop: str) -> AsyncIterator[Outbound]:
 @pytest.fixture
 def attachments(outbound: Outbound) -> Attachments:
     """A loader with a limit of 1,000 bytes per email."""
-    return Attachments(outbound, fetch_kept, LIMIT)
+    return Attachments(outbound, fetch_kept, FileMemory(20 * LIMIT, {Priority.NORMAL: 50}), LIMIT)
 
 
 async def fetch_kept(kept: UUID) -> bytes:

@@ -46,6 +46,10 @@ class OutboundMessage(Generic[Content, Target]):
     copies: "Mapping[str, OutboundMessage[Content, Target] | Failed]" = field(default_factory=dict)
     apart: tuple[str, ...] = ()
 
+    @property
+    def has_files(self) -> bool:
+        return self.message.email is not None and bool(self.message.email.attachments)
+
 
 @dataclass(frozen=True, slots=True)
 class Proven:
@@ -254,6 +258,10 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         /,
     ) -> NotificationContent:
         """The composed message for people to read. `outbound` is None if there is no address or device."""
+
+    async def load_files(self, _message: DeliveryMessage, content: Content, /) -> Content | Failed | Retry:
+        """The content with its files, if the channel has any. They may use memory until this task ends."""
+        return content
 
     def with_copies(self, outbound: OutboundMessage[Content, Target], /) -> OutboundMessage[Content, Target]:
         """The message with its `copies`, if the channel has any."""

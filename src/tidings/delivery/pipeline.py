@@ -47,7 +47,7 @@ from tidings.kit.ids import now
 CANCELLED = "it was cancelled"
 EXPIRED = "it has expired"
 COPIES_AT_ONCE = 4
-"""Each copy that is being sent keeps its encoded files in memory."""
+"""Copies with files go one by one, because memory is reserved for only one encoded email."""
 
 History = Mapping[str, ProviderAccepted | UnconfirmedSend]
 
@@ -194,8 +194,9 @@ class Pipeline(Generic[Content, Target]):
                 copies = {copy: one for copy, one in open_copies(outbound, outcome) if copy not in sent}
                 due = [(copy, one) for copy, one in copies.items() if isinstance(one, OutboundMessage)]
                 tried: dict[str, Outcome] = {}
-                for start in range(0, len(due), COPIES_AT_ONCE):
-                    tried |= await _side_by_side(send, dict(due[start : start + COPIES_AT_ONCE]), trace)
+                step = 1 if outbound.has_files else COPIES_AT_ONCE
+                for start in range(0, len(due), step):
+                    tried |= await _side_by_side(send, dict(due[start : start + step]), trace)
                 for copy, one in copies.items():
                     outcomes[copy] = as_copy(tried[copy]) if isinstance(one, OutboundMessage) else one
         return outcomes

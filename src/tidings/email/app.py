@@ -22,6 +22,7 @@ from tidings.email.api import list_sending_domains, send_test_email
 from tidings.email.attachments import Attachments, fetch_attachment
 from tidings.email.channel import EmailChannel
 from tidings.email.diagnosis.domains import look_at_domains
+from tidings.email.file_memory import FileMemory
 from tidings.email.providers.refresh_tokens import TokenStore
 from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.resources import EmailResources
@@ -71,7 +72,7 @@ async def open_email(
     # Attachments and Amazon's certificates come from the public Internet, or from these hosts.
     hosts = frozenset(settings.attachment_hosts) | simulated_hosts(providers.configs.values())
     async with (
-        open_outbound(allow=hosts) as outbound,
+        open_outbound(allow=hosts, connections=settings.all_places) as outbound,
         worker.open_collaborators(Channel.EMAIL, settings) as given,
         open_upgrade_gate("email", settings.cache_url) as upgrade_gate,
     ):
@@ -84,11 +85,12 @@ async def open_email(
             _return_path(settings), given.session, settings.ehlo_name, refresh_tokens, outbound
         )
         webhooks = EMAIL_KINDS.webhooks(providers.configs, resources)
+        memory = FileMemory(settings.attachment_megabytes * 2**20, settings.places)
         channel = EmailChannel(
             EMAIL_KINDS.providers(providers.configs, resources),
             EmailSandboxProvider(receipts_publisher(given.broker, Channel.EMAIL)),
             given.renderer,
-            Attachments(outbound, partial(fetch_attachment, gateway)),
+            Attachments(outbound, partial(fetch_attachment, gateway), memory),
             given.users,
             SenderLookup(senders, given.users),
             upgrade_gate,

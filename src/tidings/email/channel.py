@@ -1,6 +1,5 @@
 """The email channel, as the pipeline uses it."""
 
-import gc
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
@@ -28,8 +27,6 @@ from tidings.email.providers.sandbox import is_magic
 from tidings.email.senders.sender import EmailSender, SenderLookup
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.rendering.bounded import BoundedRenderer
-
-LARGE_BYTES = 1024 * 1024
 
 
 @dataclass(eq=False, repr=False)
@@ -77,7 +74,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
     async def compose(
         self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> ComposedEmail | Failed | Retry | None:
-        """The email with its files, in the requested language, the user's, or the template's default."""
+        """The email without its files, in the requested language, the user's, or the template's default."""
         locales = (message.locale, contact.locale)
         if message.content is None:
             email = await self.renderer.render(RenderedEmail, template, message.variables, locales, provided)
@@ -90,15 +87,18 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
             return sender
         if message.email is None:
             return ComposedEmail(email, sender, category=template.category)
-        if sum(file.size or 0 for file in message.email.attachments) >= LARGE_BYTES:
-            gc.collect(1)  # until then, the traceback of a failed send keeps its files in memory
-        files = await self.attachments.load(message.email)
         left_out = await self._left_out([*message.email.cc, *message.email.bcc], message, template.category)
-        if not isinstance(files, tuple):
-            return files
         if isinstance(left_out, Retry):
             return left_out
-        return ComposedEmail(email, sender, files, template.category, left_out)
+        return ComposedEmail(email, sender, category=template.category, left_out=left_out)
+
+    async def load_files(
+        self, message: DeliveryMessage, content: ComposedEmail
+    ) -> ComposedEmail | Failed | Retry:
+        if message.email is None or not message.email.attachments:
+            return content
+        files = await self.attachments.load(message.email, message.priority)
+        return replace(content, files=files) if isinstance(files, tuple) else files
 
     def with_copies(self, outbound: OutboundEmail) -> OutboundEmail:
         """The email with its copies. If a link acts for the user, each copy is sent apart, without it."""

@@ -13,6 +13,9 @@ from tidings.delivery.outcome import Failed
 from tidings.email.senders.sender import EmailSender
 from tidings.kit.mail.addresses import NamedAddress
 
+LARGE_BYTES: Final = 1024 * 1024
+"""From this size on, an email only gets a share of the worker's slots and of the SMTP connections."""
+
 
 @dataclass(frozen=True, slots=True)
 class AttachedFile:
@@ -102,9 +105,13 @@ this size on, a thread saves more than it costs."""
 T = TypeVar("T")
 
 
+def count_file_bytes(outbounds: Sequence[OutboundEmail]) -> int:
+    return sum(len(file.content) for one in outbounds for file in one.content.files)
+
+
 def have_large_files(outbounds: Sequence[OutboundEmail]) -> bool:
     """Whether the emails should be written in another thread, because of the size of their files."""
-    return sum(len(file.content) for one in outbounds for file in one.content.files) >= THREAD_FROM_BYTES
+    return count_file_bytes(outbounds) >= THREAD_FROM_BYTES
 
 
 async def built(outbound: OutboundEmail, build: Callable[[OutboundEmail], T]) -> T:

@@ -7,9 +7,10 @@ rebinding). Redirects are not followed, and proxies and cookies are not used.
 
 import asyncio
 import socket
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from functools import partial
 from http import HTTPStatus
 from typing import Final
 from urllib.parse import quote
@@ -25,6 +26,9 @@ _CHUNK_BYTES: Final = 64 * 1024
 _MAX_URL_CHARS: Final = 8_000
 _KEPT_IN_URLS: Final = "".join(map(chr, range(0x21, 0x7F))).translate(dict.fromkeys(b'"<>'))
 """The characters that browsers do not encode in a query (URL Standard, "query percent-encode set")."""
+
+OnSize = Callable[[int, int], Awaitable[None]]
+"""Gets the smallest and the largest size that a body can have, before each part of it is kept."""
 
 
 class ForbiddenAddress(Exception):
@@ -69,10 +73,11 @@ class Outbound:
         seconds: float,
         headers: Mapping[str, str] | None = None,
         body: bytes | None = None,
+        on_size: OnSize | None = None,
     ) -> Fetched:
         """Send one request, and read at most `limit_bytes` of body (after decompression).
 
-        It may take `seconds` in total, and connecting half of that.
+        It may take `seconds` in total, and connecting half of that. The time in `on_size` does not count.
 
         Raises:
             ForbiddenAddress, TooLarge, Unreachable: the message names the host and the reason.
@@ -82,7 +87,7 @@ class Outbound:
         where = _place(parsed)
         try:
             async with (
-                asyncio.timeout(seconds),
+                asyncio.timeout(seconds) as timeout,
                 self._session.request(
                     method,
                     parsed,
@@ -94,7 +99,8 @@ class Outbound:
                     timeout=aiohttp.ClientTimeout(total=None, connect=seconds / 2),
                 ) as answer,
             ):
-                return await _read(answer, limit_bytes, where)
+                untimed = partial(_call_untimed, timeout, on_size) if on_size else None
+                return await _read(answer, limit_bytes, where, untimed)
         except aiohttp.ConnectionTimeoutError as error:
             raise NotConnected(f"{where} took no connection within {seconds / 2:g} s") from error
         except TimeoutError as error:
@@ -194,13 +200,26 @@ class _CheckedResolver(AbstractResolver):
         await self._resolver.close()
 
 
-async def _read(answer: aiohttp.ClientResponse, limit_bytes: int, where: str) -> Fetched:
+async def _call_untimed(deadline: asyncio.Timeout, on_size: OnSize, smallest: int, largest: int) -> None:
+    now = asyncio.get_running_loop().time
+    remaining = (deadline.when() or 0) - now()
+    deadline.reschedule(None)
+    await on_size(smallest, largest)
+    deadline.reschedule(now() + remaining)
+
+
+async def _read(
+    answer: aiohttp.ClientResponse, limit_bytes: int, where: str, on_size: OnSize | None
+) -> Fetched:
     failed = answer.status >= HTTPStatus.MULTIPLE_CHOICES
     too_large = TooLarge(f"{where} answered with more than {limit_bytes} bytes")
     if not failed and answer.content_length is not None and answer.content_length > limit_bytes:
         raise too_large
+    declared = None if "Content-Encoding" in answer.headers else answer.content_length
     body = bytearray()
     async for chunk in answer.content.iter_chunked(_CHUNK_BYTES):
+        if on_size is not None:
+            await on_size(declared or len(body) + len(chunk), declared or limit_bytes)
         body += chunk
         if len(body) > limit_bytes:
             if not failed:

@@ -33,7 +33,7 @@ class Dispatcher:
     def __init__(self, arbiter: ClaimArbiter) -> None:
         self.turns = Turns(arbiter)
         self.loop = asyncio.get_running_loop()
-        self._calls: dict[Priority, dict[Provider[Any, Any], _Call]] = {}
+        self._calls: dict[Priority, dict[tuple[Provider[Any, Any], OpenSend | None], _Call]] = {}
         self._lists = dict.fromkeys(Priority, 0)
         self._running: set[asyncio.Task[None]] = set()
 
@@ -54,7 +54,8 @@ class Dispatcher:
             self._calls[lane] = defaultdict(_Call)
             if not self._lists[lane]:
                 self.loop.call_soon(self._hand_over, lane)
-        call = self._calls[lane][send.provider]
+        # In a shared call, a send with files would delay the others, and keep its files until they end.
+        call = self._calls[lane][send.provider, send if send.outbound.has_files else None]
         call.sends.append(send)
         try:
             return await send.result
@@ -65,7 +66,7 @@ class Dispatcher:
             raise
 
     def _hand_over(self, lane: Priority) -> None:
-        for provider, call in self._calls.pop(lane, {}).items():
+        for (provider, _), call in self._calls.pop(lane, {}).items():
             if sends := [send for send in call.sends if not send.result.done()]:
                 call.task = self.loop.create_task(
                     self._send_all(provider, sends), context=sends[0].context.copy()

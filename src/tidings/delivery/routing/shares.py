@@ -29,6 +29,26 @@ current_source: ContextVar[str | None] = ContextVar("current_source", default=No
 """The source of the message that the current task delivers."""
 
 
+class ReturnTimes:
+    """Spreads the times at which parked messages return.
+
+    Each source has its own times, so that a message does not wait for another source's backlog.
+    """
+
+    def __init__(self, clock: Callable[[], float] = monotonic) -> None:
+        self._clock = clock
+        self._booked_until: LRUCache[str | None, float] = LRUCache(MOST_SOURCES)
+
+    def book(self, interval: float) -> float:
+        """Seconds for which to park a message, so that it returns `interval` after the previous one."""
+        now = self._clock()
+        source = current_source.get()
+        booked = self._booked_until.get(source, now) - now
+        wait = (booked if 0 < booked < LONGEST_TURN else 0) + interval
+        self._booked_until[source] = now + wait
+        return wait
+
+
 class ProviderShare:
     """The places of a lane that one provider may use: three quarters of them if there are other providers.
 
@@ -41,7 +61,7 @@ class ProviderShare:
         self._clock = clock
         self._waiting: deque[asyncio.Future[None]] = deque()
         self._entered_at: deque[float] = deque(maxlen=places)
-        self._booked_until: LRUCache[str | None, float] = LRUCache(MOST_SOURCES)
+        self._return_times = ReturnTimes(clock)
         self._calls = 0
         self._heard_at = 0.0
         self._response_times: deque[float] = deque(maxlen=REMEMBERED)
@@ -83,14 +103,9 @@ class ProviderShare:
     def book_turn(self, interval: float) -> float:
         """Seconds for which to park a message, so that all return at the provider's pace.
 
-        `interval` is the time between two messages in its budget. Each source has its own turns, so that a
-        message does not wait for another source's backlog.
+        `interval` is the time between two messages in its budget.
         """
-        now, source = self._clock(), current_source.get()
-        booked = self._booked_until.get(source, now) - now
-        wait = (booked if 0 < booked < LONGEST_TURN else 0) + max(interval, self._turnover() / self.places)
-        self._booked_until[source] = now + wait
-        return wait
+        return self._return_times.book(max(interval, self._turnover() / self.places))
 
     def call_begins(self) -> None:
         """Take note of a request to the provider."""

@@ -41,7 +41,7 @@ async def write_emails(
     large, write = have_large_files(outbounds), partial(_drafts, outbounds, feedback_id=feedback_id)
     drafts = await asyncio.to_thread(write) if large else write()
     signers = [outbound.content.sender.domain.signer for outbound in outbounds]
-    if sum(signer.is_slow for signer in signers if signer) >= _THREAD_FROM_SIGNATURES:
+    if large or sum(signer.is_slow for signer in signers if signer) >= _THREAD_FROM_SIGNATURES:
         return await asyncio.to_thread(_finished, drafts)
     return _finished(drafts)
 
@@ -69,13 +69,13 @@ def _draft(outbound: OutboundEmail, *, signed: bool, feedback_id: bool) -> Draft
     if feedback_id and (identifiers := feedback_identifiers(outbound)):
         headers.append(("Feedback-ID", ":".join([*identifiers, _FEEDBACK_SENDER])))
     signer = outbound.content.sender.domain.signer if signed else None
-    unsigned = b"".join([head_of(headers).encode(), *entity.body])
+    unsigned = [head_of(headers).encode(), *entity.body]
     if signer is None:
-        return unsigned
+        return b"".join(unsigned)
     if not feedback_id:
         headers = [(name, value) for name, value in headers if name.lower() != "feedback-id"]
     sign = signer.prepare(headers, entity.body)
-    return lambda: sign() + unsigned
+    return lambda: b"".join([sign(), *unsigned])
 
 
 def _drafts(outbounds: Sequence[OutboundEmail], *, feedback_id: bool) -> list[Draft | Exception]:

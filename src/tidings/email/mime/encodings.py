@@ -42,14 +42,14 @@ def encode_text(kind: TextKind, text: str) -> tuple[str, Lines]:
     size = sum(map(len, quoted))
     if size > len(text) * _BASE64_GROWTH:  # otherwise, base64 cannot be shorter
         packed = in_base64(text.replace("\n", "\r\n").encode())
-        if len(packed) < size:
-            return "base64", [packed]
+        if sum(map(len, packed)) < size:
+            return "base64", packed
     return "quoted-printable", quoted
 
 
-def in_base64(data: bytes) -> bytes:
+def in_base64(data: bytes) -> Lines:
     """Lines of base64, made in blocks, because a long call would stop the event loop from any thread."""
-    return b"".join(_base64_lines(data[start : start + _BLOCK]) for start in range(0, len(data), _BLOCK))
+    return [_base64_lines(data[start : start + _BLOCK]) for start in range(0, len(data), _BLOCK)]
 
 
 def _base64_lines(data: bytes) -> bytes:

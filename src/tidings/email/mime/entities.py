@@ -86,7 +86,7 @@ def _file_entity(file: AttachedFile, disposition: str, boundary: str) -> Entity:
     if file.content_id:
         check_content_id(file.content_id)
         headers.append(("Content-ID", f"<{file.content_id}>"))
-    return Entity(headers, [file.content if plain else in_base64(file.content)])
+    return Entity(headers, [file.content] if plain else in_base64(file.content))
 
 
 def _needs_no_encoding(content: bytes, boundary: str) -> bool:

@@ -107,8 +107,11 @@ def _relaxed_headers(headers: Sequence[tuple[str, str]]) -> bytes:
 
 def _relaxed_body(pieces: Sequence[bytes]) -> bytes:
     """RFC 6376, section 3.4.4: white space shortened, none at the end of lines, no empty lines at the end."""
-    body = b"".join(map(_RELAXED.__getitem__, pieces)).rstrip(b"\r\n")
-    return body + b"\r\n" if body else b""
+    relaxed = list(map(_RELAXED.__getitem__, pieces))
+    while relaxed:  # stripping the whole body would copy it
+        if last := relaxed.pop().rstrip(b"\r\n"):
+            return b"".join([*relaxed, last, b"\r\n"])
+    return b""
 
 
 def _relaxed_lines(lines: bytes) -> bytes:

@@ -1,5 +1,6 @@
 """Options that a request sets for an email: reply address, copies, headers, files."""
 
+import secrets
 from base64 import b64encode, encodebytes
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
@@ -122,7 +123,10 @@ async def test_content_type_follows_from_file_name(
     assert tuple(kept) == (filename, content_type)
 
 
+@pytest.mark.parametrize("size", [0, 1024, MIB, MIB + 1])
 async def test_email_service_fetches_attachments(
+    *,
+    size: int,
     gateway_url: str,
     service_token: Callable[..., str],
     admin: asyncpg.Connection,
@@ -130,13 +134,14 @@ async def test_email_service_fetches_attachments(
     new_body: NewBody,
 ) -> None:
     """The email service gets a file byte for byte, and a 404 for an unknown id."""
-    notification_id = UUID(await send(gateway, new_body(**attached(plain(CONTENT)))))
+    content = secrets.token_bytes(size)
+    notification_id = UUID(await send(gateway, new_body(**attached(plain(content)))))
     attachment_id = await admin.fetchval(
         "select id from attachments where notification_id = $1", notification_id
     )
     async with aiohttp.ClientSession() as session:
         allowed = ServiceHttp(session, gateway_url, lambda: service_token("gateway", "attachments:read"))
-        assert await fetch_attachment(allowed, attachment_id) == CONTENT
+        assert await fetch_attachment(allowed, attachment_id) == content
         lacking = ServiceHttp(session, gateway_url, lambda: service_token("gateway", "notifications:read"))
         with pytest.raises(RemoteProblem, match="missing_scope"):
             await fetch_attachment(lacking, attachment_id)

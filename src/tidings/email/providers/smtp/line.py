@@ -182,7 +182,7 @@ class Line:
             return None
         since = since or monotonic()
         self._start_timer()
-        following = self._following = self._take_next(session)
+        following = self._following = None if mail.is_large else self._take_next(session)
         reply = await session.body(mail, self._data_seconds, following.mail if following else None)
         self._scheduler.took(self._lane, monotonic() - since)
         return accepted(self._pool.name, reply, mail.envelope, replies, email.send.outbound.apart)
@@ -221,7 +221,9 @@ class Line:
     def _start_timer(self) -> None:
         if not self._is_timed:
             self._is_timed, self._is_doubted = True, False
-            self._alarm.set(self._scheduler.patience(self._lane))
+            # A large email is certain to be late, so others get another connection immediately.
+            is_large = self._current is not None and self._current.mail.is_large
+            self._alarm.set(0 if is_large else self._scheduler.patience(self._lane))
 
     def _ring(self) -> None:
         if self._is_doubted:

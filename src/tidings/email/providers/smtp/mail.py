@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Self
 
-from tidings.email.composed_email import OutboundEmail, copies_of, reader_of
+from tidings.email.composed_email import LARGE_BYTES, OutboundEmail, copies_of, reader_of
 from tidings.email.mime.builder import addresses
 from tidings.email.return_path import ReturnPath
 from tidings.kit.mail.addresses import ascii_address
@@ -43,11 +43,12 @@ class Envelope:
 class Mail:
     """An email with its envelope. `content` has CRLF line ends."""
 
-    __slots__ = ("content", "envelope", "utf8")
+    __slots__ = ("content", "envelope", "is_large", "utf8")
 
     def __init__(self, envelope: Envelope, content: bytes) -> None:
         self.envelope = envelope
         self.content = content
+        self.is_large = len(content) >= LARGE_BYTES
         self.utf8 = not (content.isascii() and "".join((envelope.sender, *envelope.recipients)).isascii())
         """Whether an address in the envelope or the headers has letters beyond ASCII (RFC 6531, RFC 6532)."""
 

@@ -9,7 +9,7 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Proven, Provider, Turn
 from tidings.delivery.outcome import Answer, Refused
 from tidings.delivery.providers.http import REJECTED_LOGIN_SECONDS
-from tidings.email.composed_email import ComposedEmail, have_large_files
+from tidings.email.composed_email import LARGE_BYTES, ComposedEmail, count_file_bytes, have_large_files
 from tidings.email.mime.builder import write_emails
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.smtp.answers import failed, words
@@ -52,21 +52,11 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         )
 
     async def send_all(self, sends: Sequence[EmailSend], turn: Turn) -> None:
-        """Write the emails a little ahead of the network, and queue them behind those of other lists."""
-        step = 1 if have_large_files([send.outbound for send in sends]) else WRITTEN_TOGETHER
-        queued: list[QueuedEmail] = []
-        try:
-            for start in range(0, len(sends), step):
-                emails = await self._write(sends[start : start + step], turn)
-                queued += emails
-                self._pool.scheduler.add(*emails)
-                if emails and start + step < len(sends):
-                    await emails[0].until_taken()
-            await _ends(queued)
-        finally:
-            for email in queued:
-                self._withdraw(email)
-            await _ends(queued)  # an answer that has come is still recorded
+        if count_file_bytes([send.outbound for send in sends]) < LARGE_BYTES:
+            await self._send_list(sends, turn)
+            return
+        async with self._pool.scheduler.admitting_large(sends[0].outbound.message.priority):
+            await self._send_list(sends, turn)
 
     async def ping(self) -> None:
         """Raise SmtpError unless the server accepts our login.
@@ -93,6 +83,23 @@ class SmtpProvider(Provider[ComposedEmail, str]):
     async def close(self) -> None:
         """Close the connections to the server."""
         await self._pool.close()
+
+    async def _send_list(self, sends: Sequence[EmailSend], turn: Turn) -> None:
+        """Write the emails a little ahead of the network, and queue them behind those of other lists."""
+        step = 1 if have_large_files([send.outbound for send in sends]) else WRITTEN_TOGETHER
+        queued: list[QueuedEmail] = []
+        try:
+            for start in range(0, len(sends), step):
+                emails = await self._write(sends[start : start + step], turn)
+                queued += emails
+                self._pool.scheduler.add(*emails)
+                if emails and start + step < len(sends):
+                    await emails[0].until_taken()
+            await _ends(queued)
+        finally:
+            for email in queued:
+                self._withdraw(email)
+            await _ends(queued)  # an answer that has come is still recorded
 
     async def _write(self, sends: Sequence[EmailSend], turn: Turn) -> list[QueuedEmail]:
         """The emails that can be written. The others get their answer."""

@@ -2,7 +2,8 @@
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from itertools import count
 from math import ceil, inf
 from time import monotonic
@@ -56,6 +57,8 @@ class _Lane:
     def __init__(self) -> None:
         self.taken = 0
         self.late = 0
+        self.large = 0
+        self.large_left = asyncio.Event()
         self.needed = FEWEST
         self.patience = LATE_SECONDS
         self.fastest = inf
@@ -94,6 +97,20 @@ class SmtpScheduler:
     def patience(self, lane: Priority) -> float:
         """Seconds after which a reply is late, compared with the others."""
         return self._lanes[lane].patience
+
+    @asynccontextmanager
+    async def admitting_large(self, lane: Priority) -> AsyncIterator[None]:
+        """Wait until a large email may ask for a connection. Those of a priority get a third of them."""
+        own = self._lanes[lane]
+        while own.large >= max(1, self.limit // 3):
+            own.large_left.clear()
+            await own.large_left.wait()
+        own.large += 1
+        try:
+            yield
+        finally:
+            own.large -= 1
+            own.large_left.set()
 
     def add(self, *requests: Request) -> None:
         """Let requests wait for a place, in the order of arrival."""

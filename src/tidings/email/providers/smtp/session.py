@@ -183,7 +183,7 @@ class SmtpSession:
             raise ReplyRefused(Stage.DATA, go_on)
         commands = self._commands(following, ahead=True) if following else []
         # If this write fails, nothing was sent.
-        self._write(Stage.DATA, b"".join((*_dotted(mail.content), *commands)), answers=1 + len(commands))
+        self._write(Stage.DATA, *_dotted(mail.content), *commands, answers=1 + len(commands))
         self._announced, self.is_reused = len(commands), True
         reply = await self._answer(Stage.BODY, seconds)
         self._is_clean = True
@@ -269,9 +269,9 @@ class SmtpSession:
             raise ReplyRefused(stage, reply)
         return reply
 
-    def _write(self, stage: Stage, data: bytes, *, answers: int = 1) -> None:
+    def _write(self, stage: Stage, *parts: bytes, answers: int = 1) -> None:
         try:
-            self._wire.send(data, answers=answers)
+            self._wire.send(*parts, answers=answers)
         except ConnectionError as error:
             raise ConversationLost(stage, str(error)) from error
 

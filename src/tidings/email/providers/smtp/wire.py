@@ -11,6 +11,7 @@ from tidings.kit.alarm import Alarm
 
 _LINE = re.compile(rb"([2-5][0-9]{2})(?:([ -])(.*))?", re.DOTALL)
 _MAX_REPLY_BYTES: Final = 64 * 1024
+_SLICE_BYTES: Final = 256 * 1024
 
 
 class SmtpReply:
@@ -43,6 +44,8 @@ class Wire(asyncio.Protocol):
         self._alarm = Alarm(self._give_up)
         self._seconds = 0.0
         self._end: str | None = None
+        self._unwritten: deque[memoryview] = deque()
+        self._is_paused = False
 
     @property
     def is_open(self) -> bool:
@@ -51,7 +54,7 @@ class Wire(asyncio.Protocol):
     @property
     def in_step(self) -> bool:
         """Whether the connection is open, and the reply to every command was read."""
-        return self.is_open and not (self.pending or self._buffer)
+        return self.is_open and not (self.pending or self._buffer or self._unwritten)
 
     @property
     def pending(self) -> int:
@@ -69,7 +72,7 @@ class Wire(asyncio.Protocol):
         name = self._transport.get_extra_info("sockname") if self._transport else None
         return str(name[0]).partition("%")[0] if name else "127.0.0.1"
 
-    def send(self, data: bytes, *, answers: int = 1) -> None:
+    def send(self, *parts: bytes, answers: int = 1) -> None:
         """Write commands that will get this many replies.
 
         Raises:
@@ -79,7 +82,13 @@ class Wire(asyncio.Protocol):
         if self._end is not None or self._transport is None or self._transport.is_closing():
             raise ConnectionError(self._end or "The connection is closed")
         self._expected += answers
-        self._transport.write(data)
+        if sum(map(len, parts)) <= _SLICE_BYTES and not self._unwritten:
+            self._transport.write(b"".join(parts))
+            return
+        # TLS would encrypt a copy of the whole email, and keep a buffer of that size with the connection.
+        for part in map(memoryview, parts):
+            self._unwritten += (part[at : at + _SLICE_BYTES] for at in range(0, len(part), _SLICE_BYTES))
+        self._write_slices()
 
     def next_reply(self) -> SmtpReply | None:
         """The next reply, if it has arrived."""
@@ -143,6 +152,15 @@ class Wire(asyncio.Protocol):
         self._transport = None
         self._finish(f"The connection was lost: {error}" if error else "The server closed the connection")
 
+    def pause_writing(self) -> None:
+        """For asyncio: the buffer of the connection is full."""
+        self._is_paused = True
+
+    def resume_writing(self) -> None:
+        """For asyncio: the buffer has space again."""
+        self._is_paused = False
+        self._loop.call_soon(self._write_slices)
+
     def data_received(self, data: bytes) -> None:
         """For asyncio: a part of a reply has arrived, or several replies."""
         *lines, self._buffer = (self._buffer + data).split(b"\n")
@@ -171,6 +189,11 @@ class Wire(asyncio.Protocol):
         if is_unfinished and len(self._buffer) + sum(map(len, self._lines)) > _MAX_REPLY_BYTES:
             self._break(f"The server's reply is longer than {_MAX_REPLY_BYTES} bytes")
 
+    def _write_slices(self) -> None:
+        transport = self._transport
+        while self._unwritten and not self._is_paused and transport and not transport.is_closing():
+            transport.write(self._unwritten.popleft())
+
     def _break(self, why: str) -> None:
         self._finish(why)
         if self._transport is not None:
@@ -179,6 +202,7 @@ class Wire(asyncio.Protocol):
     def _finish(self, why: str) -> None:
         if self._end is None:
             self._end = why
+        self._unwritten.clear()
         self._alarm.close()
         self._wake()
 

@@ -1,6 +1,6 @@
 """Attachments: files stored with their notifications, which the email service fetches."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Sequence
 from dataclasses import dataclass
 from uuid import UUID
 
@@ -8,6 +8,7 @@ import msgspec
 from litestar import get
 from litestar.di import NamedDependency
 from litestar.params import FromPath
+from litestar.response import Stream
 
 from tidings.contracts.messages import DeliveryMessage
 from tidings.kit.auth import only_services, requires
@@ -17,7 +18,8 @@ from tidings.kit.ids import new_id
 from tidings.kit.stores import SqlStore
 
 READ_TIMEOUT = 5.0
-"""A file may have 10 MiB."""
+SLICE_BYTES = 512 * 1024
+"""Files are read in slices, because many workers may fetch 10 MiB each at the same time."""
 
 
 ATTACHMENT = Resource("attachment", code="unknown_attachment")
@@ -78,10 +80,18 @@ async def copy_files(connection: Connection, copies: Sequence[tuple[UUID, UUID, 
 class AttachmentStore(SqlStore):
     """Attachments to read."""
 
-    async def content(self, attachment_id: UUID) -> bytes | None:
-        """The content of a file; None if the file does not exist."""
-        content: bytes | None = await self._database.fetchval(_READ, attachment_id, limit=READ_TIMEOUT)
-        return content
+    async def read_size(self, attachment_id: UUID) -> int | None:
+        """The bytes of a file; None if the file does not exist."""
+        size: int | None = await self._database.fetchval(_SIZE, attachment_id, limit=READ_TIMEOUT)
+        return size
+
+    async def read_slices(self, attachment_id: UUID, size: int) -> AsyncIterator[bytes]:
+        """The content of a file. If the file is deleted meanwhile, this raises `unknown_attachment`."""
+        for start in range(0, size, SLICE_BYTES):
+            found = await self._database.fetchval(
+                _READ, attachment_id, start, SLICE_BYTES, limit=READ_TIMEOUT
+            )
+            yield ATTACHMENT.found(found, attachment_id)
 
 
 @get(
@@ -92,9 +102,11 @@ class AttachmentStore(SqlStore):
 )
 async def read_attachment(
     attachment_id: FromPath[UUID], attachments: NamedDependency[AttachmentStore]
-) -> bytes:
+) -> Stream:
     """For our own services: a file that a request contained, byte for byte."""
-    return ATTACHMENT.found(await attachments.content(attachment_id), attachment_id)
+    size = ATTACHMENT.found(await attachments.read_size(attachment_id), attachment_id)
+    # The length lets a worker notice a response that breaks off.
+    return Stream(attachments.read_slices(attachment_id, size), headers={"Content-Length": str(size)})
 
 
 _INSERT = """
@@ -111,4 +123,6 @@ from unnest($1::uuid[], $2::uuid[], $3::uuid[]) as copy (original, id, notificat
 join attachments on attachments.id = copy.original
 returning 1
 """
-_READ = "select content from attachments where id = $1"
+_SIZE = "select octet_length(content) from attachments where id = $1"
+# The column is not compressed, so PostgreSQL reads only the slice.
+_READ = "select substring(content from $2::integer + 1 for $3::integer) from attachments where id = $1"
