@@ -51,7 +51,7 @@ CASES = {
     "inbox": Case("Message in the inbox", "short", Channel.INBOX),
 }
 
-_PROVIDERS = {
+PROVIDERS = {
     "smtp": 'host = "localhost"\nport = {sink.tls_port}\ntls = "implicit"\nca_file = "{sink.authority}"',
     "ses": 'region = "eu-west-1"\naccess_key_id = "AKIAEXAMPLE"\nsecret_access_key = "x"\nurl = "{sink.url}"',
     "postmark": 'server_token = "x"\nurl = "{sink.url}"',
@@ -86,7 +86,7 @@ _TEMPLATES = {
 def settings_of(case: Case, sink: Sink, folder: Path) -> dict[str, str]:
     """The settings with which Tidings sends this case to the sink. Their files are written into `folder`."""
     providers = folder / "providers.toml"
-    fields = _PROVIDERS[case.provider].format(sink=sink, pace=case.pace)
+    fields = PROVIDERS[case.provider].format(sink=sink, pace=case.pace)
     providers.write_text(f'[providers.sink]\nkind = "{case.provider}"\n{fields}\n')
     settings = {"TIDINGS_EMAIL_PROVIDERS_FILE": str(providers), "TIDINGS_PUSH_FCM_URL": sink.url}
     return settings | ({"TIDINGS_EMAIL_DKIM_KEY_FILE": str(dkim_key(folder))} if case.signed else {})

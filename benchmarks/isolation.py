@@ -68,7 +68,8 @@ class Caller:
                 sys.exit(f"{refused:,} notifications of a batch were rejected.")
 
 
-def _new_user() -> Json:
+def new_user() -> Json:
+    """A recipient for `to`, who is not stored yet."""
     return {"external_id": (name := uuid4().hex), "email": f"{name}@example.com"}
 
 
@@ -89,7 +90,7 @@ async def _small_events(caller: Caller, ids: list[str]) -> None:
 
 
 async def _batches(caller: Caller, ids: list[str]) -> None:
-    await asyncio.gather(*(caller.send_batches([{"to": _new_user()} for _ in ids[::4]]) for _ in range(4)))
+    await asyncio.gather(*(caller.send_batches([{"to": new_user()} for _ in ids[::4]]) for _ in range(4)))
 
 
 async def _reminders(caller: Caller, ids: list[str]) -> None:
@@ -101,7 +102,7 @@ async def _reminders(caller: Caller, ids: list[str]) -> None:
 async def _attachments(caller: Caller, _: list[str]) -> None:
     email = {"attachments": [{"filename": "scan.pdf", "content": b64encode(bytes(10 * 2**20)).decode()}]}
     for _round in range(4):
-        await asyncio.gather(*(caller.send(to=_new_user(), email=email, priority="bulk") for _ in range(2)))
+        await asyncio.gather(*(caller.send(to=new_user(), email=email, priority="bulk") for _ in range(2)))
 
 
 JOBS = {
@@ -139,14 +140,14 @@ async def _measure(asked: argparse.Namespace, engines: Engines, sink: Sink, fold
         print_head("Job of one API key", "Slowest code", "Slowest receipt")
         for name, job in JOBS.items():
             async with asyncio.timeout(LONGEST_JOB):
-                slowest = await _beside(asyncio.create_task(job(busy, ids)), other)
+                slowest = await measure_beside(asyncio.create_task(job(busy, ids)), other)
             print_row(name, *(f"{slowest[priority]:.2f} s" for priority in GOALS))
             if any(slowest[priority] > goal for priority, goal in GOALS.items()):
                 disturbing.append(name)
     return disturbing
 
 
-async def _beside(job: asyncio.Task[None], caller: Caller) -> dict[str, float]:
+async def measure_beside(job: asyncio.Task[object], caller: Caller) -> dict[str, float]:
     """Send until the job and its backlog are done. Returns the longest time of each priority."""
 
     async def finish() -> None:
@@ -158,7 +159,7 @@ async def _beside(job: asyncio.Task[None], caller: Caller) -> dict[str, float]:
 
     finishing, requests, priorities = asyncio.create_task(finish()), [], cycle(GOALS)
     while not finishing.done():
-        sending = asyncio.create_task(caller.send(to=_new_user(), priority=(priority := next(priorities))))
+        sending = asyncio.create_task(caller.send(to=new_user(), priority=(priority := next(priorities))))
         requests.append((priority, datetime.now(UTC), sending))
         await asyncio.sleep(EVERY)
     await finishing

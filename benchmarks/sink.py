@@ -152,6 +152,7 @@ class _Conversation(asyncio.Protocol):
     def _take_data(self) -> bytes | None:
         _, found, rest = self._buffer.partition(END)
         if not found:
+            self._buffer = self._buffer[-len(END) :]  # a large email would be searched again and again
             return None
         self._buffer, self._in_data = rest, False
         self._shared.messages += 1

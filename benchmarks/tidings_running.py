@@ -31,6 +31,7 @@ class RunningTidings(System):
     """It, with the `tidings up` that it is, and the settings that this was given."""
 
     stack: Stack
+    database: asyncpg.Pool
     settings: dict[str, str]
 
 
@@ -57,6 +58,7 @@ class Tidings:
                     )
                 yield RunningTidings(
                     stack=stack,
+                    database=database,
                     settings=settings,
                     urls=[stack.gateway],
                     key=stack.ready["api_key"],
