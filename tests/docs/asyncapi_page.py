@@ -271,6 +271,7 @@ def _header_schemas() -> Json:
             "type": "boolean",
             "description": "set after a wait if an earlier delivery may have sent it",
         },
+        "x-returns": {"type": "integer", "description": "unsettled deliveries before a wait, if several"},
     }
     why = {
         REASON: {"type": "string", "description": "a stable word such as `attempts_exhausted`"},

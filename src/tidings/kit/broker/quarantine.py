@@ -20,29 +20,33 @@ ARRIVAL_SECONDS: Final = 0.2
 """How long a suspect waits for the others that have returned with it, so that they can be deferred first."""
 ALONE_SECONDS: Final = 5.0
 """The longest time for which a suspect holds up other messages. It may only be waiting for a slow server."""
+WATCH_SECONDS: Final = 30.0
+"""A suspect that has not killed the process within this time no longer keeps other suspects out."""
 
 
 class Quarantine:
     """Decides when the handlers of suspects, and of the messages beside them, may start."""
 
     def __init__(self) -> None:
-        self._suspects: set[object] = set()
+        self._suspects: dict[object, float] = {}
+        """The admitted suspects, each with the time until which it counts."""
         self._deferrals: set[asyncio.Future[bool]] = set()
         self._alone_until = 0.0
         self._emptied = asyncio.Event()
 
     def admit(self, suspect: object, returns: int) -> bool:
         """Let a suspect in, until `release`. If this returns False, the caller defers the message."""
+        self._suspects = {one: until for one, until in self._suspects.items() if until > monotonic()}
         if len(self._suspects) >= SUSPECTS_AT_ONCE.get(returns, 1) or monotonic() < self._alone_until:
             return False
-        self._suspects.add(suspect)
+        self._suspects[suspect] = monotonic() + WATCH_SECONDS
         if returns not in SUSPECTS_AT_ONCE:
             self._alone_until = monotonic() + ALONE_SECONDS
             self._emptied = asyncio.Event()
         return True
 
     def release(self, suspect: object) -> None:
-        self._suspects.discard(suspect)
+        self._suspects.pop(suspect, None)
         if not self._suspects:
             self._alone_until = 0.0
             self._emptied.set()

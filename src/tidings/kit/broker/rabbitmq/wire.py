@@ -17,13 +17,14 @@ _PERSISTENT = 2
 _ATTEMPT = "x-attempt"
 _NOT_BEFORE = "x-not-before"
 _REDELIVERED = "x-redelivered"
-"""The returns before this copy was published. Release 1.0 writes `True`, which counts as one."""
+_RETURNS = "x-returns"
+"""The returns before a redelivered copy was published, if there were several."""
 _DEATHS = "x-death"
 
 # Headers that the broker adds. RabbitMQ 3.10 continues to count in an `x-death` that it receives, so it must
 # be removed.
 _BROKERS_OWN = ("x-death", "x-first-death-", "x-last-death-", "x-delivery-count", "x-acquired-count")
-_HIDDEN = (*_BROKERS_OWN, _ATTEMPT, _NOT_BEFORE, _REDELIVERED)
+_HIDDEN = (*_BROKERS_OWN, _ATTEMPT, _NOT_BEFORE, _REDELIVERED, _RETURNS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +43,9 @@ def outgoing(
     if not_before is not None:
         headers[_NOT_BEFORE] = math.ceil(not_before * 1000)
     if returns:
-        headers[_REDELIVERED] = returns
+        headers[_REDELIVERED] = True
+    if returns > 1:
+        headers[_RETURNS] = returns
     properties = Basic.Properties(headers=headers, delivery_mode=_PERSISTENT, message_id=message.id)
     return WireMessage(message.body, properties)
 
@@ -57,7 +60,7 @@ def returns_of(incoming: DeliveredMessage) -> int:
     """How often the message has returned to its queue without being settled."""
     headers = _headers(incoming)
     count = headers.get("x-delivery-count")
-    earlier = headers.get(_REDELIVERED)
+    earlier = headers.get(_RETURNS, 1) if _REDELIVERED in headers else 0
     own = count if isinstance(count, int) else 0
     return max(own, bool(incoming.redelivered)) + (earlier if isinstance(earlier, int) else 0)
 
