@@ -77,6 +77,14 @@ async def test_many_small_files_count_as_large():
         assert (await loader.load(linked(server.url, 20))).reason is Reason.PACED
 
 
+async def test_small_files_beyond_their_budget_are_parked():
+    """They would otherwise wait in the slots that emails without files need."""
+    async with open_loader(b"") as (loader, _):
+        for _ in range(3):
+            assert isinstance(await loader.load(stored(MIB - 1)), tuple)
+        assert (await loader.load(stored(MIB - 1))).reason is Reason.PACED
+
+
 async def test_downloads_stop_at_the_size_limit():
     """Twenty URLs with 9 MiB each are not all loaded before the email fails."""
     async with open_loader(http(200, "x" * 9 * MIB)) as (loader, server):

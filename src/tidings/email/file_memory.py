@@ -21,6 +21,8 @@ WAIT_SECONDS: Final = 30.0
 """How long an email waits for memory in its worker, before it waits in the broker."""
 ASSUMED_SECONDS: Final = 0.1
 """The duration of a reservation, until the first one has ended."""
+MAX_ASSUMED_SECONDS: Final = 1.0
+"""Otherwise a few slow sends would park a backlog for minutes, while the worker has nothing to do."""
 REMEMBERED: Final = 20
 
 
@@ -93,11 +95,12 @@ class ByteBudget:
 
     def _estimate_interval(self, size: int) -> float:
         """The seconds between two emails of this size, at best. One that returns early is parked again."""
-        return min(self._durations, default=ASSUMED_SECONDS) * max(size / self._size, 1 / self._max_holders)
+        fastest = min(self._durations, default=ASSUMED_SECONDS)
+        return min(fastest, MAX_ASSUMED_SECONDS) * max(size / self._size, 1 / self._max_holders)
 
 
 class FileMemory:
-    """The budgets of a worker. For each priority, large files get `size` bytes, and small ones a quarter.
+    """The budgets of a worker. For each priority, large files get `size` bytes, and small ones half.
 
     Emails with large files never have more than three quarters of a priority's `slots`. Further ones are
     parked, so the broker continues to deliver the emails behind them.
@@ -109,7 +112,7 @@ class FileMemory:
             for priority, count in slots.items()
         }
         self._small = {
-            priority: ByteBudget(size // 4, max_holders=count, max_waiting=count)
+            priority: ByteBudget(size // 2, max_holders=count, max_waiting=count // 4)
             for priority, count in slots.items()
         }
 
