@@ -91,6 +91,12 @@ class BundlesInWork:
         self._handling = handling
         self._runs: OrderedDict[str, _Run] = OrderedDict()
 
+    @property
+    def settled_ids(self) -> list[str]:
+        """The ids of finished messages that wait for the rest of their bundles."""
+        unfinished = (run for run in self._runs.values() if len(run.settled) < run.members)
+        return [one.delivery.message.id for run in unfinished for one in run.settled]
+
     async def take(
         self, original: Original, bundle: Delivery, members: Sequence[Delivery], *, returns: int
     ) -> None:
