@@ -169,7 +169,9 @@ class Ledger:
 
     async def last_lost_at(self) -> datetime:
         """When Redis last may have lost a claim that no worker remembers."""
-        return await self._ask(self.losses.read)
+        if (lost_at := await self._ask(self.losses.read)) is None:
+            raise LedgerUnavailable("Redis has restarted, and some workers have not found it yet")
+        return lost_at
 
     async def bar_replaced(self, digest_id: UUID) -> bool:
         """Bar a digest that is to be replaced. Returns False if a send or a cancel was first.

@@ -19,32 +19,42 @@ from tidings.kit.redis_slots import tagged
 
 INTERVAL: Final = timedelta(minutes=1)
 WATCHED_INTERVAL: Final = timedelta(seconds=1)
+RETURN_TIME: Final = timedelta(seconds=5)
+"""How long a living worker may need to find a new server."""
+SAVING_TIME: Final = timedelta(hours=1)
+"""After this time, even Redis's default snapshots contain the entries of a worker that has died."""
 _NEVER: Final = datetime.fromtimestamp(0, UTC)
 _ALWAYS: Final = datetime.max.replace(tzinfo=UTC)
 
 _COMPARE = """
-local key, worker, server, evicted, now, began = KEYS[1], unpack(ARGV)
+local key, worker, server, evicted, now, began, long_ago = KEYS[1], unpack(ARGV)
 local function read(field) return redis.call('HGET', key, field) end
 local function write(...) redis.call('HSET', key, ...) end
-local function absent_workers()
-  local absent, known = {}, read('server')
+local function workers(is_wanted)
+  local found = {}
   for _, field in ipairs(redis.call('HKEYS', key)) do
-    if string.sub(field, 1, 7) == 'worker:' and read(field) ~= known then table.insert(absent, field) end
+    if string.sub(field, 1, 7) == 'worker:' and is_wanted(string.match(read(field), '(%S+) (%S+)')) then
+      table.insert(found, field)
+    end
   end
-  return absent
+  return found
 end
+local function is_absent(its_server) return its_server ~= read('server') end
+local function is_long_dead(its_server, seen_at) return its_server == server and seen_at < long_ago end
 if not read('server') then
   write('server', server, 'evicted', evicted, 'began_at', began, 'changed_at', began, 'lost_at', began)
 elseif read('server') ~= server then
-  for _, field in ipairs(absent_workers()) do
+  for _, field in ipairs(workers(is_absent)) do
     redis.call('HDEL', key, field)
     write('lost_at', read('changed_at'))
   end
   write('server', server, 'evicted', '0', 'changed_at', now)
 end
 if tonumber(evicted) > tonumber(read('evicted')) then write('changed_at', now, 'lost_at', now) end
-write('evicted', evicted, worker, server)
-return {read('began_at'), read('changed_at'), read(#absent_workers() > 0 and 'changed_at' or 'lost_at')}
+write('evicted', evicted, worker, server .. ' ' .. now)
+for _, field in ipairs(workers(is_long_dead)) do redis.call('HDEL', key, field) end
+local absent_since = #workers(is_absent) > 0 and read('changed_at') or '1970-01-01T00:00:00+00:00'
+return {read('began_at'), read('changed_at'), read('lost_at'), absent_since}
 """
 
 
@@ -70,12 +80,15 @@ class LedgerLosses:
         self.suspected_at = max(self.suspected_at, now())
         self._read_again_at = _NEVER
 
-    async def read(self) -> datetime:
-        """Ask each primary. Returns when one of them last may have lost a claim that no worker remembers."""
+    async def read(self) -> datetime | None:
+        """Ask each primary. Returns when one of them last may have lost a claim that no worker remembers.
+
+        Returns None while other workers may still be writing their entries again.
+        """
         primaries = await primaries_by_mark(self._redis)
         servers = {mark: await _describe(server) for mark, server in primaries.items()}
         times = [await self._compare(mark, server) for mark, server in servers.items()]
-        began_at, changed_at, lost_at = (max(one[place] for one in times) for place in range(3))
+        began_at, changed_at, lost_at, absent_since = (max(one[place] for one in times) for place in range(4))
         if self._began_at is None:
             self.suspected_at = changed_at
         elif began_at > self._began_at:
@@ -84,7 +97,7 @@ class LedgerLosses:
         self.suspected_at = max(self.suspected_at, changed_at)
         is_watched = any(map(_can_lose_unnoticed, servers.values()))
         self._read_again_at = now() + (WATCHED_INTERVAL if is_watched else INTERVAL)
-        return lost_at
+        return max(lost_at, absent_since) if absent_since + RETURN_TIME < now() else None
 
     async def sign_off(self) -> None:
         """Note that this worker stops, and that Redis has all its entries."""
@@ -104,6 +117,7 @@ class LedgerLosses:
             server.get("evicted_keys", 0),
             moment,
             _NEVER.isoformat() if is_inherited else moment,
+            (now() - SAVING_TIME).isoformat(),
         )
         return [datetime.fromisoformat(one.decode()) for one in times]
 

@@ -24,23 +24,27 @@ async def exchange(gateway, new_body, service_token):
 
 
 async def test_api_key_cannot_claim(gateway):
+    """Only services have access."""
     body = {"owner": "one", "call": 1, "histories": [str(uuid4())]}
     assert (await gateway.post("/internal/claims", json=body)).status_code == 403
 
 
 async def test_late_release_keeps_a_newer_claim(exchange):
+    """A release that the network has delayed does not free the next claim of its worker."""
     assert await exchange("one", 3) == ""
     await exchange("one", 2, entry=None)
     assert await exchange("other", 1) == "busy"
 
 
 async def test_late_claim_does_not_undo_its_release(exchange):
+    """A claim that arrives after its worker has given up blocks no other worker."""
     await exchange("one", 2, entry=None)
     await exchange("one", 1)
     assert await exchange("other", 1) == ""
 
 
 async def test_claim_of_a_silent_worker_stays_in_doubt_until_it_reports(exchange, admin):
+    """Later claims and releases keep the doubt, and the late record of the send ends it."""
     await exchange("one", 1)
     await admin.execute("update send_claims set changed_at = now() - interval '1 minute'")
     assert await exchange("other", 1) == "abandoned smtp+batch"
@@ -52,6 +56,7 @@ async def test_claim_of_a_silent_worker_stays_in_doubt_until_it_reports(exchange
 
 
 async def test_old_claims_are_deleted(exchange, admin, gateway):
+    """The table does not grow with each outage."""
     await exchange("one", 1)
     await admin.execute("update send_claims set expires_at = now()")
     await gateway.drain()

@@ -153,6 +153,7 @@ async def system(shared):
 @pytest.mark.parametrize("command", ["FLUSHALL", "CONFIG SET maxmemory 1"])
 @pytest.mark.parametrize("restarted", [False, True])
 async def test_cancel_holds_if_redis_is_emptied_or_full(system, command, restarted):
+    """This also holds for a worker that starts later, and other emails are still sent."""
     async with system.worker() as earlier:
         cancelled, other = await system.send(), await system.send()
         assert (await system.cancel(cancelled)).status_code == 200
@@ -165,6 +166,7 @@ async def test_cancel_holds_if_redis_is_emptied_or_full(system, command, restart
 
 
 async def test_cancel_holds_if_one_worker_cannot_reach_redis(system):
+    """The worker learns of the cancel from the gateway."""
     async with system.worker(), system.worker(cache_url=f"redis://127.0.0.1:{free_port()}") as cut_off:
         message = await system.send()
         assert (await system.cancel(message)).status_code == 200
@@ -173,6 +175,7 @@ async def test_cancel_holds_if_one_worker_cannot_reach_redis(system):
 
 
 async def test_cancel_holds_if_redis_restarts_without_its_last_writes(system):
+    """A new worker notices the restart, although Redis has its older data."""
     async with system.worker():
         message = await system.send()
         before_cancel = system.valkey.written()
@@ -184,6 +187,7 @@ async def test_cancel_holds_if_redis_restarts_without_its_last_writes(system):
 
 
 async def test_cancel_holds_if_redis_evicts_it(system):
+    """Many managed servers evict keys by default when they are full."""
     async with system.worker():
         message = await system.send()
         assert (await system.cancel(message)).status_code == 200
@@ -205,6 +209,7 @@ async def test_send_without_redis_cannot_be_cancelled(system):
 
 
 async def test_send_that_redis_has_just_lost_cannot_be_cancelled(system):
+    """It may have arrived. Newer notifications can be cancelled immediately."""
     async with system.worker() as worker:
         message = await system.send()
         async with system.unanswered_send(worker, message):
@@ -216,6 +221,7 @@ async def test_send_that_redis_has_just_lost_cannot_be_cancelled(system):
 
 
 async def test_rejected_send_without_redis_can_be_cancelled(system):
+    """A failed attempt releases its claim in PostgreSQL."""
     async with system.worker(), system.worker_without_redis() as worker:
         message = await system.send()
         await misbehave(system.simulator, {"smtp_code": 451, "stage": "data", "times": 1})
@@ -224,6 +230,7 @@ async def test_rejected_send_without_redis_can_be_cancelled(system):
 
 
 async def test_withdrawal_holds_if_redis_is_emptied(system):
+    """A cancel after an unknown outcome still prevents the next attempt."""
     async with system.worker() as worker:
         message = await system.send()
         await misbehave(system.simulator, {"drop_response": True, "times": 1})
@@ -235,6 +242,7 @@ async def test_withdrawal_holds_if_redis_is_emptied(system):
 
 
 async def test_interrupted_give_up_without_redis_is_not_repeated(system):
+    """A worker with Redis waits for the send, and then reports an unknown outcome."""
     async with system.worker() as other:
         message = await system.send("only-once")
         async with system.worker_without_redis() as worker, system.unanswered_send(worker, message):
@@ -244,6 +252,7 @@ async def test_interrupted_give_up_without_redis_is_not_repeated(system):
 
 
 async def test_interrupted_send_without_redis_is_repeated_with_a_remark(system):
+    """The timeline explains the possible duplicate."""
     async with system.worker() as other:
         message = await system.send()
         async with system.worker_without_redis() as worker, system.unanswered_send(worker, message):
@@ -265,7 +274,11 @@ async def test_give_up_is_not_repeated_after_redis_has_lost_its_claim(system, is
     else:
         system.valkey.crash(keep=before_claim)
     async with system.worker() as worker:
-        assert isinstance(await deliver(worker, message, redelivered=True), Reject)
+
+        async def has_ended():
+            return not is_parked(await deliver(worker, message, redelivered=True))
+
+        await eventually(has_ended)
         assert await deliver(worker, waiting) == Acknowledge()
     assert (await system.wait_for(message, "failed"))["reason"] == "outcome_unknown"
     await system.wait_for(waiting, "sent")
@@ -273,6 +286,7 @@ async def test_give_up_is_not_repeated_after_redis_has_lost_its_claim(system, is
 
 @pytest.mark.parametrize("is_upgrade", [False, True])
 async def test_redelivered_give_up_is_sent_if_redis_has_its_data(system, is_upgrade):
+    """Neither a clean restart nor a ledger of release 1.0 counts as a loss."""
     async with system.worker():
         message = await system.send("only-once")
     if is_upgrade:
@@ -287,6 +301,7 @@ async def test_redelivered_give_up_is_sent_if_redis_has_its_data(system, is_upgr
 
 @pytest.mark.parametrize("template_id", ["welcome", "only-once"])
 async def test_reported_send_is_not_repeated_after_redis_was_emptied(system, template_id):
+    """The timeline replaces the lost entry."""
     async with system.worker() as worker:
         message = await system.send(template_id)
         await deliver(worker, message)
@@ -298,6 +313,7 @@ async def test_reported_send_is_not_repeated_after_redis_was_emptied(system, tem
 
 
 async def test_give_up_that_was_published_twice_arrives_once(system):
+    """This holds even if only one of the two workers has Redis."""
     async with system.worker() as worker, system.worker_without_redis() as cut_off:
         message = await system.send("only-once")
         assert is_parked(await deliver(cut_off, message, republished=True))
@@ -307,6 +323,7 @@ async def test_give_up_that_was_published_twice_arrives_once(system):
 
 
 async def test_sends_wait_if_neither_redis_nor_the_gateway_decides(system):
+    """The message stays a first delivery, so it can leave as soon as one of them is back."""
     async with system.worker_without_redis(gateway_url=f"http://127.0.0.1:{free_port()}") as worker:
         settlement = await deliver(worker, await system.send())
     assert is_parked(settlement)
@@ -315,6 +332,7 @@ async def test_sends_wait_if_neither_redis_nor_the_gateway_decides(system):
 
 
 async def test_healthy_redis_needs_no_gateway(system):
+    """First deliveries and ordinary retries continue while the gateway is down."""
     async with system.worker(gateway_url=f"http://127.0.0.1:{free_port()}") as worker:
         assert await deliver(worker, await system.send("only-once")) == Acknowledge()
         assert await deliver(worker, await system.send(), attempt=2) == Acknowledge()
