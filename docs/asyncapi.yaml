@@ -1989,6 +1989,9 @@ components:
         x-redelivered:
           type: boolean
           description: set after a wait if an earlier delivery may have sent it
+        x-returns:
+          type: integer
+          description: unsettled deliveries before a wait, if several
     DeadLetterHeaders:
       type: object
       properties:
@@ -2011,6 +2014,9 @@ components:
         x-redelivered:
           type: boolean
           description: set after a wait if an earlier delivery may have sent it
+        x-returns:
+          type: integer
+          description: unsettled deliveries before a wait, if several
         x-reason:
           type: string
           description: a stable word such as `attempts_exhausted`

@@ -492,6 +492,7 @@ CREATE TABLE notifications (
     result_labels text,
     reactions smallint,
     retried_in uuid,
+    expected_at timestamptz,
     CONSTRAINT notifications_pkey PRIMARY KEY (id)
 )
 PARTITION BY RANGE (id);
@@ -532,6 +533,8 @@ CREATE INDEX notifications_changed_late ON notifications (updated_at)
         1000))::double precision));
 CREATE INDEX notifications_due ON notifications (((message ->> 'priority')), dispatch_at)
     WHERE (dispatch_at IS NOT NULL);
+CREATE INDEX notifications_expected ON notifications (GREATEST(updated_at, expected_at))
+    WHERE ((status = ANY (ARRAY['queued', 'retrying', 'parked'])) AND (dispatch_at IS NULL));
 CREATE INDEX notifications_held ON notifications (reason, id)
     WHERE (status = ANY (ARRAY['parked', 'retrying']));
 CREATE INDEX notifications_of_due_digests ON notifications (send_at, digest_key)
@@ -793,6 +796,20 @@ CREATE INDEX schedules_by_recipient ON schedules (((notification ->> 'user_id'))
 CREATE INDEX schedules_by_template ON schedules (COALESCE((notification ->> 'template_id'), 'inline-content'),
         id);
 CREATE INDEX schedules_due ON schedules (due_at) WHERE (due_at IS NOT NULL);
+
+
+CREATE TABLE send_claims (
+    notification_id uuid NOT NULL,
+    target text NOT NULL,
+    owner text NOT NULL,
+    call bigint NOT NULL,
+    provider text,
+    entry text,
+    changed_at timestamptz NOT NULL,
+    expires_at timestamptz NOT NULL,
+    CONSTRAINT send_claims_pkey PRIMARY KEY (notification_id, target)
+);
+CREATE INDEX send_claims_by_expiry ON send_claims (expires_at);
 
 
 CREATE TABLE sessions (
