@@ -58,7 +58,7 @@ async def background(*works: Coroutine[Any, Any, object]) -> AsyncIterator[None]
 
 def start_supervised(work: Coroutine[Any, Any, object]) -> asyncio.Task[object]:
     """Start a task that runs until `stop_supervised`, or until it returns."""
-    task = asyncio.create_task(work, name=work.__qualname__)
+    task = asyncio.create_task(work, name=getattr(work, "__qualname__", None))
     task.add_done_callback(_report_failure)
     return task
 

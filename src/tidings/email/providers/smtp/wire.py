@@ -86,7 +86,7 @@ class Wire(asyncio.Protocol):
             self._transport.write(b"".join(parts))
             return
         # TLS would encrypt a copy of the whole email, and keep a buffer of that size with the connection.
-        for part in map(memoryview, parts):
+        for part in (memoryview(one) for one in parts):
             self._unwritten += (part[at : at + _SLICE_BYTES] for at in range(0, len(part), _SLICE_BYTES))
         self._write_slices()
 
