@@ -98,7 +98,8 @@ def is_unconfirmed(response):
         return "PostgreSQL" in response.text and not re.search(
             '"(accepted|created|updated)":[1-9]', response.text
         )
-    return response.status_code == 503
+    is_page = "html" in response.headers.get("content-type", "")
+    return response.status_code == 503 and (is_page or "PostgreSQL" in response.text)
 
 
 @pytest.mark.parametrize("service", WITH_DATABASE)

@@ -76,6 +76,7 @@ async def open_installation(database, broker_url, valkey, simulator, *, is_new=F
         shared = {"port": 0, "environment": "development", "service_secret": SERVICE_SECRET}
         engines = {"broker_url": broker_url, "cache_url": valkey.url}
         neighbours = {f"{service}_url": balancers[service].url for service in ("users", "templates")}
+        worker = {**shared, **engines, **neighbours, "gateway_url": balancers["gateway"].url}
         stored = {"database_seconds": PATIENCE, "gateway_url": balancers["gateway"].url}
         url = str(simulator.http.base_url).rstrip("/")
         settings = {
@@ -96,28 +97,21 @@ async def open_installation(database, broker_url, valkey, simulator, *, is_new=F
                 push_url=balancers["push"].url,
             ),
             "email": EmailSettings(
-                **shared,
-                **engines,
-                **neighbours,
-                gateway_url=balancers["gateway"].url,
+                **worker,
                 sender="Tidings <hello@mail.example.com>",
                 smtp_host="127.0.0.1",
                 smtp_port=simulator.smtp_port,
                 smtp_tls="none",
             ),
             "push": PushSettings(
-                **shared,
-                **engines,
-                **neighbours,
+                **worker,
                 fcm_credentials_file=str(simulator.account_file),
                 fcm_url=f"{url}/fcm",
             ),
         }
         if is_new:
             settings["inbox"] = InboxSettings(
-                **shared,
-                **engines,
-                **neighbours,
+                **worker,
                 database_seconds=PATIENCE,
                 database_url=await provision(database, "inbox"),
             )
