@@ -21,7 +21,7 @@ from tidings.kit.http.query_parameters import has_known_parameters
 _OF_ALL = refusals({429: "`rate_limited`: The limit named in `limit` is used up. Retry after `Retry-After`"})
 _WITHOUT_DATABASE = refusals(
     {
-        503: "`database_unavailable`: PostgreSQL is not responding. Nothing was stored. Retry after "
+        503: "`database_unavailable`: PostgreSQL is not responding. Send the same request again after "
         "`Retry-After`"
     }
 )

@@ -151,7 +151,7 @@ class Acceptance:
             TooManyRequests: one of the caller's limits is used up.
             Forbidden: the caller may not store the details in `to`.
             Unavailable: the database is not responding, or only the user service knows the recipient and it
-                is not responding. Nothing was accepted.
+                is not responding. The notification may be stored, so a retry needs the same key.
         """
         current_flow.set(submission.flow)
         with self.room() as submission.room:

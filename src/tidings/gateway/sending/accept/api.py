@@ -55,8 +55,8 @@ TOO_LARGE = (
 )
 BUSY = "`busy`: Too many of your requests are waiting. Retry after `Retry-After`"
 AWAY = (
-    "`database_unavailable`, `users_unavailable`, `templates_unavailable` or `busy`: Nothing was accepted. "
-    "Retry after `Retry-After`"
+    "`database_unavailable`, `users_unavailable`, `templates_unavailable` or `busy`: Nothing is confirmed. "
+    "Send the same request again after `Retry-After`"
 )
 MAX_BODY_BYTES = 16 * 1024 * 1024
 """Room for 10 MiB of attachments in base64, and 2 MiB besides."""
