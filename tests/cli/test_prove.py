@@ -135,6 +135,7 @@ async def test_proof_with_network_faults(folder: Path, broker: str) -> None:
     assert (report["broker"], found["accepted"], found["settled"]) == (broker, 300, 300)
     assert found["arrived"] + network["cancelled"] + len(network["given_up"]) == 300
     assert network["cancelled"] >= 12
+    assert sum(outage["unconfirmed"] for outage in network["outages"]) > 0
     assert found["repeated"] >= 10
     assert killed(report) == ["email", "email", "sms", "sms"]
     assert len(network["outages"]) == 16

@@ -1,20 +1,34 @@
 """`tidings prove --network`: its options, its plan and its verdict."""
 
+from datetime import UTC, datetime
 from uuid import UUID
 
 import msgspec
 import pytest
+from aiohttp import test_utils, web
 from click.testing import CliRunner
 
-from tidings.contracts.codes import Reason, Status
+from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.notifications import TimelineEvent
 from tidings.gateway.sending.cancel.examples import CANCELLED as EXAMPLE
-from tidings.lab.prove.callers import AcceptedRequest
+from tidings.lab.prove.callers import AcceptedRequest, open_client
 from tidings.lab.prove.commands import prove
+from tidings.lab.prove.kills import Kill
+from tidings.lab.prove.network.disruptions import Disruptions
 from tidings.lab.prove.network.plan import FaultKind, Link, count_notifications, plan_faults
 from tidings.lab.prove.network.verdict import Outage, Promises, judge_network
 from tidings.lab.prove.proof import Reconciliation, compare
 
 ID = UUID(int=7)
+EMAIL = msgspec.structs.replace(
+    EXAMPLE,
+    id=ID,
+    channel=Channel.EMAIL,
+    accepted_at=datetime.fromtimestamp(100, UTC),
+    updated_at=datetime.fromtimestamp(110, UTC),
+    timeline=[],
+)
+WORKER_KILLED = Disruptions([Kill("email", 105)])
 SENT = (Status.SENT, None)
 CANCELLED = (Status.CANCELLED, None)
 IN_DOUBT = (Status.FAILED, Reason.OUTCOME_UNKNOWN)
@@ -70,14 +84,28 @@ def test_probes_count_as_notifications(wanted: int, planned: int) -> None:
     assert count_notifications(plan_faults(1, notifications=wanted, channels=2), channels=2) == planned
 
 
-def judge(promises: Promises, state: tuple[Status, Reason | None] | None, copies: int) -> Reconciliation:
+def judge(
+    promises: Promises,
+    state: tuple[Status, Reason | None] | None,
+    copies: int,
+    disruptions: Disruptions = WORKER_KILLED,
+) -> Reconciliation:
     """The findings for one accepted notification. Without a `state`, the API does not know it."""
     recorded = {}
     if state:
-        recorded[ID] = msgspec.structs.replace(EXAMPLE, id=ID, status=state[0], reason=state[1], timeline=[])
+        recorded[ID] = msgspec.structs.replace(EMAIL, status=state[0], reason=state[1])
     arrivals = {str(ID): [1.0] * copies} if copies else {}
-    found = compare(1, {"key": AcceptedRequest(ID, 0.0)}, recorded, arrivals, [], promises=promises)
-    return msgspec.structs.replace(found, network=judge_network(promises, [ID], recorded, arrivals, []))
+    found = compare(
+        1,
+        {"key": AcceptedRequest(ID, 0.0)},
+        recorded,
+        arrivals,
+        [],
+        promises=promises,
+        disruptions=disruptions,
+    )
+    network = judge_network(promises, [ID], recorded, arrivals, [], disruptions=disruptions)
+    return msgspec.structs.replace(found, network=network)
 
 
 @pytest.mark.parametrize(
@@ -109,6 +137,71 @@ def test_verdict_on_a_notification(promises, state, copies, faults) -> None:
     assert judge(promises, state, copies).faults == faults
 
 
+@pytest.mark.parametrize(
+    ("disruptions", "excuses_give_up", "excuses_late_cancel"),
+    [
+        (Disruptions(), False, False),
+        (WORKER_KILLED, True, True),
+        (Disruptions([Kill("sms", 105)]), False, False),
+        (Disruptions([Kill("email", 99), Kill("email", 111)]), False, False),
+        (Disruptions(flushes=[105]), True, True),
+        (Disruptions(flushes=[90, 111]), False, False),
+        (Disruptions(cache_silences=[(95, 105)]), False, True),
+        (Disruptions(cache_silences=[(90, 99)]), False, False),
+    ],
+)
+def test_unknown_outcome_needs_a_cause(disruptions, excuses_give_up, excuses_late_cancel) -> None:
+    """An absent message is lost, unless a fault could hide its outcome while it was unfinished."""
+    for promises, is_excused in (
+        (Promises(give_up={ID}), excuses_give_up),
+        (Promises(cancelled_late={ID}), excuses_late_cancel),
+    ):
+        found = judge(promises, IN_DOUBT, 0, disruptions)
+        assert (found.faults, found.network.given_up) == (([], [ID]) if is_excused else ([LOST], []))
+
+
+@pytest.mark.parametrize(
+    ("kills", "arrivals", "is_known"),
+    [
+        ([], [104, 109], False),
+        ([Kill("email", 105)], [104, 109], True),
+        ([Kill("email", 105)], [105.1, 109], True),
+        ([Kill("email", 105)], [104, 108, 109], False),
+        ([Kill("sms", 105)], [104, 109], False),
+        ([Kill("email", 90), Kill("email", 110)], [104, 109], False),
+    ],
+)
+def test_duplicate_needs_a_kill(kills, arrivals, is_known) -> None:
+    """The reason in a timeline only counts if the test has killed that worker between the copies."""
+    step = TimelineEvent(
+        status=Status.SENT, at=EMAIL.updated_at, detail="an earlier worker died while sending"
+    )
+    recorded = {ID: msgspec.structs.replace(EMAIL, timeline=[step])}
+    found = compare(1, {}, recorded, {str(ID): arrivals}, kills, disruptions=Disruptions(kills))
+    assert found.unexplained == (not is_known)
+
+
+async def test_status_500_is_a_fault() -> None:
+    """Callers retry a 500 like a 503, but only the 500 fails the proof."""
+    statuses = [503, 500, 200]
+
+    async def respond(_request: web.BaseRequest) -> web.Response:
+        status = statuses.pop(0)
+        problem = {"title": "", "status": status, "code": "", "detail": "", "correlation_id": "abc"}
+        return web.json_response(problem, status=status)
+
+    async with (
+        test_utils.RawTestServer(respond) as gateway,
+        open_client(str(gateway.make_url("")), "key") as client,
+    ):
+        assert (await client.post("/v1/notifications", {})).repeats == 2
+    found = judge_network(
+        Promises(), [], {}, {}, [], disruptions=Disruptions(), server_errors=client.server_errors
+    )
+    assert found.server_errors == ["POST /v1/notifications, correlation id abc"]
+    assert found.faults["{} of the responses had the status 500"] == 1
+
+
 def test_given_up_notifications_are_listed() -> None:
     """The report names those that did not arrive, although they are not a fault."""
     assert judge(Promises(give_up={ID}), IN_DOUBT, 0).network.given_up == [ID]
@@ -117,7 +210,7 @@ def test_given_up_notifications_are_listed() -> None:
 
 def test_message_without_a_202_is_a_fault() -> None:
     """If a row is sent and then lost in the failover, the retry creates a duplicate with another id."""
-    found = judge_network(Promises(), [], {}, {str(ID): [1.0]}, [])
+    found = judge_network(Promises(), [], {}, {str(ID): [1.0]}, [], disruptions=Disruptions())
     assert found.faults["{} arrived without a 202"] == 1
 
 
@@ -134,5 +227,7 @@ def test_message_without_a_202_is_a_fault() -> None:
 def test_verdict_on_a_recovery(changes, faults) -> None:
     """Delivery must resume within a minute, and a fault that tested nothing proves nothing."""
     outage = Outage(what="reset", at=0, seconds=0, resumed_after=60, finished_after=70)
-    network = judge_network(Promises(), [], {}, {}, [msgspec.structs.replace(outage, **changes)])
+    network = judge_network(
+        Promises(), [], {}, {}, [msgspec.structs.replace(outage, **changes)], disruptions=Disruptions()
+    )
     assert msgspec.structs.replace(compare(0, {}, {}, {}, []), network=network).faults == faults

@@ -5,6 +5,7 @@ from uuid import UUID
 import pytest
 
 from tidings.lab.prove.kills import Kill
+from tidings.lab.prove.network.disruptions import Disruptions
 from tidings.lab.prove.proof import compare
 
 ID = UUID(int=7)
@@ -43,5 +44,6 @@ def test_duplicate_after_two_kills(*, valkey: float, email: float, is_known: boo
 )
 def test_duplicate_after_a_flush(worker, killed, flushed, copies, is_known) -> None:
     """An emptied Valkey explains one copy, and only if the worker died with it just after the send."""
-    found = compare(1, {}, {}, {str(ID): [0, *copies]}, [Kill(worker, killed, 0.6)], flushes=[flushed])
+    kills = [Kill(worker, killed, 0.6)]
+    found = compare(1, {}, {}, {str(ID): [0, *copies]}, kills, disruptions=Disruptions(kills, [flushed]))
     assert found.unexplained == (not is_known)

@@ -13,6 +13,7 @@ import msgspec
 import structlog
 from rich.console import Console
 
+from tidings.cli.errors import CannotContinue
 from tidings.cli.up.stopping import first_of
 from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Channel
@@ -29,10 +30,11 @@ from tidings.lab.prove.faults import InjectedFaults
 from tidings.lab.prove.installation import EngineUrls, OwnInstallation, choose_ports, own_installation
 from tidings.lab.prove.kills import ProcessKiller
 from tidings.lab.prove.mailboxes import compare_mailboxes
+from tidings.lab.prove.network.disruptions import Disruptions
 from tidings.lab.prove.network.plan import count_notifications, plan_faults
 from tidings.lab.prove.network.runner import FaultRunner
 from tidings.lab.prove.network.topology import Network
-from tidings.lab.prove.network.verdict import judge_network
+from tidings.lab.prove.network.verdict import NeverRecovered, judge_network
 from tidings.lab.prove.network.workload import Workload
 from tidings.lab.prove.orders import Order, OrderComparison
 from tidings.lab.prove.progress import Run, show
@@ -109,6 +111,7 @@ def run_proof(options: ProofOptions, console: Console) -> Report:
 
     Raises:
         CannotContinue: the proof cannot run, and nothing is proven.
+        NeverRecovered: the proof has failed without a report.
         Interrupted: it was stopped.
     """
     structlog.configure(
@@ -227,6 +230,7 @@ async def _run_network_faults(
             killer=killer,
             channels=channels,
             services=list(ours.stack.pids),
+            disruptions=Disruptions(killer.kills),
         )
         run = Run(
             notifications=requested, seconds=0, callers=workload, killer=killer, troubles=runner, end=end
@@ -236,7 +240,12 @@ async def _run_network_faults(
             await runner.run(partial(setattr, run, "phase"))
             took = time() - started
             run.phase = "reading all results from the API"
-            recorded = await read_all(tidings)
+            try:
+                recorded = await read_all(tidings)
+            except* CannotContinue as errors:
+                raise NeverRecovered(
+                    f'the API is not responding after the fault "{runner.outages[-1].what}"'
+                ) from errors
     responses = workload.responses
     promises = workload.promises
     accepted = [one.id for one in responses.values()]
@@ -248,9 +257,17 @@ async def _run_network_faults(
             end.arrivals,
             killer.kills,
             promises=promises,
-            flushes=runner.flushes,
+            disruptions=runner.disruptions,
         ),
-        network=judge_network(promises, accepted, recorded, end.arrivals, runner.outages),
+        network=judge_network(
+            promises,
+            accepted,
+            recorded,
+            end.arrivals,
+            runner.outages,
+            disruptions=runner.disruptions,
+            server_errors=client.server_errors,
+        ),
     )
     return _build_report(
         options,

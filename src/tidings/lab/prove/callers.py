@@ -47,9 +47,13 @@ class DefiniteResponse:
 
 
 class RetryingClient:
-    """Calls the gateway, and retries each request until it gets a definite response."""
+    """Calls the gateway, and retries each request until it gets a definite response.
+
+    `server_errors` describes each 500. Unlike a 503, it is not an expected response during an outage.
+    """
 
     def __init__(self, http: aiohttp.ClientSession) -> None:
+        self.server_errors: list[str] = []
         self._http = http
 
     async def send_notification(self, key: str, fields: Mapping[str, Any]) -> AcceptedRequest:
@@ -75,6 +79,8 @@ class RetryingClient:
                 problem = None if response.ok else msgspec.json.decode(body, type=Problem)
                 if problem is None or not _is_temporary(problem):
                     return DefiniteResponse(body, problem, repeats, asked_at)
+                if problem.status == HTTPStatus.INTERNAL_SERVER_ERROR:
+                    self.server_errors.append(f"POST {path}, correlation id {problem.correlation_id}")
             pause = min(FIRST_PAUSE * 2 ** min(repeats, 10), LONGEST_PAUSE)
             await asyncio.sleep(pause * random.uniform(0.5, 1.5))  # noqa: S311 - not all at once
             repeats += 1

@@ -17,6 +17,7 @@ from tidings.contracts.codes import Channel
 from tidings.lab.prove.app import ProofOptions, run_proof
 from tidings.lab.prove.events import RECIPIENTS
 from tidings.lab.prove.installation import DATABASE_AS_BROKER, EngineUrls
+from tidings.lab.prove.network.verdict import NeverRecovered
 from tidings.lab.prove.page import page_of
 from tidings.lab.prove.report import show_report
 
@@ -166,6 +167,9 @@ def prove(
     except CannotContinue as error:
         click.echo(f"The test could not run: {error}", err=True)
         sys.exit(COULD_NOT_RUN)
+    except NeverRecovered as error:
+        click.echo(f"Not proven: {error}. Add --keep for the logs.", err=True)
+        sys.exit(NOT_PROVEN)
     except Interrupted:
         click.echo("\nThe test was stopped before it had a result.", err=True)
         sys.exit(INTERRUPTED)

@@ -13,6 +13,7 @@ from tidings.lab.prove.callers import AcceptedRequest
 from tidings.lab.prove.digests import Digests
 from tidings.lab.prove.kills import Kill
 from tidings.lab.prove.mailboxes import Mailboxes
+from tidings.lab.prove.network.disruptions import Disruptions
 from tidings.lab.prove.network.verdict import NetworkFindings, Promises
 from tidings.lab.prove.orders import Orders
 
@@ -118,9 +119,9 @@ def compare(
     kills: Sequence[Kill],
     *,
     promises: Promises | None = None,
-    flushes: Sequence[float] = (),
+    disruptions: Disruptions | None = None,
 ) -> Reconciliation:
-    """Compare the three records. `flushes` lists when Valkey was emptied."""
+    """Compare the three records. Only a run with network faults has `promises` and `disruptions`."""
     ids = [one.id for one in responses.values()]
     known = [recorded[one] for one in ids if one in recorded]
     by_request = Counter((one.broadcast_id or one.request_id, one.user_id) for one in recorded.values())
@@ -134,9 +135,10 @@ def compare(
         missing=[
             Missing(id=one, status=recorded[one].status if one in recorded else None)
             for one in ids
-            if str(one) not in arrivals and not (promises and promises.excuses(recorded.get(one)))
+            if str(one) not in arrivals
+            and not (promises and disruptions and promises.excuses(recorded.get(one), disruptions))
         ],
-        duplicates=list(_duplicates(recorded, arrivals, kills, flushes)),
+        duplicates=list(_duplicates(recorded, arrivals, kills, disruptions)),
         repeated=sum(one.repeats > 0 for one in responses.values()),
         taken_before=sum(one.taken_before for one in responses.values()),
         doubled=sum(count > 1 for count in by_request.values()),
@@ -149,18 +151,22 @@ def _duplicates(
     recorded: Mapping[UUID, Notification],
     arrivals: Mapping[str, Sequence[float]],
     kills: Sequence[Kill],
-    flushes: Sequence[float],
+    disruptions: Disruptions | None,
 ) -> Iterator[SentTwice]:
     for name, all_of_one in arrivals.items():
         if len(all_of_one) > 1:
             first, notification = all_of_one[0], recorded.get(UUID(name))
             worker = notification.channel if notification else Channel.EMAIL
+            if disruptions is None:
+                why = _why(notification) or _why_forgotten(first, worker, kills)
+            elif disruptions.may_cause_copies(worker, all_of_one):
+                why = _why(notification) or _why_flushed(all_of_one, worker, kills, disruptions.flushes)
+            else:
+                why = None
             yield SentTwice(
                 id=UUID(name),
                 times=len(all_of_one),
-                why=_why(notification)
-                or _why_forgotten(first, worker, kills)
-                or _why_flushed(all_of_one, worker, kills, flushes),
+                why=why,
                 seconds_apart=round(all_of_one[-1] - first, 3),
                 at=first,
                 killed_after=min(

@@ -133,7 +133,7 @@ def show_report(report: Report) -> None:
         ("Never finished", [(str(one.id), one.status or "") for one in found.unsettled]),
         (
             "Arrived twice",
-            [(str(one.id), one.why or "its timeline does not say why") for one in found.duplicates],
+            [(str(one.id), one.why or "no known reason") for one in found.duplicates],
         ),
         ("Users without a notification", [(user, "") for user in boxes.left_out] if boxes else []),
         (
@@ -146,6 +146,10 @@ def show_report(report: Report) -> None:
         ),
         ("Wrong orders", [(one.mailbox, one.fault) for one in orders.wrong] if orders else []),
         ("Messages that should not have arrived", found.network.wrong_messages if found.network else []),
+        (
+            "Responses with the status 500",
+            [(one, "") for one in found.network.server_errors] if found.network else [],
+        ),
     ):
         if lines:
             out(f"\n{title}:")
@@ -180,8 +184,14 @@ def _list_network_rows(network: NetworkFindings) -> list[tuple[str, str, str]]:
         (
             "  given up",
             f"{len(network.given_up):,}",
-            "did not arrive, and allowed no retry after an unknown outcome",
+            "did not arrive: a fault hid the outcome, and the caller allowed no retry",
         ),
+        (
+            "  unconfirmed",
+            f"{network.unconfirmed:,}",
+            "requests were only on the old primary at the failover",
+        ),
+        ("  status 500", f"{len(network.server_errors):,}", "responses to sends and cancels"),
     ]
 
 

@@ -12,6 +12,7 @@ from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Channel, Status
 from tidings.lab.prove.channels import mailbox_of
 from tidings.lab.prove.kills import ProcessKiller
+from tidings.lab.prove.network.disruptions import Disruptions
 from tidings.lab.prove.network.plan import CANCEL_PROBES, FAILOVER_PROBES, FaultKind, Link, PlannedFault
 from tidings.lab.prove.network.topology import Network
 from tidings.lab.prove.network.workload import Workload
@@ -19,13 +20,15 @@ from tidings.lab.prove.receiving import ReceivingEnd
 
 STEP_TIMEOUT = 60.0
 POLL_SECONDS = 0.05
+RETRY_SECONDS = 5.0
+"""Time in which a caller gets its 503 and sends the request again."""
 
 
 @dataclass(eq=False, repr=False, kw_only=True)
 class FaultInjector:
     """Creates a `fault`. Requests and restarts that outlast it continue in `tasks`.
 
-    `missed_step` is set if a step did not succeed in time. `flushes` lists when Valkey was emptied.
+    `missed_step` is set if a step did not succeed in time. For `unconfirmed`, see `Outage`.
     """
 
     fault: PlannedFault
@@ -36,11 +39,13 @@ class FaultInjector:
     end: ReceivingEnd
     killer: ProcessKiller
     channels: Sequence[Channel]
+    disruptions: Disruptions
     missed_step: str | None = field(default=None, init=False)
-    flushes: list[float] = field(default_factory=list, init=False)
+    unconfirmed: int = field(default=0, init=False)
 
     async def inject(self) -> None:
         """Create the fault, and return when it has ended."""
+        began = time()
         match self.fault.kind:
             case FaultKind.RESET:
                 self.network.reset(self.fault.links)
@@ -58,6 +63,8 @@ class FaultInjector:
                 await self._kill_in_silence()
             case FaultKind.KILL_AND_FLUSH:
                 await asyncio.gather(*map(self._kill_and_flush, self.channels))
+        if self.fault.silences(Link.WORKERS_CACHE):
+            self.disruptions.cache_silences.append((began, time()))
 
     async def probe_delivery(self, seconds: float) -> bool:
         """Send a notification on each channel. Returns whether all arrive within `seconds`."""
@@ -72,15 +79,21 @@ class FaultInjector:
         self.network.resume(self.fault.links)
 
     async def _flush_cache(self) -> None:
+        self.disruptions.flushes.append(time())
         await self.network.flush_cache()
-        self.flushes.append(time())
 
     async def _fail_over(self) -> None:
         """Let retries find rows that only the primary has, and then lose those rows."""
         self.network.cut_off_standby()
-        for channel in [*self.channels] * FAILOVER_PROBES:
-            self.tasks.create_task(self.workload.send(channel, by_address=True))
-        await asyncio.sleep(self.fault.seconds)
+        for channel in self.channels:
+            for number in range(FAILOVER_PROBES):
+                # A request with `to` may wait in the user service, and then leaves no row in the gateway.
+                self.tasks.create_task(self.workload.send(channel, by_address=number > 0))
+        await asyncio.sleep(self.fault.seconds - RETRY_SECONDS)
+        self.unconfirmed = await self.network.count_unconfirmed()
+        if not self.unconfirmed:
+            self.missed_step = "the primary stored no request that the standby lacked"
+        await asyncio.sleep(RETRY_SECONDS)
         await self.network.promote_standby()
 
     async def _cancel_and_silence(self) -> None:

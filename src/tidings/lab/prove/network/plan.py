@@ -57,6 +57,12 @@ _PROBES = {
     FaultKind.KILL_AND_FLUSH: 1,
 }
 """The notifications that a fault sends on each channel, at the moments that it depends on."""
+_WITH_SILENCE = {
+    FaultKind.SILENCE,
+    FaultKind.SILENCE_AND_RESET,
+    FaultKind.CANCEL_AND_SILENCE,
+    FaultKind.KILL_IN_SILENCE,
+}
 _WITH_IDLE_START = {FaultKind.CANCEL_AND_SILENCE, FaultKind.CANCEL_AND_FLUSH}
 """These hold messages in the broker. A busy worker might reconnect meanwhile, and get them as repeats."""
 
@@ -82,6 +88,9 @@ class PlannedFault:
     def probes(self) -> int:
         """The number of its own notifications on each channel."""
         return _count_probes(self.kind)
+
+    def silences(self, link: Link) -> bool:
+        return self.kind in _WITH_SILENCE and link in self.links
 
 
 def plan_faults(seed: int, *, notifications: int, channels: int) -> list[PlannedFault]:

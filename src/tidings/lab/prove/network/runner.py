@@ -7,11 +7,11 @@ from dataclasses import dataclass, field
 from time import monotonic
 from uuid import UUID
 
-from tidings.cli.errors import CannotContinue
 from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Channel
 from tidings.lab.prove.kills import ProcessKiller
+from tidings.lab.prove.network.disruptions import Disruptions
 from tidings.lab.prove.network.injector import FaultInjector
 from tidings.lab.prove.network.plan import FaultKind, PlannedFault
 from tidings.lab.prove.network.topology import Network
@@ -27,7 +27,7 @@ HANG_SECONDS = 600.0
 
 @dataclass(eq=False, repr=False, kw_only=True)
 class FaultRunner:
-    """Runs a `plan`. `now` describes the current fault, and `flushes` lists when Valkey was emptied."""
+    """Runs a `plan`, and records its `disruptions`. `now` describes the current fault."""
 
     plan: Sequence[PlannedFault]
     network: Network
@@ -37,27 +37,31 @@ class FaultRunner:
     killer: ProcessKiller
     channels: Sequence[Channel]
     services: Sequence[str]
+    disruptions: Disruptions
     outages: list[Outage] = field(default_factory=list, init=False)
-    flushes: list[float] = field(default_factory=list, init=False)
     now: list[str] = field(default_factory=list, init=False)
     _stuck: set[UUID] = field(default_factory=set, init=False)
 
     async def run(self, report_phase: Callable[[str], None]) -> None:
-        """Run all faults.
-
-        Raises:
-            CannotContinue: callers get no definite response any more.
-        """
+        """Run all faults, or stop at the first after which Tidings hangs permanently."""
         started = monotonic()
         for number, fault in enumerate(self.plan, 1):
             report_phase(f"fault {number} of {len(self.plan)}")
+            began = monotonic()
             try:
                 async with asyncio.timeout(fault.load / self.workload.rate + HANG_SECONDS):
-                    self.outages.append(await self._run_fault(fault, started))
+                    outage = await self._run_fault(fault, started)
             except TimeoutError:
-                raise CannotContinue(
-                    f"Requests keep failing after this fault: {fault.description}. Add --keep for the logs."
-                ) from None
+                outage = Outage(
+                    what=fault.description,
+                    at=round(began - started, 2),
+                    seconds=_seconds_since(began),
+                    resumed_after=None,
+                    finished_after=None,
+                )
+            self.outages.append(outage)
+            if outage.resumed_after is None and outage.finished_after is None:
+                return
 
     async def _run_fault(self, fault: PlannedFault, started: float) -> Outage:
         async with asyncio.TaskGroup() as tasks:
@@ -70,6 +74,7 @@ class FaultRunner:
                 end=self.end,
                 killer=self.killer,
                 channels=self.channels,
+                disruptions=self.disruptions,
             )
             tasks.create_task(self.workload.send_load(fault.load))
             await asyncio.sleep(fault.load_before / self.workload.rate)
@@ -85,7 +90,6 @@ class FaultRunner:
         finished_after = _seconds_since(ended) if await self._wait_until_finished() else None
         if fault.kind is FaultKind.FAILOVER:
             await self.network.fence_old_primary()
-        self.flushes += injector.flushes
         return Outage(
             what=fault.description,
             at=round(began - started, 2),
@@ -93,6 +97,7 @@ class FaultRunner:
             resumed_after=resumed_after,
             finished_after=finished_after,
             missed_step=injector.missed_step,
+            unconfirmed=injector.unconfirmed,
         )
 
     async def _restart_services(self, fault: PlannedFault) -> None:

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Collection, Iterator, Mapping
 from urllib.parse import urlsplit
+from uuid import UUID
 
 from redis.asyncio import Redis
 
@@ -29,6 +30,7 @@ class Network:
             raise ValueError("network faults need the embedded servers")
         self._home = home
         self._cache_url = plan.valkey.url
+        self._database_url = plan.engines.database
         self._primary = plan.postgres
         self._primary.allow_standbys()
         self._replication = TcpProxy(next(free), self._primary.port)
@@ -109,6 +111,12 @@ class Network:
     def cut_off_standby(self) -> None:
         self._replication.silence()
 
+    async def count_unconfirmed(self) -> int:
+        """Count the notifications that a retry can find on the primary, and that the standby lacks."""
+        on_primary = await self._read_notification_ids(self._primary.admin_url)
+        on_standby = await self._read_notification_ids(self._standby.admin_url)
+        return len(on_primary - on_standby)
+
     async def promote_standby(self) -> None:
         """Silence the primary, and let the standby take over without the changes that it has missed."""
         for proxy in self._select_primary_proxies():
@@ -132,6 +140,12 @@ class Network:
         if self._is_promoted:
             self._home.postgres.rename(self._home.root / "old-primary")
             self._standby_data.rename(self._home.postgres)
+
+    async def _read_notification_ids(self, admin_url: str) -> set[UUID]:
+        database = urlsplit(self._database_url).path
+        url = urlsplit(admin_url)._replace(path=database, query="target_session_attrs=any")
+        async with connected(url.geturl()) as server:
+            return {row["id"] for row in await server.fetch("select id from gateway.notifications")}
 
     def _select_proxies(self, links: Link) -> list[TcpProxy]:
         return [proxy for link in links for proxy in self._proxies[link]]

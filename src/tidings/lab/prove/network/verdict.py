@@ -8,8 +8,13 @@ import msgspec
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification
+from tidings.lab.prove.network.disruptions import Disruptions
 
 RESUME_LIMIT = 60.0
+
+
+class NeverRecovered(Exception):
+    """The API stays unavailable after the faults. The proof has failed, and there is nothing to compare."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,15 +28,18 @@ class Promises:
     cancelled: set[UUID] = field(default_factory=set)
     cancelled_late: set[UUID] = field(default_factory=set)
 
-    def excuses(self, notification: Notification | None) -> bool:
-        """Whether a notification need not arrive: its caller chose that, and its state says so."""
+    def excuses(self, notification: Notification | None, disruptions: Disruptions) -> bool:
+        """Whether a notification need not arrive: it was cancelled, or rightly given up."""
         if notification is None:
             return False
         if notification.id in self.cancelled:
             return notification.status is Status.CANCELLED
-        forbids_retry = notification.id in self.give_up or notification.id in self.cancelled_late
         has_failed = notification.status in {Status.FAILED, Status.DEAD_LETTERED}
-        return forbids_retry and has_failed and notification.reason is Reason.OUTCOME_UNKNOWN
+        if not has_failed or notification.reason is not Reason.OUTCOME_UNKNOWN:
+            return False
+        if notification.id in self.cancelled_late:
+            return disruptions.may_hide_outcome(notification) or disruptions.may_hide_worker(notification)
+        return notification.id in self.give_up and disruptions.may_hide_outcome(notification)
 
 
 class Outage(msgspec.Struct, frozen=True, kw_only=True):
@@ -40,6 +48,7 @@ class Outage(msgspec.Struct, frozen=True, kw_only=True):
     Two times count from its end, and are None if the wait was in vain. `resumed_after`: until a new
     notification had arrived on each channel. `finished_after`: until all notifications were finished.
     `missed_step` says why the fault did not create the situation that it is meant to test.
+    `unconfirmed` counts the requests that only the old primary of a failover had stored.
     """
 
     what: str
@@ -48,6 +57,7 @@ class Outage(msgspec.Struct, frozen=True, kw_only=True):
     resumed_after: float | None
     finished_after: float | None
     missed_step: str | None = None
+    unconfirmed: int = 0
 
     @property
     def has_resumed(self) -> bool:
@@ -58,7 +68,7 @@ class NetworkFindings(msgspec.Struct, frozen=True, kw_only=True):
     """The result for the network faults.
 
     `given_up` notifications did not arrive, and failed with an unknown outcome as their callers had chosen.
-    `unaccepted` messages arrived with an id that no caller got.
+    `unaccepted` messages arrived with an id that no caller got. `server_errors` describes each 500.
     """
 
     cancelled: int
@@ -67,7 +77,12 @@ class NetworkFindings(msgspec.Struct, frozen=True, kw_only=True):
     give_up_twice: list[UUID]
     given_up: list[UUID]
     unaccepted: list[str]
+    server_errors: list[str]
     outages: list[Outage]
+
+    @property
+    def unconfirmed(self) -> int:
+        return sum(one.unconfirmed for one in self.outages)
 
     @property
     def faults(self) -> dict[str, int]:
@@ -79,6 +94,7 @@ class NetworkFindings(msgspec.Struct, frozen=True, kw_only=True):
             "{} arrived although cancelled": len(self.cancelled_arrived),
             "{} arrived twice in spite of give_up": len(self.give_up_twice),
             "{} arrived without a 202": len(self.unaccepted),
+            "{} of the responses had the status 500": len(self.server_errors),
             f"delivery did not resume within {RESUME_LIMIT:.0f} s after {{}} of the faults": late,
             "notifications were stuck after {} of the faults": stalled,
             "{} of the faults missed a step": missed,
@@ -100,6 +116,9 @@ def judge_network(
     recorded: Mapping[UUID, Notification],
     arrivals: Mapping[str, Sequence[float]],
     outages: Sequence[Outage],
+    *,
+    disruptions: Disruptions,
+    server_errors: Sequence[str] = (),
 ) -> NetworkFindings:
     """Compare the promises to callers with the messages that arrived."""
     absent = {one for one in accepted if str(one) not in arrivals}
@@ -108,7 +127,10 @@ def judge_network(
         cancelled_arrived=sorted(promises.cancelled - absent),
         give_up=len(promises.give_up),
         give_up_twice=sorted(one for one in promises.give_up - absent if len(arrivals[str(one)]) > 1),
-        given_up=sorted(one for one in absent - promises.cancelled if promises.excuses(recorded.get(one))),
+        given_up=sorted(
+            one for one in absent - promises.cancelled if promises.excuses(recorded.get(one), disruptions)
+        ),
         unaccepted=sorted(arrivals.keys() - set(map(str, accepted))),
+        server_errors=list(server_errors),
         outages=list(outages),
     )
