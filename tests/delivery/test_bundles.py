@@ -29,7 +29,7 @@ from tidings.contracts.email import Attachment, EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.queues import topology, work_queue
 from tidings.email.app import open_app
-from tidings.email.composed_email import LARGE_BYTES
+from tidings.email.providers.smtp.mail import LARGE_MAIL_BYTES
 from tidings.email.settings import EmailSettings
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker import open_broker
@@ -122,7 +122,7 @@ async def test_small_emails_pass_large_ones(*, settings, ways, world, broker, si
     stuck = fresh_address()
     user_id = await world.add_user(email=stuck)
     await misbehave(simulator, {"hang": True, "stage": "rcpt", "match": stuck})
-    async with answering(http(200, "x" * LARGE_BYTES)) as scans, answering(http(200, "x")) as notes:
+    async with answering(http(200, "x" * LARGE_MAIL_BYTES)) as scans, answering(http(200, "x")) as notes:
         large = several(30, user_id=user_id, email=_with_file(scans.url))
         small = [*several(2), *several(2, email=_with_file(notes.url))]
         settings = msgspec.structs.replace(

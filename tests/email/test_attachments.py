@@ -50,7 +50,7 @@ async def outbound(shop: str) -> AsyncIterator[Outbound]:
 @pytest.fixture
 def attachments(outbound: Outbound) -> Attachments:
     """A loader with a limit of 1,000 bytes per email."""
-    return Attachments(outbound, fetch_kept, FileMemory(20 * LIMIT, {Priority.NORMAL: 50}), LIMIT)
+    return Attachments(outbound, fetch_kept, {Priority.NORMAL: FileMemory(20 * LIMIT, 50)}, LIMIT)
 
 
 async def fetch_kept(kept: UUID) -> bytes:

@@ -9,16 +9,18 @@ from uuid import UUID
 import pytest
 
 from support.answering import answering, http
+from support.polling import eventually
 from tidings.contracts.codes import Priority, Reason
 from tidings.contracts.email import Attachment, EmailParts
-from tidings.delivery.outcome import Failed
-from tidings.email.attachments import Attachments
-from tidings.email.file_memory import ByteBudget, FileMemory, MemoryFull
+from tidings.delivery.outcome import Failed, Retry
+from tidings.email.attachments import SHARED_DOWNLOADS, Attachments
+from tidings.email.composed_email import LARGE_BYTES
+from tidings.email.file_memory import FileMemory
 from tidings.kit.outbound import open_outbound
 
 MIB = 2**20
-NO_WAITING = dict.fromkeys(Priority, 3)
-"""With so few slots, one email has large files, and none waits for them."""
+SLOTS = 8
+"""Six emails are admitted, and four of them may have the same files."""
 RESPONSES = {
     "declared": lambda size: http(200, "x" * size),
     "undeclared": lambda size: b"HTTP/1.0 200 OK\r\n\r\n" + b"x" * size,
@@ -51,55 +53,96 @@ async def open_loader(response: bytes):
         answering(response) as server,
         open_outbound(allow=frozenset({urlsplit(server.url).netloc})) as outbound,
     ):
-        yield Attachments(outbound, fetch_stored, FileMemory(20 * MIB, NO_WAITING)), server
+        memory = {priority: FileMemory(20 * MIB, SLOTS) for priority in Priority}
+        yield Attachments(outbound, fetch_stored, memory), server
 
 
-@pytest.mark.parametrize("kind", ["stored", *RESPONSES])
-async def test_only_large_files_of_the_same_priority_are_parked(kind):
-    """The real size decides, also if only the download shows it. Parking uses no attempt."""
-    respond = RESPONSES.get(kind, RESPONSES["declared"])
-    async with open_loader(respond(2 * MIB)) as (loader, server):
-        await loader.load(stored(9 * MIB))
-        large = stored(2 * MIB) if kind == "stored" else linked(server.url)
-        parked = await loader.load(large)
-        assert (parked.reason, parked.counted) == (Reason.PACED, False)
-        (file,) = await loader.load(large, Priority.CRITICAL)
-        assert file.content == b"x" * 2 * MIB
-        server.answer = respond(100_000)
-        (file,) = await loader.load(stored(100_000) if kind == "stored" else linked(server.url))
-        assert file.content == b"x" * 100_000
+@pytest.mark.parametrize("kind", RESPONSES)
+@pytest.mark.parametrize(("urls", "admitted"), [(1, 4), (SLOTS, 6)])
+async def test_waiting_for_memory_costs_no_second_request(kind, urls, admitted):
+    """Emails are parked before their request, without using an attempt. The others wait with the response."""
+    parked = []
+    sent = asyncio.Event()
+
+    async def send(url):
+        loaded = await loader.load(linked(url))
+        if isinstance(loaded, Retry):
+            parked.append((loaded.reason, loaded.counted))
+        else:
+            assert len(loaded[0].content) == 7 * MIB
+            await sent.wait()
+
+    async with open_loader(RESPONSES[kind](7 * MIB)) as (loader, server), asyncio.TaskGroup() as tasks:
+        for number in range(SLOTS):
+            tasks.create_task(send(f"{server.url}/{number % urls}"))
+        await eventually(lambda: len(parked) == SLOTS - admitted)
+        sent.set()
+    assert parked == [(Reason.PACED, False)] * (SLOTS - admitted)
+    assert len(server.requests) == admitted
+
+
+async def test_large_files_of_all_sizes_leave_slots_free():
+    """Small files and other priorities still pass."""
+    async with open_loader(b"") as (loader, _):
+        for size in [2 * MIB, LARGE_BYTES] * 3:
+            assert isinstance(await loader.load(stored(size)), tuple)
+        assert (await loader.load(stored(MIB))).reason is Reason.PACED
+        assert isinstance(await loader.load(stored(MIB), Priority.CRITICAL), tuple)
+        for _ in range(SLOTS):
+            assert isinstance(await loader.load(stored(LARGE_BYTES - 1)), tuple)
+
+
+@pytest.mark.parametrize("kind", RESPONSES)
+async def test_small_downloads_pass_full_memory(kind):
+    """A broadcast with a logo is not parked, although the size of each download is unknown at first."""
+    async with open_loader(RESPONSES[kind](100_000)) as (loader, server):
+        for _ in range(2):
+            await loader.load(stored(10 * MIB))
+        loaded = await asyncio.gather(*(loader.load(linked(server.url)) for _ in range(SLOTS)))
+    assert [file.content for (file,) in loaded] == [b"x" * 100_000] * SLOTS
 
 
 async def test_many_small_files_count_as_large():
     """The size of all files of an email decides."""
-    async with open_loader(http(200, "x" * 400_000)) as (loader, server):
-        await loader.load(stored(9 * MIB))
-        assert (await loader.load(linked(server.url, 20))).reason is Reason.PACED
+    async with open_loader(http(200, "x" * 100_000)) as (loader, server):
+        for _ in range(4):
+            assert len(await loader.load(linked(server.url, 3))) == 3
+        assert (await loader.load(linked(server.url, 3))).reason is Reason.PACED
 
 
-async def test_small_files_beyond_their_budget_are_parked():
-    """They would otherwise wait in the slots that emails without files need."""
-    async with open_loader(b"") as (loader, _):
-        for _ in range(3):
-            assert isinstance(await loader.load(stored(MIB - 1)), tuple)
-        assert (await loader.load(stored(MIB - 1))).reason is Reason.PACED
+async def test_urls_of_an_email_load_in_parallel():
+    """When the shared downloads are in use, each email still has one of its own."""
+    async with open_loader(http(200, "x")) as (loader, server):
+        server.speak.clear()
+        loading = asyncio.gather(*(loader.load(linked(server.url, 20)) for _ in range(3)))
+        await eventually(lambda: len(server.requests) == 3 + SHARED_DOWNLOADS)
+        server.speak.set()
+        assert [len(files) for files in await loading] == [20] * 3
 
 
 async def test_downloads_stop_at_the_size_limit():
-    """Twenty URLs with 9 MiB each are not all loaded before the email fails."""
-    async with open_loader(http(200, "x" * 9 * MIB)) as (loader, server):
-        assert isinstance(await loader.load(linked(server.url, 20)), Failed)
-        assert len(server.requests) == 2
+    """Twenty URLs with 9 MiB each fail the email before their bodies have arrived."""
+    start = b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (9 * MIB, b"x" * 2 * MIB)
+    async with open_loader(start) as (loader, server):
+        outcome = await loader.load(linked(server.url, 20))
+    assert isinstance(outcome, Failed)
+    assert "bytes together" in outcome.detail
 
 
-async def test_budget_limits_bytes_and_keeps_the_order():
+async def test_error_pages_do_not_count_as_files():
+    """Their size must not turn a temporary failure into a permanent one."""
+    async with open_loader(http(503, "x" * 6 * MIB)) as (loader, server):
+        assert isinstance(await loader.load(linked(server.url, 2)), Retry)
+
+
+async def test_memory_limits_bytes_and_keeps_the_order():
     """Bytes are released when a task ends, also by an error or a cancellation."""
-    budget = ByteBudget(20, max_holders=10, max_waiting=10)
+    memory = FileMemory(20, slots=20)
     held = {}
     seen = {}
 
     async def hold(number, size):
-        await budget.reserve(size)
+        await memory.reserve(await memory.admit([]), size)
         held[number] = size
         seen[number] = sum(held.values())
         await asyncio.sleep(0)
@@ -115,11 +158,18 @@ async def test_budget_limits_bytes_and_keeps_the_order():
     assert max(seen.values()) == 20
 
 
-async def test_shrinking_releases_bytes():
-    """An email that reserved more than its files need lets the next one in."""
-    budget = ByteBudget(20, max_holders=10, max_waiting=0)
-    reservation = await budget.reserve(20)
-    with pytest.raises(MemoryFull):
-        await budget.reserve(10)
-    reservation.shrink(10)
-    await budget.reserve(10)
+async def test_smaller_emails_pass_without_starving_a_larger_one():
+    """They only get the bytes that the larger email does not need. Lowering a reservation releases bytes."""
+    memory = FileMemory(20, slots=20)
+    first, larger, passing, last = [await memory.admit([]) for _ in range(4)]
+    await memory.reserve(first, 10)
+    async with asyncio.TaskGroup() as tasks:
+        waiting = tasks.create_task(memory.reserve(larger, 15))
+        passed = tasks.create_task(memory.reserve(passing, 4))
+        tasks.create_task(memory.reserve(last, 4))
+        await passed
+        assert not larger.granted.is_set()
+        await memory.reserve(first, 1)
+        await waiting
+        assert not last.granted.is_set()
+        memory.release(larger)

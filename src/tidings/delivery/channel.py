@@ -45,10 +45,8 @@ class OutboundMessage(Generic[Content, Target]):
     only_copy: str | None = None
     copies: "Mapping[str, OutboundMessage[Content, Target] | Failed]" = field(default_factory=dict)
     apart: tuple[str, ...] = ()
-
-    @property
-    def has_files(self) -> bool:
-        return self.message.email is not None and bool(self.message.email.attachments)
+    has_files: bool = False
+    """Whether memory is reserved for its files. Small files need none, and count as part of the content."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -262,6 +260,10 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
     async def load_files(self, _message: DeliveryMessage, content: Content, /) -> Content | Failed | Retry:
         """The content with its files, if the channel has any. They may use memory until this task ends."""
         return content
+
+    def has_large_files(self, _content: Content, /) -> bool:
+        """Whether `load_files` has reserved memory for the content."""
+        return False
 
     def with_copies(self, outbound: OutboundMessage[Content, Target], /) -> OutboundMessage[Content, Target]:
         """The message with its `copies`, if the channel has any."""

@@ -19,7 +19,7 @@ from tidings.delivery.receipts.suppressions import SuppressionRules
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import ReceiptRules
 from tidings.email.api import list_sending_domains, send_test_email
-from tidings.email.attachments import Attachments, fetch_attachment
+from tidings.email.attachments import SHARED_DOWNLOADS, Attachments, fetch_attachment
 from tidings.email.channel import EmailChannel
 from tidings.email.diagnosis.domains import look_at_domains
 from tidings.email.file_memory import FileMemory
@@ -72,7 +72,7 @@ async def open_email(
     # Attachments and Amazon's certificates come from the public Internet, or from these hosts.
     hosts = frozenset(settings.attachment_hosts) | simulated_hosts(providers.configs.values())
     async with (
-        open_outbound(allow=hosts, connections=settings.all_places) as outbound,
+        open_outbound(allow=hosts, connections=settings.all_places + SHARED_DOWNLOADS) as outbound,
         worker.open_collaborators(Channel.EMAIL, settings) as given,
         open_upgrade_gate("email", settings.cache_url) as upgrade_gate,
     ):
@@ -85,7 +85,10 @@ async def open_email(
             _return_path(settings), given.session, settings.ehlo_name, refresh_tokens, outbound
         )
         webhooks = EMAIL_KINDS.webhooks(providers.configs, resources)
-        memory = FileMemory(settings.attachment_megabytes * 2**20, settings.places)
+        memory = {
+            priority: FileMemory(settings.attachment_megabytes * 2**20, slots)
+            for priority, slots in settings.places.items()
+        }
         channel = EmailChannel(
             EMAIL_KINDS.providers(providers.configs, resources),
             EmailSandboxProvider(receipts_publisher(given.broker, Channel.EMAIL)),

@@ -1,7 +1,8 @@
 """Loads the files of an email before it is sent."""
 
-import gc
-from collections.abc import Awaitable, Callable, Sequence
+import asyncio
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import partial
 from http import HTTPStatus
 from time import monotonic
@@ -13,13 +14,13 @@ from tidings.contracts.codes import Priority, Reason
 from tidings.contracts.email import Attachment, EmailParts
 from tidings.delivery.outcome import Failed, Retry
 from tidings.email.composed_email import LARGE_BYTES, AttachedFile
-from tidings.email.file_memory import FileMemory, MemoryFull, Reservation
-from tidings.kit.outbound import Fetched, ForbiddenAddress, OnSize, Outbound, TooLarge, Unreachable
+from tidings.email.file_memory import Admission, FileMemory, MemoryFull
+from tidings.kit.outbound import Fetched, ForbiddenAddress, Outbound, TooLarge, Unreachable
 
 LIMIT_BYTES: Final = 10 * 1024 * 1024
 FETCH_SECONDS: Final = 20.0
-COLLECT_EVERY_BYTES: Final = 20 * 1024 * 1024
-"""The traceback of a failed send keeps its files until a garbage collection, which bytes do not trigger."""
+SHARED_DOWNLOADS: Final = 30
+"""Downloads of a worker beyond one for each email. Each has buffers, also while it waits for memory."""
 
 FetchKept = Callable[[UUID], Awaitable[bytes]]
 """Returns the bytes of a file that the gateway stores.
@@ -32,31 +33,55 @@ Raises:
 _PASSING = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_EARLY, HTTPStatus.TOO_MANY_REQUESTS})
 
 
-class _EmailMemory:
-    """The memory for the files of one email, whose sizes may only show during their downloads.
+class _EmailLoad:
+    """The state of one email whose files are loading. Their sizes may only show during their downloads.
 
-    It is reserved as soon as the total is known, or known to be large. So a server that is slow to respond
-    holds up no other email. It is reserved only once: two emails that both want more would block each other.
+    Memory is reserved when the total is known to be large, so a server that is slow to respond holds none.
     """
 
-    def __init__(
-        self, reserve: Callable[[int], Awaitable[Reservation]], sizes: Sequence[int | None], limit: int
-    ) -> None:
-        self._reserve = reserve
+    def __init__(self, attachments: Sequence[Attachment], memory: FileMemory, limit: int) -> None:
+        self.attachments = attachments
+        self.failure: Failed | Retry | None = None
+        self._memory = memory
         self._limit = limit
-        self._smallest = [size or 0 for size in sizes]
-        self._largest = [limit if size is None else size for size in sizes]
-        self._reservation: Reservation | None = None
+        self._smallest = [one.size or 0 for one in attachments]
+        self._largest = [limit if one.size is None else one.size for one in attachments]
+        self._admission: Admission | None = None
+        self._began = monotonic()
+
+    @property
+    def is_abandoned(self) -> bool:
+        """Whether further downloads are useless. A permanent failure saves a retry, if it shows soon."""
+        if isinstance(self.failure, Retry):
+            return monotonic() - self._began > FETCH_SECONDS
+        return self.failure is not None
+
+    async def admit(self) -> None:
+        """Wait until the files may be requested. Raises `MemoryFull`."""
+        if sum(self._largest) >= LARGE_BYTES:
+            self._admission = await self._memory.admit(self.attachments)
+            await self._update_memory()
 
     async def note_size(self, index: int, smallest: int, largest: int) -> None:
-        """Take note of the possible sizes of one file. Raises `MemoryFull`."""
+        """Take note of the possible sizes of one file. Raises `MemoryFull` and `TooLarge`."""
         self._smallest[index] = smallest
         self._largest[index] = largest
-        needed = min(sum(self._largest), self._limit)
-        if self._reservation is not None:
-            self._reservation.shrink(needed)
-        elif sum(self._smallest) >= min(needed, LARGE_BYTES):
-            self._reservation = await self._reserve(needed)
+        if sum(self._smallest) > self._limit:
+            raise TooLarge(f"the attachments have more than {self._limit} bytes together")
+        await self._update_memory()
+
+    def note_failure(self, failure: Failed | Retry) -> None:
+        """Keep the first permanent failure, or the last temporary one."""
+        if not isinstance(self.failure, Failed):
+            self.failure = failure
+
+    async def _update_memory(self) -> None:
+        if self._admission is None:
+            return
+        if sum(self._smallest) >= LARGE_BYTES:
+            await self._memory.reserve(self._admission, min(sum(self._largest), self._limit))
+        elif sum(self._largest) < LARGE_BYTES:
+            self._memory.release(self._admission)
 
 
 class Attachments:
@@ -66,70 +91,73 @@ class Attachments:
     """
 
     def __init__(
-        self, outbound: Outbound, fetch_kept: FetchKept, memory: FileMemory, limit_bytes: int = LIMIT_BYTES
+        self,
+        outbound: Outbound,
+        fetch_kept: FetchKept,
+        memory: Mapping[Priority, FileMemory],
+        limit_bytes: int = LIMIT_BYTES,
     ) -> None:
         self._outbound = outbound
         self._fetch_kept = fetch_kept
         self._memory = memory
         self._limit_bytes = limit_bytes
-        self._uncollected_bytes = 0
+        self._free_downloads = SHARED_DOWNLOADS
 
     async def load(
         self, parts: EmailParts, priority: Priority = Priority.NORMAL
     ) -> tuple[AttachedFile, ...] | Failed | Retry:
         """All files in their order, or the reason why the email cannot be sent, or not now.
 
-        Their memory stays reserved until the current task ends.
+        The memory of large files stays reserved until the current task ends.
         """
-        sizes = [one.size for one in parts.attachments]
-        memory = _EmailMemory(partial(self._reserve_memory, priority), sizes, self._limit_bytes)
+        email = _EmailLoad(parts.attachments, self._memory[priority], self._limit_bytes)
         try:
-            return await self._load_each(parts.attachments, memory)
+            await email.admit()
         except MemoryFull as full:
-            detail = "The worker is busy with the attachments of other emails"
-            return Retry(Reason.PACED, detail, after=full.seconds, counted=False, is_turn=True)
+            return _parked(full)
+        with self._borrow_downloads(parts.attachments) as downloads:
+            files = await asyncio.gather(
+                *(self._load_file(email, index, downloads) for index in range(len(parts.attachments)))
+            )
+        return email.failure or tuple(file for file in files if file is not None)
 
-    async def _reserve_memory(self, priority: Priority, size: int) -> Reservation:
-        reservation = await self._memory.reserve(priority, size)
-        self._uncollected_bytes += size
-        if self._uncollected_bytes >= COLLECT_EVERY_BYTES:
-            self._uncollected_bytes = 0
-            gc.collect()
-        return reservation
-
-    async def _load_each(
-        self, attachments: Sequence[Attachment], memory: _EmailMemory
-    ) -> tuple[AttachedFile, ...] | Failed | Retry:
-        """Load one file after the other, because each URL could lead to as many bytes as the limit allows."""
-        files: list[AttachedFile] = []
-        retry: Retry | None = None
-        began = monotonic()
-        for index, attachment in enumerate(attachments):
-            loaded = await self._load_file(attachment, partial(memory.note_size, index))
-            if isinstance(loaded, Failed):
-                return loaded
-            if isinstance(loaded, Retry):
-                # A permanent failure of another file would need no retry, but is not worth a long wait.
-                retry = retry or loaded
-                if monotonic() - began > FETCH_SECONDS:
-                    break
-                continue
-            files.append(loaded)
-            if sum(len(file.content) for file in files) > self._limit_bytes:
-                detail = f"The attachments have more than {self._limit_bytes} bytes together"
-                return Failed(Reason.ATTACHMENT_REFUSED, detail)
-            await memory.note_size(index, len(loaded.content), len(loaded.content))
-        return retry or tuple(files)
-
-    async def _load_file(self, attachment: Attachment, on_size: OnSize) -> AttachedFile | Failed | Retry:
-        if attachment.id is None:
-            if attachment.url is None:
-                return _failed(attachment, "it has neither content nor a URL")
-            return await self._download(attachment, attachment.url, on_size)
-        size = self._limit_bytes if attachment.size is None else attachment.size
-        await on_size(size, size)
+    @contextmanager
+    def _borrow_downloads(self, attachments: Sequence[Attachment]) -> Iterator[asyncio.Semaphore]:
+        """The limit for an email's parallel downloads: its own one, and the shared ones that are free."""
+        urls = sum(one.url is not None for one in attachments)
+        borrowed = min(max(0, urls - 1), self._free_downloads)
+        self._free_downloads -= borrowed
         try:
-            return _file(attachment, await self._fetch_kept(attachment.id))
+            yield asyncio.Semaphore(1 + borrowed)
+        finally:
+            self._free_downloads += borrowed
+
+    async def _load_file(
+        self, email: _EmailLoad, index: int, downloads: asyncio.Semaphore
+    ) -> AttachedFile | None:
+        """One file; None if the email has a `failure`."""
+        attachment = email.attachments[index]
+        try:
+            if attachment.id is not None:
+                loaded = await self._read_stored(attachment, attachment.id)
+            else:
+                async with downloads:
+                    if email.is_abandoned:
+                        return None
+                    loaded = await self._download(email, index)
+            if isinstance(loaded, AttachedFile):
+                await email.note_size(index, len(loaded.content), len(loaded.content))
+                return loaded
+            email.note_failure(loaded)
+        except (ForbiddenAddress, TooLarge) as error:
+            email.note_failure(_failed(attachment, str(error)))
+        except MemoryFull as full:
+            email.note_failure(_parked(full))
+        return None
+
+    async def _read_stored(self, attachment: Attachment, file_id: UUID) -> AttachedFile | Failed | Retry:
+        try:
+            return _file(attachment, await self._fetch_kept(file_id))
         except RemoteProblem as error:
             return _failed(attachment, str(error))
         except RemoteUnavailable as error:
@@ -140,15 +168,15 @@ class Attachments:
             )
             return Retry(Reason.SERVICE_UNAVAILABLE, detail, counted=False)
 
-    async def _download(
-        self, attachment: Attachment, url: str, on_size: OnSize
-    ) -> AttachedFile | Failed | Retry:
+    async def _download(self, email: _EmailLoad, index: int) -> AttachedFile | Failed | Retry:
+        attachment = email.attachments[index]
+        if attachment.url is None:
+            return _failed(attachment, "it has neither content nor a URL")
+        on_size = partial(email.note_size, index)
         try:
             fetched = await self._outbound.request(
-                "GET", url, limit_bytes=self._limit_bytes, seconds=FETCH_SECONDS, on_size=on_size
+                "GET", attachment.url, limit_bytes=self._limit_bytes, seconds=FETCH_SECONDS, on_size=on_size
             )
-        except (ForbiddenAddress, TooLarge) as error:
-            return _failed(attachment, str(error))
         except Unreachable as error:
             return _later(attachment, str(error))
         return _judged(attachment, fetched)
@@ -174,9 +202,13 @@ def _failed(attachment: Attachment, why: str) -> Failed:
 
 
 def _later(attachment: Attachment, why: str) -> Retry:
-    return Retry(
-        Reason.ATTACHMENT_REFUSED, f"The attachment {attachment.filename!r} could not be fetched: {why}"
-    )
+    detail = f"The attachment {attachment.filename!r} could not be fetched: {why}"
+    return Retry(Reason.ATTACHMENT_REFUSED, detail)
+
+
+def _parked(full: MemoryFull) -> Retry:
+    detail = "The worker is busy with the attachments of other emails"
+    return Retry(Reason.PACED, detail, after=full.seconds, counted=False, is_turn=True)
 
 
 async def fetch_attachment(gateway: ServiceHttp, attachment_id: UUID) -> bytes:

@@ -19,7 +19,7 @@ from tidings.delivery.consent import sender_of
 from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Refused, Retry
 from tidings.email.attachments import Attachments
-from tidings.email.composed_email import ComposedEmail, OutboundEmail, reader_of
+from tidings.email.composed_email import LARGE_BYTES, ComposedEmail, OutboundEmail, reader_of
 from tidings.email.mailbox_providers import mailbox_provider_of
 from tidings.email.mime.builder import headers_of
 from tidings.email.mime.entities import as_read
@@ -99,6 +99,9 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
             return content
         files = await self.attachments.load(message.email, message.priority)
         return replace(content, files=files) if isinstance(files, tuple) else files
+
+    def has_large_files(self, content: ComposedEmail) -> bool:
+        return content.file_bytes >= LARGE_BYTES
 
     def with_copies(self, outbound: OutboundEmail) -> OutboundEmail:
         """The email with its copies. If a link acts for the user, each copy is sent apart, without it."""

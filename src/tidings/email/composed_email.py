@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Final, TypeVar
 
@@ -13,8 +14,11 @@ from tidings.delivery.outcome import Failed
 from tidings.email.senders.sender import EmailSender
 from tidings.kit.mail.addresses import NamedAddress
 
-LARGE_BYTES: Final = 1024 * 1024
-"""From this size on, an email only gets a share of the worker's slots and of the SMTP connections."""
+LARGE_BYTES: Final = 256 * 1024
+"""From this size on, the files of an email need reserved memory, and are encoded in another thread.
+
+The number of slots is enough to limit smaller files, and a thread would cost more than it saves.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +53,10 @@ class ComposedEmail:
     files: tuple[AttachedFile, ...] = ()
     category: str | None = None
     left_out: Mapping[str, Failed] = field(default_factory=dict)
+
+    @property
+    def file_bytes(self) -> int:
+        return sum(len(file.content) for file in self.files)
 
 
 OutboundEmail = OutboundMessage[ComposedEmail, str]
@@ -98,22 +106,24 @@ def reader_of(outbound: OutboundEmail) -> str:
     return (outbound.message.email or _NOTHING_ELSE).copies[outbound.only_copy]
 
 
-THREAD_FROM_BYTES: Final = 256 * 1024
-"""Base64 and a signature over 10 MiB take a tenth of a second, and would delay all other emails. From about
-this size on, a thread saves more than it costs."""
+_ENCODER: Final = ThreadPoolExecutor(max_workers=1, thread_name_prefix="encoder")
+"""Further threads would each hold copies of a file, and compete with the event loop for the GIL."""
 
 T = TypeVar("T")
 
 
-def count_file_bytes(outbounds: Sequence[OutboundEmail]) -> int:
-    return sum(len(file.content) for one in outbounds for file in one.content.files)
-
-
 def have_large_files(outbounds: Sequence[OutboundEmail]) -> bool:
     """Whether the emails should be written in another thread, because of the size of their files."""
-    return count_file_bytes(outbounds) >= THREAD_FROM_BYTES
+    return sum(one.content.file_bytes for one in outbounds) >= LARGE_BYTES
+
+
+async def encode_in_thread(encode: Callable[[], T]) -> T:
+    """Call `encode` in the thread for large files. Base64 and a signature over 10 MiB take about 0.1 s."""
+    return await asyncio.get_running_loop().run_in_executor(_ENCODER, encode)
 
 
 async def built(outbound: OutboundEmail, build: Callable[[OutboundEmail], T]) -> T:
     """Call `build` with the message, in another thread if the message is large. Errors are passed on."""
-    return await asyncio.to_thread(build, outbound) if have_large_files([outbound]) else build(outbound)
+    if have_large_files([outbound]):
+        return await encode_in_thread(lambda: build(outbound))
+    return build(outbound)

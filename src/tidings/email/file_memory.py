@@ -1,24 +1,24 @@
-"""Limits the bytes of attachments that a worker holds.
+"""Limits the bytes of large attachments that a worker holds for one priority.
 
-Each priority has one budget for emails with large files, and one for those with small files. Emails without
-files need neither. A reservation lasts until its task ends, because each attempt is a task of its own.
+An email is admitted or parked before it requests any file, because a URL may work only once. An admitted
+email reserves bytes when its files turn out to be large, and waits for them in the worker.
 """
 
 import asyncio
+import gc
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from time import monotonic
 from typing import Final
 
-from tidings.contracts.codes import Priority
+from tidings.contracts.email import Attachment
 from tidings.delivery.routing.routes import SHORTEST_HOLD
 from tidings.delivery.routing.shares import ReturnTimes
-from tidings.email.composed_email import LARGE_BYTES
 from tidings.kit.timeouts import is_set_within
 
-WAIT_SECONDS: Final = 30.0
-"""How long an email waits for memory in its worker, before it waits in the broker."""
+WAIT_SECONDS: Final = 300.0
+"""How long an admitted email waits for bytes. A broker does not leave a message with a worker without end."""
 ASSUMED_SECONDS: Final = 0.1
 """The duration of a reservation, until the first one has ended."""
 MAX_ASSUMED_SECONDS: Final = 1.0
@@ -35,88 +35,106 @@ class MemoryFull(Exception):
 
 
 @dataclass(slots=True, eq=False)
-class Reservation:
-    """The bytes of one email in a budget."""
+class Admission:
+    """An email whose files are large, or may be. Its `size` is 0 until it reserves bytes."""
 
-    budget: "ByteBudget"
-    size: int
+    files: Sequence[Attachment]
+    size: int = 0
     granted: asyncio.Event = field(default_factory=asyncio.Event)
-
-    def shrink(self, size: int) -> None:
-        """Release the bytes beyond `size`."""
-        self.size = min(self.size, size)
-        self.budget.grant_waiting()
-
-
-class ByteBudget:
-    """Grants up to `size` bytes to up to `max_holders` tasks, in the order of arrival."""
-
-    def __init__(self, size: int, *, max_holders: int, max_waiting: int) -> None:
-        self._size = size
-        self._max_holders = max_holders
-        self._max_waiting = max_waiting
-        self._held_since: dict[Reservation, float] = {}
-        self._waiting: deque[Reservation] = deque()
-        self._durations: deque[float] = deque(maxlen=REMEMBERED)
-        self._return_times = ReturnTimes()
-
-    async def reserve(self, size: int) -> Reservation:
-        """Wait for so many bytes. They are released when the current task ends.
-
-        Raises:
-            MemoryFull: too many tasks are waiting, or this one has waited too long.
-        """
-        reservation = Reservation(self, min(size, self._size))
-        task = asyncio.current_task()
-        assert task is not None  # noqa: S101 - a coroutine runs in a task
-        task.add_done_callback(lambda _: self._release(reservation))
-        self._waiting.append(reservation)
-        self.grant_waiting()
-        if len(self._waiting) <= self._max_waiting and await is_set_within(reservation.granted, WAIT_SECONDS):
-            return reservation
-        self._release(reservation)
-        raise MemoryFull(SHORTEST_HOLD + self._return_times.book(self._estimate_interval(size)))
-
-    def grant_waiting(self) -> None:
-        """Grant the next reservations that fit."""
-        free = self._size - sum(one.size for one in self._held_since)
-        while self._waiting and self._waiting[0].size <= free and len(self._held_since) < self._max_holders:
-            reservation = self._waiting.popleft()
-            free -= reservation.size
-            self._held_since[reservation] = monotonic()
-            reservation.granted.set()
-
-    def _release(self, reservation: Reservation) -> None:
-        if reservation in self._held_since:
-            self._durations.append(monotonic() - self._held_since.pop(reservation))
-        elif reservation in self._waiting:
-            self._waiting.remove(reservation)
-        self.grant_waiting()
-
-    def _estimate_interval(self, size: int) -> float:
-        """The seconds between two emails of this size, at best. One that returns early is parked again."""
-        fastest = min(self._durations, default=ASSUMED_SECONDS)
-        return min(fastest, MAX_ASSUMED_SECONDS) * max(size / self._size, 1 / self._max_holders)
+    granted_at: float = 0.0
 
 
 class FileMemory:
-    """The budgets of a worker. For each priority, large files get `size` bytes, and small ones half.
+    """Shares `size` bytes among the emails of a priority that has so many `slots`.
 
-    Emails with large files never have more than three quarters of a priority's `slots`. Further ones are
-    parked, so the broker continues to deliver the emails behind them.
+    Admitted emails get three quarters of the slots, so the broker continues to deliver other emails. Emails
+    with the same files get half of the slots, so a broadcast does not keep other files out.
     """
 
-    def __init__(self, size: int, slots: Mapping[Priority, int]) -> None:
-        self._large = {
-            priority: ByteBudget(size, max_holders=max(1, count // 2), max_waiting=count // 4)
-            for priority, count in slots.items()
-        }
-        self._small = {
-            priority: ByteBudget(size // 2, max_holders=count, max_waiting=count // 4)
-            for priority, count in slots.items()
-        }
+    def __init__(self, size: int, slots: int) -> None:
+        self._size = size
+        self._max_admitted = max(1, slots * 3 // 4)
+        self._max_alike = max(1, slots // 2)
+        self._admitted: list[Admission] = []
+        self._changed = asyncio.Event()
+        self._durations: deque[float] = deque(maxlen=REMEMBERED)
+        self._return_times = ReturnTimes()
+        self._uncollected_bytes = 0
 
-    async def reserve(self, priority: Priority, size: int) -> Reservation:
-        """See `ByteBudget.reserve`."""
-        budgets = self._large if size >= LARGE_BYTES else self._small
-        return await budgets[priority].reserve(size)
+    async def admit(self, files: Sequence[Attachment]) -> Admission:
+        """Admit an email until `release`, or until the current task ends: each attempt has its own task.
+
+        If mostly downloads of unknown size are in the way, this waits for them. They are usually small.
+
+        Raises:
+            MemoryFull: emails with large files are in the way.
+        """
+        while blockers := self._find_blockers(files):
+            large = [one.size for one in blockers if one.size]
+            if 2 * len(large) >= len(blockers):
+                raise MemoryFull(self._book_return(min(large)))
+            self._changed.clear()
+            await self._changed.wait()
+        admission = Admission(files)
+        self._admitted.append(admission)
+        task = asyncio.current_task()
+        assert task is not None  # noqa: S101 - a coroutine runs in a task
+        task.add_done_callback(lambda _: self.release(admission))
+        return admission
+
+    async def reserve(self, admission: Admission, size: int) -> None:
+        """Wait for so many bytes. A later call can only lower the size: growing emails would deadlock.
+
+        Raises:
+            MemoryFull: the email has waited too long.
+        """
+        if not admission.size or size < admission.size:
+            admission.size = size
+            self._grant_waiting()
+        if not await is_set_within(admission.granted, WAIT_SECONDS):
+            raise MemoryFull(self._book_return(size))
+
+    def release(self, admission: Admission) -> None:
+        """End an admission, unless it has ended."""
+        if admission not in self._admitted:
+            return
+        self._admitted.remove(admission)
+        if admission.granted.is_set():
+            self._durations.append(monotonic() - admission.granted_at)
+            self._collect_garbage(admission.size)
+        self._grant_waiting()
+
+    def _find_blockers(self, files: Sequence[Attachment]) -> list[Admission]:
+        """The emails that fill a limit for these files, if any is full."""
+        if len(self._admitted) >= self._max_admitted:
+            return self._admitted
+        alike = [one for one in self._admitted if one.files == files]
+        return alike if len(alike) >= self._max_alike else []
+
+    def _grant_waiting(self) -> None:
+        """Grant bytes in the order of admission. Smaller emails pass, but leave room for older ones."""
+        free = self._size - sum(one.size for one in self._admitted if one.granted.is_set())
+        for index, admission in enumerate(self._admitted):
+            if admission.granted.is_set() or not admission.size:
+                continue
+            if admission.size <= free:
+                free -= admission.size
+                admission.granted_at = monotonic()
+                admission.granted.set()
+            elif free > 0:
+                passed = sum(one.size for one in self._admitted[index:] if one.granted.is_set())
+                free = min(free, self._size - admission.size - passed)
+        self._changed.set()
+
+    def _collect_garbage(self, released: int) -> None:
+        """The traceback of a failed send keeps its files until a collection, which bytes do not trigger."""
+        self._uncollected_bytes += released
+        if self._uncollected_bytes >= self._size:
+            self._uncollected_bytes = 0
+            gc.collect()
+
+    def _book_return(self, size: int) -> float:
+        """Seconds until the turn of an email of this size, at best. If it is early, it is parked again."""
+        fastest = min(self._durations, default=ASSUMED_SECONDS)
+        share = max(size / self._size, 1 / self._max_admitted)
+        return SHORTEST_HOLD + self._return_times.book(min(fastest, MAX_ASSUMED_SECONDS) * share)

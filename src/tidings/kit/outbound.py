@@ -78,6 +78,7 @@ class Outbound:
         """Send one request, and read at most `limit_bytes` of body (after decompression).
 
         It may take `seconds` in total, and connecting half of that. The time in `on_size` does not count.
+        With `on_size`, the body of an error is left out.
 
         Raises:
             ForbiddenAddress, TooLarge, Unreachable: the message names the host and the reason.
@@ -219,6 +220,8 @@ async def _read(
     body = bytearray()
     async for chunk in answer.content.iter_chunked(_CHUNK_BYTES):
         if on_size is not None:
+            if failed:
+                break
             await on_size(declared or len(body) + len(chunk), declared or limit_bytes)
         body += chunk
         if len(body) > limit_bytes:

@@ -15,7 +15,7 @@ from support.smtp_provider import config_at, config_for, email, inbox, misbehave
 from support.turns import WatchedSend, forbid, send_list, send_one
 from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.delivery.outcome import ProviderAccepted, Refused
-from tidings.email.composed_email import THREAD_FROM_BYTES, AttachedFile
+from tidings.email.composed_email import LARGE_BYTES, AttachedFile
 
 END = b"\r\n.\r\n"
 
@@ -202,7 +202,7 @@ async def test_cancelled_list_leaves_other_lists_alone() -> None:
 
 async def test_list_with_all_kinds_of_emails(simulator: Simulator) -> None:
     """Copies, large files, international and rejected addresses in one list each get their own answer."""
-    large = AttachedFile("scan.tiff", "image/tiff", bytes(THREAD_FROM_BYTES))
+    large = AttachedFile("scan.tiff", "image/tiff", bytes(LARGE_BYTES))
     emails = [
         email("plain@example.com"),
         email("copies@example.com", cc=["bob@example.com", "full@example.com"]),

@@ -54,7 +54,7 @@ class Dispatcher:
             self._calls[lane] = defaultdict(_Call)
             if not self._lists[lane]:
                 self.loop.call_soon(self._hand_over, lane)
-        # In a shared call, a send with files would delay the others, and keep its files until they end.
+        # In a shared call, large files would delay the other sends, and stay in memory until they end.
         call = self._calls[lane][send.provider, send if send.outbound.has_files else None]
         call.sends.append(send)
         try:

@@ -11,6 +11,7 @@ from tidings.contracts.email import ShownAddress
 from tidings.email.composed_email import (
     OutboundEmail,
     copies_of,
+    encode_in_thread,
     from_of,
     have_large_files,
     parts_of,
@@ -38,10 +39,12 @@ async def write_emails(
     Large files and many slow signatures are left to a thread. It signs on another core, because
     `cryptography` releases the GIL. For fewer signatures, the thread would cost more than it saves.
     """
-    large, write = have_large_files(outbounds), partial(_drafts, outbounds, feedback_id=feedback_id)
-    drafts = await asyncio.to_thread(write) if large else write()
+    write = partial(_drafts, outbounds, feedback_id=feedback_id)
+    if have_large_files(outbounds):
+        return await encode_in_thread(lambda: _finished(write()))
+    drafts = write()
     signers = [outbound.content.sender.domain.signer for outbound in outbounds]
-    if large or sum(signer.is_slow for signer in signers if signer) >= _THREAD_FROM_SIGNATURES:
+    if sum(signer.is_slow for signer in signers if signer) >= _THREAD_FROM_SIGNATURES:
         return await asyncio.to_thread(_finished, drafts)
     return _finished(drafts)
 

@@ -3,12 +3,15 @@
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Self
+from typing import Final, Self
 
-from tidings.email.composed_email import LARGE_BYTES, OutboundEmail, copies_of, reader_of
+from tidings.email.composed_email import OutboundEmail, copies_of, reader_of
 from tidings.email.mime.builder import addresses
 from tidings.email.return_path import ReturnPath
 from tidings.kit.mail.addresses import ascii_address
+
+LARGE_MAIL_BYTES: Final = 1024 * 1024
+"""From this size on, an email occupies its connection for so long that other emails need their own."""
 
 _UNSPEAKABLE = re.compile(r"[\x00-\x20<>\x7f]")
 
@@ -48,7 +51,7 @@ class Mail:
     def __init__(self, envelope: Envelope, content: bytes) -> None:
         self.envelope = envelope
         self.content = content
-        self.is_large = len(content) >= LARGE_BYTES
+        self.is_large = len(content) >= LARGE_MAIL_BYTES
         self.utf8 = not (content.isascii() and "".join((envelope.sender, *envelope.recipients)).isascii())
         """Whether an address in the envelope or the headers has letters beyond ASCII (RFC 6531, RFC 6532)."""
 

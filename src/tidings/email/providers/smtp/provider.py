@@ -9,7 +9,7 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Proven, Provider, Turn
 from tidings.delivery.outcome import Answer, Refused
 from tidings.delivery.providers.http import REJECTED_LOGIN_SECONDS
-from tidings.email.composed_email import LARGE_BYTES, ComposedEmail, count_file_bytes, have_large_files
+from tidings.email.composed_email import ComposedEmail, have_large_files
 from tidings.email.mime.builder import write_emails
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.smtp.answers import failed, words
@@ -17,7 +17,7 @@ from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.errors import SmtpError
 from tidings.email.providers.smtp.line import EmailSend, Line, QueuedEmail
 from tidings.email.providers.smtp.login import login_of
-from tidings.email.providers.smtp.mail import Envelope, Mail
+from tidings.email.providers.smtp.mail import LARGE_MAIL_BYTES, Envelope, Mail
 from tidings.email.providers.smtp.pool import SmtpPool
 from tidings.email.providers.smtp.server import server_of
 
@@ -52,7 +52,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         )
 
     async def send_all(self, sends: Sequence[EmailSend], turn: Turn) -> None:
-        if count_file_bytes([send.outbound for send in sends]) < LARGE_BYTES:
+        if all(send.outbound.content.file_bytes < LARGE_MAIL_BYTES for send in sends):
             await self._send_list(sends, turn)
             return
         async with self._pool.scheduler.admitting_large(sends[0].outbound.message.priority):
