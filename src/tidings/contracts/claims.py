@@ -9,6 +9,7 @@ from uuid import UUID
 import msgspec
 
 CLAIMS_PATH: Final = "/internal/claims"
+HALTED_PATH: Final = "/halted-broadcasts"
 
 
 class NewClaim(msgspec.Struct, frozen=True):

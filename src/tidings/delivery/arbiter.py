@@ -13,9 +13,11 @@ import structlog
 
 from tidings.client.http import RemoteUnavailable, ServiceHttp
 from tidings.contracts.claims import NewClaim
+from tidings.contracts.codes import Priority
 from tidings.contracts.ledger import CANCELLED
 from tidings.contracts.messages import DeliveryMessage
 from tidings.delivery.gateway_claims import GatewayClaims
+from tidings.delivery.halted_broadcasts import HaltedBroadcasts
 from tidings.delivery.ledger import Change, Ledger, LedgerUnavailable, Place, WantedClaim, history_in
 from tidings.delivery.ledger_entries import Claim, ClaimResponse, UnconfirmedSend, doubt_in, is_granted
 from tidings.delivery.messages import DeliveryKind
@@ -40,8 +42,9 @@ class WantedSend(WantedClaim, frozen=True, kw_only=True):
 class ClaimArbiter:
     """The delivery ledger, together with the claims in PostgreSQL."""
 
-    def __init__(self, ledger: Ledger, gateway: GatewayClaims) -> None:
+    def __init__(self, ledger: Ledger, gateway: GatewayClaims, halted: HaltedBroadcasts) -> None:
         self.ledger = ledger
+        self.halted = halted
         self._gateway = gateway
 
     async def history(
@@ -66,6 +69,8 @@ class ClaimArbiter:
         """Change entries and claim sends. Returns the response to each claim."""
         has_ended = self._gateway.note_ends(changes)
         responses = list(await self.ledger.exchange(changes, wanted))
+        if any(send.message.priority is Priority.BULK for send in wanted):
+            await self.halted.refresh()
         confirming = {}
         for index, (send, response) in enumerate(zip(wanted, responses, strict=True)):
             if isinstance(response, LedgerUnavailable):
@@ -90,6 +95,8 @@ class ClaimArbiter:
         if send.kind is DeliveryKind.REPEAT:
             return False
         if send.at_most_once and send.kind is not DeliveryKind.FIRST:
+            return True
+        if send.message.request_id in self.halted.request_ids:
             return True
         return send.message.begins_at < self.ledger.losses.suspected_at
 
@@ -143,5 +150,6 @@ async def open_arbiter(
 ) -> AsyncIterator[ClaimArbiter]:
     """The arbiter of a worker. Without a `gateway`, only Redis decides."""
     claims = GatewayClaims(gateway)
-    async with Jobs(channel, [claims.job()]).running():
-        yield ClaimArbiter(ledger, claims)
+    halted = HaltedBroadcasts(gateway)
+    async with Jobs(channel, [claims.job(), halted.job()]).running():
+        yield ClaimArbiter(ledger, claims, halted)

@@ -17,8 +17,9 @@ from support.ports import free_port
 from support.servers import PATIENCE, ValkeyNode
 from support.serving import serving
 from support.world import WELCOME, World, fresh_address
+from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.messages import REPUBLISHED, SENT_AGAIN, DeliveryMessage
-from tidings.contracts.queues import topology
+from tidings.contracts.queues import topology, work_queue
 from tidings.email.settings import EmailSettings
 from tidings.gateway.app import open_app
 from tidings.kit.broker import open_broker
@@ -55,13 +56,14 @@ class Installation:
         async with open_redis(self.valkey.url) as redis:
             await redis.execute_command(*command)
 
-    async def send(self, template_id="welcome"):
+    async def send(self, template_id="welcome", priority="normal"):
         body = {
             "request_id": str(uuid4()),
             "channel": "email",
             "to": {"email": self.address},
             "template_id": template_id,
             "variables": {"name": "Ada"},
+            "priority": priority,
         }
         sent = (await self.gateway.post("/v1/notifications", json=body)).raise_for_status().json()["id"]
         await eventually(lambda: sent in self.queued)
@@ -136,9 +138,11 @@ async def shared(world, settings, tmp_path_factory):
             smtp_port=simulator.smtp_port,
             smtp_tls="none",
         )
-        consumer = await broker.consume("email.queue", keep, concurrency=1)
+        queues = [work_queue(Channel.EMAIL, priority) for priority in Priority]
+        consumers = [await broker.consume(queue, keep, concurrency=1) for queue in queues]
         yield Installation(gateway, world, email, valkey, simulator, queued)
-        await consumer.stop(limit=PATIENCE)
+        for consumer in consumers:
+            await consumer.stop(limit=PATIENCE)
     valkey.stop()
 
 
@@ -195,6 +199,27 @@ async def test_cancel_holds_if_redis_evicts_it(system):
     await system.tell_redis("CONFIG", "SET", "maxmemory", 0)
     async with system.worker() as worker:
         assert await deliver(worker, message) == Acknowledge()
+    assert await system.arrivals() == 0
+
+
+async def test_stop_holds_if_only_the_gateway_lacks_redis(system):
+    """The worker's Redis never hears of the stop."""
+    audience = {"name": "One", "filter": {"field": "attributes.group", "is": "stopped"}}
+    (await system.world.users.http.put("/audiences/stopped", json=audience)).raise_for_status()
+    await system.world.users.add("/users", {"email": system.address, "attributes": {"group": "stopped"}})
+    notification = {"channel": "email", "content": {"email": {"subject": "News", "text": "News"}}}
+    body = {"request_id": "news", "audience": "stopped", "notification": notification}
+    system.queued.clear()
+    async with system.worker(cache_url=system.world.connections["cache_url"]) as worker:
+        broadcast = (await system.gateway.post("/v1/broadcasts", json=body)).raise_for_status().json()
+        await eventually(lambda: system.queued)
+        (message,) = system.queued.values()
+        (await system.gateway.delete(f"/v1/broadcasts/{broadcast['id']}")).raise_for_status()
+
+        await deliver(worker, await replace(system, address=fresh_address()).send(priority="bulk"))
+        await eventually(lambda: worker.runtime.handler.pipeline.arbiter.halted.request_ids)
+        assert await deliver(worker, message) == Acknowledge()
+    await system.wait_for(message, "cancelled")
     assert await system.arrivals() == 0
 
 

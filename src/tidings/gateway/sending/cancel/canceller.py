@@ -129,8 +129,8 @@ def _problem(
         ) + (", but it gets no further attempt" if is_stopped else "")
         return Conflict(message, code="already_sending")
     message = (
-        f"Cannot find out whether the notification {state.id} was sent. Redis is not responding, or has "
-        "just lost its data, or the workers use another one (compare TIDINGS_CACHE_URL). The "
+        f"Cannot find out whether the notification {state.id} was sent. Redis is not responding, is full "
+        "or has just lost its data, or the workers use another one (compare TIDINGS_CACHE_URL). The "
         "notification may still be sent. Try again"
     )
     return Unavailable(message, code="cache_unavailable")

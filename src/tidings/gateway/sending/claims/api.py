@@ -1,9 +1,9 @@
-"""The route through which workers claim sends."""
+"""The routes through which workers claim sends."""
 
 from litestar.di import NamedDependency
 from litestar.params import JSONBody
 
-from tidings.contracts.claims import CLAIMS_PATH, ClaimsRequest, ClaimsResponse
+from tidings.contracts.claims import CLAIMS_PATH, HALTED_PATH, ClaimsRequest, ClaimsResponse
 from tidings.gateway.sending.claims.store import ClaimStore
 from tidings.kit.auth import only_services, requires
 from tidings.kit.http.routes import Routes
@@ -17,3 +17,9 @@ async def exchange_claims(
 ) -> ClaimsResponse:
     """For workers: end claims, make new ones, and read those of earlier deliveries."""
     return await claim_store.exchange(data)
+
+
+@routes.get(HALTED_PATH)
+async def list_halted_broadcasts(claim_store: NamedDependency[ClaimStore]) -> list[str]:
+    """For workers: the request ids of the broadcasts about whose sends Redis cannot decide alone."""
+    return await claim_store.list_halted_broadcasts()

@@ -18,6 +18,7 @@ CLAIM_SECONDS: Final = 15.0
 CLAIMS_TIMEOUT: Final = 3.0
 DELETED_AT_ONCE: Final = 1_000
 NEXT_EXPIRED_CLAIM: Final = "select min(expires_at) from send_claims"
+_HALTED_STATES: Final = (BroadcastStatus.PAUSED, BroadcastStatus.STOPPED)
 
 
 class ClaimStore(SqlStore):
@@ -38,6 +39,10 @@ class ClaimStore(SqlStore):
             responses = [sends[one.notification_id].claim(one, request) for one in request.claims]
             await _write_claims(connection, sends, request)
         return ClaimsResponse(claims=responses, histories=[sends[one].history() for one in request.histories])
+
+    async def list_halted_broadcasts(self) -> list[str]:
+        """The request ids of paused and stopped broadcasts that still have notifications to cancel."""
+        return [row["key"] for row in await self._database.fetch(_BEING_HALTED, _HALTED_STATES)]
 
     async def delete_expired(self) -> bool:
         """Delete some old claims; returns whether there may be more."""
@@ -71,7 +76,7 @@ async def _read_progress(connection: Connection, sends: Mapping[UUID, Notificati
     span = span_of(sends)
     for notification_id, *step in await connection.fetch(_STEPS, *span):
         sends[notification_id].steps.append(ReportedStep(*step))
-    for row in await connection.fetch(_HALTED, *span, [BroadcastStatus.PAUSED, BroadcastStatus.STOPPED]):
+    for row in await connection.fetch(_HALTED, *span, _HALTED_STATES):
         sends[row["id"]].is_broadcast_halted = True
 
 
@@ -102,6 +107,7 @@ where id = any($1::uuid[]) and id between $2 and $3 and (
     where id = coalesce(n.broadcast_id, case when n.replay_of is not null then broadcast_of(n.id) end)
 )
 """
+_BEING_HALTED = "select key from broadcasts where status = any($1::text[]) and due_at is not null"
 _WRITE = """
 insert into send_claims (notification_id, target, provider, entry, owner, call, changed_at, expires_at)
 select *, $5::text, $6::bigint, now(), now() + make_interval(secs => $7)
