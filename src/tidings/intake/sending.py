@@ -44,8 +44,8 @@ class Sending:
         return Tidings(self._url, key, seconds=CALL_SECONDS).over(self._session)
 
     async def ping(self) -> None:
-        """Raise if the gateway is not responding."""
-        async with self._session.get(f"{self._url.rstrip('/')}/health/live") as answer:
+        """Raise if the gateway cannot accept notifications."""
+        async with self._session.get(f"{self._url.rstrip('/')}/health/ready") as answer:
             answer.raise_for_status()
 
     async def take(self, key: str, recipients: Sequence[str], raw: bytes) -> str:

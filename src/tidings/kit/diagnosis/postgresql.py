@@ -18,6 +18,7 @@ from tidings.kit.settings import SettingsError
 _LASTING = ("fsync", "synchronous_commit", "full_page_writes")
 _LOCAL = frozenset({"off", "local"})
 """Values of `synchronous_commit` with which commits do not wait for a replica."""
+_REPLICAS = Subject(Area.DATABASE, "postgresql replicas")
 _STANDBY = (
     f"It {NO_WRITES}",
     "During a failover, wait. Otherwise put the address of the primary into the database URLs",
@@ -57,6 +58,12 @@ def look_at_database(
             _judged(server, row, production=production),
             compare_clock("postgresql", row["at"], asked_at),
         ]
+        if (
+            row["synchronous_standby_names"]
+            and row["synchronous_commit"] not in _LOCAL
+            and not row["standby"]
+        ):
+            return [*found, await _check_synchronous_commit(database)]
         return [*found, *_judge_replicas(row)]
 
     return DiagnosticCheck(tables, migrations), DiagnosticCheck(server, settings, quick=True)
@@ -79,13 +86,23 @@ def look_at_dead_messages(broker_url: str) -> DiagnosticCheck:
     return DiagnosticCheck(subject, examine)
 
 
+async def _check_synchronous_commit(database: Database) -> Finding:
+    """Try a commit, because a replica that has gone silent is still listed for a while."""
+    try:
+        await database.ping()
+    except Unavailable:
+        return _REPLICAS.error(
+            "No synchronous replica confirms commits, so every change gets a 503",
+            "Start the replica, or check its network. To continue without it, set "
+            "`synchronous_standby_names = ''` in postgresql.conf and reload it",
+        )
+    return _REPLICAS.ok("Each commit waits for a synchronous replica")
+
+
 def _judge_replicas(row: asyncpg.Record) -> Iterable[Finding]:
     """Data that a failover would lose. Without `pg_read_all_stats`, roles only see that a replica exists."""
-    subject, count = Subject(Area.DATABASE, "postgresql replicas"), row["replicas"]
+    count = row["replicas"]
     if not count:
-        return
-    if row["synchronous_standby_names"] and row["synchronous_commit"] not in _LOCAL:
-        yield subject.ok("Each commit waits for a synchronous replica")
         return
     which = "The replica is" if count == 1 else f"All {count} replicas are"
     message = f"{which} asynchronous: a failover loses the last notifications that were accepted"
@@ -96,7 +113,7 @@ def _judge_replicas(row: asyncpg.Record) -> Iterable[Finding]:
     if not row["seen"]:
         message = f"{message}. It could also be a backup that is running: {row['role']} cannot see which"
         remedy = f"{remedy}. To let the doctor see more, run `grant pg_read_all_stats to {row['role']}`"
-    yield subject.warning(message, remedy)
+    yield _REPLICAS.warning(message, remedy)
 
 
 def _judged(server: Subject, row: asyncpg.Record, *, production: bool) -> Finding:

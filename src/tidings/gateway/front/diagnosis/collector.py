@@ -27,6 +27,7 @@ from tidings.kit.http.monitoring import Health
 from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
 from tidings.kit.redis_servers import UNREACHABLE
+from tidings.kit.redis_slots import check_writes
 
 KEPT_SECONDS = 10.0
 """All callers share one diagnosis for this time: checks are slow, and providers count calls."""
@@ -95,6 +96,7 @@ class Diagnoses:
             return None, []
         try:
             async with open_redis(self._cache_url) as redis:
+                await check_writes(redis)  # a full Redis lacks the reports of running processes
                 return await process_reports(redis).read(), await find_outdated(redis)
         except UNREACHABLE:
             return None, []
@@ -176,7 +178,9 @@ def _only_one_of_each(*, configured: bool) -> Finding:
     subject = Subject(Area.SERVICES, "processes")
     message = "The doctor saw only one process of each service"
     if configured:
-        return subject.unknown(f"{message}, because Redis is not responding", "Check whether Redis runs")
+        return subject.unknown(
+            f"{message}, because Redis is not responding, or is full", "Check whether Redis runs"
+        )
     remedy = "Set TIDINGS_CACHE_URL for the gateway"
     return subject.unknown(f"{message}, because the gateway does not know the address of Redis", remedy)
 
