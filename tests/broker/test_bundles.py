@@ -7,6 +7,7 @@ from broker.conftest import Engine, OpenAnother
 from broker.scripted import Gate, Script, messages
 from support.polling import eventually
 from tidings.kit.broker.port import (
+    UNTOUCHED,
     Acknowledge,
     Broker,
     BrokerTopology,
@@ -80,6 +81,16 @@ async def test_returned_message_does_not_lose_its_place(broker: Broker, queue: s
     await broker.consume(queue, script, concurrency=1)
     await eventually(lambda: len(script.ids) == 5)
     assert script.deliveries[-1].message.id == "later"
+
+
+async def test_untouched_message_is_not_redelivered(broker: Broker, queue: str) -> None:
+    """This also holds if another message of its bundle was interrupted."""
+    work = Choosing(m1=[Requeue()], m2=[UNTOUCHED])
+    await broker.publish(queue, messages(3), bundled=True)
+    await broker.consume(queue, work, concurrency=3)
+    await eventually(lambda: len(work.deliveries) == 5)
+    assert work.of("m1") == [(1, False), (1, True)]
+    assert work.of("m2") == [(1, False), (1, False)]
 
 
 async def test_only_the_cause_of_dying_consumers_is_dead_lettered(

@@ -12,7 +12,7 @@ from delivery.outside import emails_to, smtp
 from tidings.contracts.allowances import RANKED, NewForecast, share_of
 from tidings.contracts.codes import Priority, Reason, Status
 from tidings.delivery.routing.backpressure import Entry
-from tidings.kit.broker.port import Acknowledge, Requeue
+from tidings.kit.broker.port import UNTOUCHED, Acknowledge
 from tidings.kit.ids import now
 
 
@@ -65,7 +65,7 @@ async def test_only_the_queue_of_a_used_up_share_stops(ways, simulator, new_mess
         waiting = asyncio.create_task(handler.deliver(new_message(priority=Priority.BULK)))
         assert await handler.deliver(new_message(priority=Priority.CRITICAL)) == Acknowledge()
         await handler.runtime.backpressure.stop()
-        assert await waiting == Requeue()
+        assert await waiting == UNTOUCHED
 
 
 async def test_forecast_adds_up_the_budgets_of_a_lane(ways, simulator, new_message):

@@ -21,7 +21,7 @@ from tidings.contracts.codes import Priority, Reason, Status
 from tidings.contracts.messages import DeliveryMessage
 from tidings.delivery.routing.backpressure import Entry
 from tidings.email.settings import EmailSettings
-from tidings.kit.broker.port import Acknowledge, Delay, Requeue, Settlement
+from tidings.kit.broker.port import UNTOUCHED, Acknowledge, Delay, Settlement
 from tidings.kit.ids import now
 
 FAILURES = 5
@@ -98,7 +98,7 @@ async def test_stopping_worker_hands_back_waiting_messages(
         await fail(handler, new_message)
         async with at_the_gate(handler, *messages) as tasks:
             await handler.runtime.backpressure.stop()
-            assert await asyncio.gather(*tasks) == [Requeue()] * len(messages)
+            assert await asyncio.gather(*tasks) == [UNTOUCHED] * len(messages)
     assert not any(reports.of(message.notification_id) for message in messages)
 
 

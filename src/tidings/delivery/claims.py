@@ -67,7 +67,7 @@ class SendClaim:
     """The claim of one address or device during one attempt.
 
     `before` is an earlier send with an unknown outcome, from the history of the message. `check` repeats the
-    checks of the message.
+    checks of the message. `on_granted` is called before the body can be sent.
     """
 
     def __init__(
@@ -82,7 +82,9 @@ class SendClaim:
         when_ambiguous: WhenAmbiguous,
         check: Callable[[], Awaitable[Outcome | None]],
         checked_at: float,
+        on_granted: Callable[[], None],
     ) -> None:
+        self._on_granted = on_granted
         self._check, self._checked_at, self._is_tried = check, checked_at, False
         self._arbiter = arbiter
         self._id, self._key, self._outbound = outbound.message.notification_id, key, outbound
@@ -179,6 +181,7 @@ class SendClaim:
             case _:
                 return _REFUSALS[response]
         self._provider, self._claimed = provider.name, True
+        self._on_granted()
         return stopped
 
     def is_outdated(self) -> bool:

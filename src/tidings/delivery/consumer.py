@@ -42,7 +42,7 @@ from tidings.delivery.routing.routes import Routes
 from tidings.delivery.routing.shares import current_source
 from tidings.delivery.settlement import RetrySchedule
 from tidings.delivery.verdicts import parked
-from tidings.kit.broker.port import BrokerUnavailable, Delay, Delivery, Reject, Requeue, Settle
+from tidings.kit.broker.port import UNTOUCHED, BrokerUnavailable, Delay, Delivery, Reject, Requeue, Settle
 from tidings.kit.ids import id_text, now
 from tidings.kit.telemetry import add_log_ids, span_under_way
 
@@ -97,16 +97,17 @@ class DeliveryConsumer:
                 settle(delivery, job)
             else:
                 alike[job.message.priority, job.message.sandbox].append(job)
-        finished, bugs = FinishedJobs(sum(map(len, alike.values()))), []
+        finished = FinishedJobs(sum(map(len, alike.values())))
         try:
             async with asyncio.TaskGroup() as tasks:
                 for jobs in alike.values():
                     tasks.create_task(self._let_in(jobs, tasks, finished.add))
-                while results := await finished.take():
-                    try:
-                        await self._report(results, settle)
-                    except Exception as error:  # noqa: BLE001 - to cancel the other sends would cause duplicates
-                        bugs.append(error)
+                bugs = await self._report_all(finished, settle)
+        except asyncio.CancelledError:
+            if self.backpressure.is_stopping:
+                for job in chain(*alike.values()):
+                    self._hand_back(job, settle)
+            raise
         finally:
             for job in chain(*alike.values()):
                 job.release_place()
@@ -183,11 +184,21 @@ class DeliveryConsumer:
             attempt = _after_bug(job.message, error)
         finish(job, attempt)
 
+    async def _report_all(self, finished: FinishedJobs, settle: Settle) -> list[Exception]:
+        """Report the jobs of a list as they finish. Returns the errors of reports that failed."""
+        bugs = []
+        while results := await finished.take():
+            try:
+                await self._report(results, settle)
+            except Exception as error:  # noqa: BLE001 - to cancel the other sends would cause duplicates
+                bugs.append(error)
+        return bugs
+
     async def _report(self, results: Sequence[tuple[DeliveryJob, Attempt | None]], settle: Settle) -> None:
         events, settlements = [], []
         for job, attempt in results:
             if attempt is None:
-                settle(job.delivery, Requeue())
+                self._hand_back(job, settle)
             else:
                 own, settlement = job.context.run(job.conclude, attempt, self.schedule)
                 events += own
@@ -200,6 +211,18 @@ class DeliveryConsumer:
             settlements = [(delivery, UNREPORTED) for delivery, _ in settlements]
         for delivery, settlement in settlements:
             settle(delivery, settlement)
+
+    def _hand_back(self, job: DeliveryJob, settle: Settle) -> None:
+        """Return a message to the broker, unless it is settled, because this worker stops.
+
+        A requeued message keeps its order, which paced destinations need, but looks as if its worker had
+        died. If Redis then loses its data, as in a reboot, nobody could tell that it was never sent.
+        """
+        delivery = job.delivery
+        if job.trace.has_claimed or delivery.redelivered or self.pipeline.channel.pacer is not None:
+            settle(delivery, Requeue())
+        else:
+            settle(delivery, UNTOUCHED)
 
 
 def _read(delivery: Delivery) -> DeliveryJob | Reject:

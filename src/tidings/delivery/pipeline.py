@@ -157,7 +157,7 @@ class Pipeline(Generic[Content, Target]):
     ) -> dict[str, Outcome]:
         # The annotations are quoted, because they would be evaluated for each message.
         def send(
-            key: str, outbound: "OutboundMessage[Content, Target]", trace: Trace
+            key: str, outbound: "OutboundMessage[Content, Target]", own_trace: Trace
         ) -> "Awaitable[Outcome]":
             known = history.get(key)
             before = known if isinstance(known, UnconfirmedSend) else None
@@ -171,9 +171,10 @@ class Pipeline(Generic[Content, Target]):
                 when_ambiguous=prepared.when_ambiguous,
                 check=partial(self.preparation.recheck, prepared, outbound.message, key),
                 checked_at=read_at,
+                on_granted=trace.note_claim,
             )
             doubt = before.provider if before and not before.in_batch else None
-            sending = self._send(outbound, claim, trace, doubt)
+            sending = self._send(outbound, claim, own_trace, doubt)
             return self._with_own_wait(sending, waits, key, outbound) if waits else sending
 
         sent, left, read_at = _sent_in(history) if history else {}, prepared.outbound_messages, trace.read_at

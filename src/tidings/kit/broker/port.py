@@ -82,11 +82,14 @@ class Reject:
 
 @dataclass(frozen=True, slots=True)
 class Requeue:
-    """Return the message immediately, for another consumer. It was not touched.
+    """Return the message immediately, for another consumer. It keeps its order, and is redelivered.
 
     This is for a consumer that stops. To wait, use `Delay(seconds, counted=False)`.
     """
 
+
+UNTOUCHED = Delay(0, counted=False)
+"""Like `Requeue`, but the message goes to the end of its queue, and does not count as redelivered."""
 
 Settlement = Acknowledge | Delay | Reject | Requeue
 Handler = Callable[[Delivery], Awaitable[Settlement]]

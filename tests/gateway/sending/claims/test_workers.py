@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from delivery.handler import delivery_of, open_handler
-from delivery.outside import emails_to, fault_fired, misbehave
+from delivery.outside import emails_to, fault_fired, misbehave, smtp
 from gateway.conftest import Gateway
 from simulator.running import Simulator, running, settings_in
 from support.polling import eventually
@@ -23,7 +23,7 @@ from tidings.contracts.queues import topology, work_queue
 from tidings.email.settings import EmailSettings
 from tidings.gateway.app import open_app
 from tidings.kit.broker import open_broker
-from tidings.kit.broker.port import Acknowledge, Delay, Reject
+from tidings.kit.broker.port import UNTOUCHED, Acknowledge, Delay, Reject, Requeue
 from tidings.kit.cache import open_redis
 
 
@@ -212,12 +212,12 @@ async def test_stop_holds_if_only_the_gateway_lacks_redis(system):
     system.queued.clear()
     async with system.worker(cache_url=system.world.connections["cache_url"]) as worker:
         broadcast = (await system.gateway.post("/v1/broadcasts", json=body)).raise_for_status().json()
-        await eventually(lambda: system.queued)
+        await eventually(lambda: bool(system.queued))
         (message,) = system.queued.values()
         (await system.gateway.delete(f"/v1/broadcasts/{broadcast['id']}")).raise_for_status()
 
         await deliver(worker, await replace(system, address=fresh_address()).send(priority="bulk"))
-        await eventually(lambda: worker.runtime.handler.pipeline.arbiter.halted.request_ids)
+        await eventually(lambda: "news" in worker.runtime.handler.pipeline.arbiter.halted.request_ids)
         assert await deliver(worker, message) == Acknowledge()
     await system.wait_for(message, "cancelled")
     assert await system.arrivals() == 0
@@ -307,6 +307,30 @@ async def test_give_up_is_not_repeated_after_redis_has_lost_its_claim(system, is
         assert await deliver(worker, waiting) == Acknowledge()
     assert (await system.wait_for(message, "failed"))["reason"] == "outcome_unknown"
     await system.wait_for(waiting, "sent")
+
+
+@pytest.mark.parametrize("concurrency", [1, 10])
+async def test_clean_stop_leaves_no_doubt_about_unsent_give_up(system, concurrency, tmp_path):
+    """After a reboot that empties Redis, only the interrupted send has an unknown outcome."""
+    await misbehave(system.simulator, {"latency_s": 600, "times": 1, "match": system.address})
+    settled = {}
+    providers = tmp_path / "providers.toml"
+    providers.write_text(smtp("main", system.simulator, connections=1))
+    async with system.worker(concurrency=concurrency, providers_file=str(providers)) as worker:
+        deliveries = [delivery_of(await system.send("only-once")) for _ in range(2)]
+        sending = asyncio.create_task(
+            worker.runtime.handler(deliveries, lambda one, how: settled.setdefault(one.message.id, how))
+        )
+        await eventually(lambda: fault_fired(system.simulator))
+        await worker.runtime.backpressure.stop()
+        sending.cancel()
+        await asyncio.wait([sending])
+    by_settlement = {how: system.queued[message_id] for message_id, how in settled.items()}
+    await system.tell_redis("FLUSHALL")
+    async with system.worker() as worker:
+        assert await deliver(worker, by_settlement[UNTOUCHED]) == Acknowledge()
+        assert isinstance(await deliver(worker, by_settlement[Requeue()], redelivered=True), Reject)
+    await system.wait_for(by_settlement[UNTOUCHED], "sent")
 
 
 @pytest.mark.parametrize("is_upgrade", [False, True])

@@ -11,6 +11,7 @@ from pamqp.commands import Basic
 
 from tidings.kit.broker.deadletters import dead_letter_headers
 from tidings.kit.broker.port import (
+    UNTOUCHED,
     Acknowledge,
     BrokerUnavailable,
     Delay,
@@ -63,10 +64,12 @@ class MessageSettler:
     async def settle(self, original: Original, settled: Sequence[Settled]) -> bool:
         """Settle a message over the link on which it arrived.
 
-        If it is a bundle, `settled` contains all its messages. If one is requeued, the whole bundle is.
+        If it is a bundle, `settled` contains all its messages. If one is requeued, the whole bundle is,
+        unless an untouched one would then count as redelivered.
         """
         try:
-            if any(isinstance(one.settlement, Requeue) for one in settled):
+            settlements = [one.settlement for one in settled]
+            if any(isinstance(one, Requeue) for one in settlements) and UNTOUCHED not in settlements:
                 return await _acknowledge(original, requeue=True)
             return await self._replace(original, filter(None, map(self._copy, settled)))
         except Exception:  # noqa: BLE001 - whatever it is, the message has to be settled
@@ -99,7 +102,9 @@ class MessageSettler:
                 headers = dead_letter_headers(delivery, rejected)
                 letter = Message(delivery.message.id, delivery.message.body, headers)
                 return self._layout.route(self._layout.failed_queue), outgoing(letter)
-            case Acknowledge() | Requeue():
+            case Requeue():
+                return self._following(replace(delivery, returns=delivery.returns + 1), settled.at)
+            case Acknowledge():
                 return None
 
     def _following(self, following: Delivery, not_before: float) -> _Copy:
