@@ -27,6 +27,7 @@ class HaltedBroadcasts:
         self.request_ids: set[str] = set()
         self._gateway = gateway
         self._requested_at = -inf
+        self._wait_until = -inf
         self._wakeup = Wakeup()
         self._is_loaded = asyncio.Event()
 
@@ -37,13 +38,14 @@ class HaltedBroadcasts:
     async def refresh(self) -> None:
         """Have the list loaded again, at most once a second. Only wait for it if it is outdated."""
         age = monotonic() - self._requested_at
-        if age < REFRESH_SECONDS:
-            return
-        self._requested_at = monotonic()
-        self._is_loaded.clear()
-        self._wakeup.wake()
+        if age > REFRESH_SECONDS:
+            self._requested_at = monotonic()
+            self._is_loaded.clear()
+            self._wakeup.wake()
         if age > OUTDATED_SECONDS:
-            await is_set_within(self._is_loaded, WAIT_SECONDS)
+            self._wait_until = monotonic() + WAIT_SECONDS
+        if monotonic() < self._wait_until:
+            await is_set_within(self._is_loaded, self._wait_until - monotonic())
 
     async def _load(self) -> None:
         if self._gateway is not None:

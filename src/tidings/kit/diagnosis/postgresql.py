@@ -92,9 +92,9 @@ async def _check_synchronous_commit(database: Database) -> Finding:
         await database.ping()
     except Unavailable:
         return _REPLICAS.error(
-            "No synchronous replica confirms commits, so every change gets a 503",
-            "Start the replica, or check its network. To continue without it, set "
-            "`synchronous_standby_names = ''` in postgresql.conf and reload it",
+            "No synchronous replica has confirmed a commit in time, so changes get a 503",
+            "Check that a replica runs, its network, and the disks and load of both servers. Without "
+            "`synchronous_standby_names`, work continues, but a failover can lose accepted notifications",
         )
     return _REPLICAS.ok("Each commit waits for a synchronous replica")
 

@@ -179,7 +179,8 @@ def _only_one_of_each(*, configured: bool) -> Finding:
     message = "The doctor saw only one process of each service"
     if configured:
         return subject.unknown(
-            f"{message}, because Redis is not responding, or is full", "Check whether Redis runs"
+            f"{message}, because Redis is not responding, or is full",
+            "Check whether Redis runs and has free memory",
         )
     remedy = "Set TIDINGS_CACHE_URL for the gateway"
     return subject.unknown(f"{message}, because the gateway does not know the address of Redis", remedy)

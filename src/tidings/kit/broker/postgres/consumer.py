@@ -10,7 +10,7 @@ from time import monotonic
 
 from tidings.kit.background import start_supervised, stop_supervised
 from tidings.kit.broker.handling import Handling
-from tidings.kit.broker.port import ListHandler
+from tidings.kit.broker.port import UNTOUCHED, ListHandler, Requeue
 from tidings.kit.broker.postgres.session import POLL, ConsumerSession, Reconnecting, open_session
 from tidings.kit.broker.postgres.watch import QueueWatch, Subscriber
 
@@ -93,7 +93,12 @@ class PostgresConsumer:
         free = (self._places - session.held) // self.longest * self.longest
         if not free:
             return POLL
-        self._handling.start(await session.claim(free))
+        arrived = await session.claim(free)
+        if self._stopping:  # it began during the claim
+            for delivery, tell in arrived:
+                tell(delivery, Requeue() if delivery.redelivered else UNTOUCHED)
+            return POLL
+        self._handling.start(arrived)
         if self._places - session.held < self.longest:
             return POLL
         return await session.seconds_until_look()

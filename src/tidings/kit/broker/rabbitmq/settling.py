@@ -24,7 +24,7 @@ from tidings.kit.broker.port import (
 from tidings.kit.broker.rabbitmq.link import Link
 from tidings.kit.broker.rabbitmq.publisher import Publisher
 from tidings.kit.broker.rabbitmq.topology import Destination, Layout
-from tidings.kit.broker.rabbitmq.wire import WireMessage, outgoing
+from tidings.kit.broker.rabbitmq.wire import WireMessage, mark_redelivered, outgoing
 from tidings.kit.timeouts import is_set_within
 
 _PAUSE = 1.0
@@ -135,6 +135,7 @@ class MessageSettler:
                 await self._publisher.send(route, [copy])
             except BrokerUnavailable as error:
                 _log.warning("settlement_waits_for_broker", to=route.routing_key, error=str(error))
+                mark_redelivered(copy)
                 await is_set_within(lost, _PAUSE)
             else:
                 return True

@@ -50,6 +50,11 @@ def outgoing(
     return WireMessage(message.body, properties)
 
 
+def mark_redelivered(copy: WireMessage) -> None:
+    """Mark a copy that is published again, because the broker may already have one."""
+    copy.properties.headers = {**(copy.properties.headers or {}), _REDELIVERED: True}
+
+
 def early_by(incoming: DeliveredMessage) -> float:
     """Seconds until the message may be handled; zero or less if it may be handled now."""
     not_before = _headers(incoming).get(_NOT_BEFORE)
