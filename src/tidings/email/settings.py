@@ -93,9 +93,9 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
     attachment_megabytes: Annotated[
         int,
         about(
-            "MiB of large attachments that a worker sends at the same time, for each priority", "20", ge=10
+            "MiB of large attachments that a worker sends at the same time, for each priority", "15", ge=10
         ),
-    ] = 20
+    ] = 15
 
     def __post_init__(self) -> None:
         """Convert the sender to a form that all programs read correctly, whatever its name contains.

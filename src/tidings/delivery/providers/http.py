@@ -2,11 +2,10 @@
 
 import re
 from abc import abstractmethod
-from collections.abc import Iterable, Mapping
+from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from http import HTTPStatus
-from io import BytesIO
 from time import monotonic
 from typing import Any, ClassVar, TypeVar
 from urllib.parse import quote_plus
@@ -35,8 +34,8 @@ few failed logins, and APIs limit requests."""
 
 T = TypeVar("T")
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]+")
-_STREAM_OVER_BYTES = 1024 * 1024
-"""aiohttp warns about larger bytes objects. A stream costs more."""
+_SLICE_BYTES = 256 * 1024
+"""Larger bodies are streamed. aiohttp and TLS would copy the whole body, also from a `BytesIO`."""
 _NO_ANSWER = (aiohttp.ClientError, TimeoutError, OSError)
 
 
@@ -214,10 +213,13 @@ class HttpProvider(Provider[Content, Target]):
 
     async def _ask(self, request: ApiRequest) -> ApiReply:
         headers = {"User-Agent": f"tidings/{tidings.__version__}", **request.headers}
+        is_streamed = len(request.body) > _SLICE_BYTES
+        if is_streamed:
+            headers["Content-Length"] = str(len(request.body))
         async with self._session.request(
             request.method,
             request.url,
-            data=BytesIO(request.body) if len(request.body) > _STREAM_OVER_BYTES else request.body or None,
+            data=_slice_body(request.body) if is_streamed else request.body or None,
             headers=headers,
             timeout=self._timeout,
             allow_redirects=False,  # a redirect would send the key to another host
@@ -282,6 +284,11 @@ class HttpProvider(Provider[Content, Target]):
 def text_of(members: Mapping[str, Any], name: str) -> str:
     """A field that should contain text, as text."""
     return str(members.get(name) or "")
+
+
+async def _slice_body(body: bytes) -> AsyncIterator[bytes]:
+    for start in range(0, len(body), _SLICE_BYTES):
+        yield body[start : start + _SLICE_BYTES]
 
 
 async def _start_of_body(response: aiohttp.ClientResponse, most: int) -> bytes:
