@@ -45,7 +45,7 @@ class OutboundMessage(Generic[Content, Target]):
     only_copy: str | None = None
     copies: "Mapping[str, OutboundMessage[Content, Target] | Failed]" = field(default_factory=dict)
     apart: tuple[str, ...] = ()
-    has_files: bool = False
+    is_large: bool = False
     """Whether memory is reserved for its files. Small files need none, and count as part of the content."""
 
 

@@ -47,7 +47,7 @@ from tidings.kit.ids import now
 CANCELLED = "it was cancelled"
 EXPIRED = "it has expired"
 COPIES_AT_ONCE = 4
-"""Copies with files go one by one, because memory is reserved for only one encoded email."""
+"""Copies with large files go one by one, because memory is reserved for only one encoded email."""
 
 History = Mapping[str, ProviderAccepted | UnconfirmedSend]
 
@@ -195,7 +195,7 @@ class Pipeline(Generic[Content, Target]):
                 copies = {copy: one for copy, one in open_copies(outbound, outcome) if copy not in sent}
                 due = [(copy, one) for copy, one in copies.items() if isinstance(one, OutboundMessage)]
                 tried: dict[str, Outcome] = {}
-                step = 1 if outbound.has_files else COPIES_AT_ONCE
+                step = 1 if outbound.is_large else COPIES_AT_ONCE
                 for start in range(0, len(due), step):
                     tried |= await _side_by_side(send, dict(due[start : start + step]), trace)
                 for copy, one in copies.items():

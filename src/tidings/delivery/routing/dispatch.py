@@ -55,7 +55,7 @@ class Dispatcher:
             if not self._lists[lane]:
                 self.loop.call_soon(self._hand_over, lane)
         # In a shared call, large files would delay the other sends, and stay in memory until they end.
-        call = self._calls[lane][send.provider, send if send.outbound.has_files else None]
+        call = self._calls[lane][send.provider, send if send.outbound.is_large else None]
         call.sends.append(send)
         try:
             return await send.result
