@@ -11,6 +11,7 @@ from support.pgbouncer import pgbouncer, through
 from support.polling import eventually
 from support.servers import PATIENCE
 from tidings.kit.database import Database, open_database
+from tidings.kit.diagnosis.postgresql import look_for_broker_pooler
 from tidings.kit.migrations import Migrator, migrate, when_there
 from tidings.kit.settings import SettingsError
 
@@ -136,3 +137,10 @@ async def opened(pooled_url: str, direct_url: str | None) -> None:
         pooled_url, direct_url=direct_url, schema="bookshop", package="kit.bookshop", patience=PATIENCE
     ) as database:
         await database.ping()
+
+
+async def test_doctor_finds_a_pooler_in_front_of_the_broker(direct_url: str, pooled_url: str) -> None:
+    """Such a broker starts, and then only works now and then."""
+    assert await look_for_broker_pooler(direct_url).examine() == []
+    (finding,) = await look_for_broker_pooler(pooled_url).examine()
+    assert "TIDINGS_BROKER_URL leads to a pooler" in finding.detail

@@ -86,6 +86,25 @@ def look_at_dead_messages(broker_url: str) -> DiagnosticCheck:
     return DiagnosticCheck(subject, examine)
 
 
+def look_for_broker_pooler(broker_url: str) -> DiagnosticCheck:
+    """A check for a pooler in front of the PostgreSQL broker, whose locks and listeners need sessions."""
+    subject = Subject(Area.BROKER, "pooler")
+
+    async def examine() -> Iterable[Finding]:
+        try:
+            async with connected(broker_url, writable=False) as connection:
+                # A pooler gives its clients invented process ids.
+                status = await connection.execute(
+                    f"select where pg_backend_pid() = {connection.get_server_pid():d}"
+                )
+        except (OSError, ValueError, asyncpg.PostgresError):
+            return []  # the check of the connection reports this
+        message = "TIDINGS_BROKER_URL leads to a pooler. In transaction mode, notifications get stuck"
+        return [] if status == "SELECT 1" else [subject.warning(message, "Set it to PostgreSQL itself")]
+
+    return DiagnosticCheck(subject, examine)
+
+
 async def _check_synchronous_commit(database: Database) -> Finding:
     """Try a commit, because a replica that has gone silent is still listed for a while."""
     try:

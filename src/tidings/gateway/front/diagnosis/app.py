@@ -18,7 +18,7 @@ from tidings.gateway.parts import Connections
 from tidings.kit.diagnosis.configuration import look_at_settings
 from tidings.kit.diagnosis.examination import Examination, known_finding
 from tidings.kit.diagnosis.findings import Area, Subject
-from tidings.kit.diagnosis.postgresql import look_at_database, look_at_dead_messages
+from tidings.kit.diagnosis.postgresql import look_at_database, look_at_dead_messages, look_for_broker_pooler
 from tidings.kit.diagnosis.queues import look_at_broker, look_at_queues
 from tidings.kit.http.service import Check
 
@@ -53,6 +53,7 @@ def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagno
         own.append(known_finding(Subject(Area.BROKER, "rabbitmq").unknown(detail, remedy)))
     else:
         own.append(look_at_dead_messages(settings.broker_url))
+        own.append(look_for_broker_pooler(settings.broker_url))
     if "email" in services:
         own.append(look_at_senders(services["users"], services["email"]))
     if INBOX in services and settings.public_url:
