@@ -120,6 +120,17 @@ async def test_urls_of_an_email_load_in_parallel():
         assert [len(files) for files in await loading] == [20] * 3
 
 
+async def test_slow_server_holds_no_memory_for_stored_files():
+    """Emails with stored terms and an invoice at a URL load side by side, with their files in order."""
+    async with open_loader(http(200, "x")) as (loader, server):
+        parts = EmailParts(attachments=[*stored(MIB).attachments, *linked(server.url).attachments])
+        server.speak.clear()
+        loading = asyncio.gather(*(loader.load(parts) for _ in range(4)))
+        await eventually(lambda: len(server.requests) == 4)
+        server.speak.set()
+        assert [[len(file.content) for file in files] for files in await loading] == [[MIB, 1]] * 4
+
+
 async def test_downloads_stop_at_the_size_limit():
     """Twenty URLs with 9 MiB each fail the email before their bodies have arrived."""
     start = b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (9 * MIB, b"x" * 2 * MIB)

@@ -19,6 +19,8 @@ from tidings.kit.outbound import Fetched, ForbiddenAddress, Outbound, TooLarge, 
 
 LIMIT_BYTES: Final = 10 * 1024 * 1024
 FETCH_SECONDS: Final = 20.0
+LONG_WAIT_SECONDS: Final = 1.0
+"""After a longer wait for memory, a broken download uses no attempt. The wait may be its cause."""
 SHARED_DOWNLOADS: Final = 30
 """Downloads of a worker beyond one for each email. Each has buffers, also while it waits for memory."""
 
@@ -36,15 +38,17 @@ _PASSING = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_EARLY, HTTPStat
 class _EmailLoad:
     """The state of one email whose files are loading. Their sizes may only show during their downloads.
 
-    Memory is reserved when the total is known to be large, so a server that is slow to respond holds none.
+    Memory is reserved when the downloads turn out to be large, or before the stored files, which are read
+    last. So a server that is slow to respond holds none.
     """
 
     def __init__(self, attachments: Sequence[Attachment], memory: FileMemory, limit: int) -> None:
         self.attachments = attachments
         self.failure: Failed | Retry | None = None
+        self.waited_seconds = 0.0
         self._memory = memory
         self._limit = limit
-        self._smallest = [one.size or 0 for one in attachments]
+        self._smallest = [0] * len(attachments)
         self._largest = [limit if one.size is None else one.size for one in attachments]
         self._admission: Admission | None = None
         self._began = monotonic()
@@ -60,7 +64,6 @@ class _EmailLoad:
         """Wait until the files may be requested. Raises `MemoryFull`."""
         if sum(self._largest) >= LARGE_BYTES:
             self._admission = await self._memory.admit(self.attachments)
-            await self._update_memory()
 
     async def note_size(self, index: int, smallest: int, largest: int) -> None:
         """Take note of the possible sizes of one file. Raises `MemoryFull` and `TooLarge`."""
@@ -79,7 +82,9 @@ class _EmailLoad:
         if self._admission is None:
             return
         if sum(self._smallest) >= LARGE_BYTES:
+            began = monotonic()
             await self._memory.reserve(self._admission, min(sum(self._largest), self._limit))
+            self.waited_seconds += monotonic() - began
         elif sum(self._largest) < LARGE_BYTES:
             self._memory.release(self._admission)
 
@@ -115,11 +120,15 @@ class Attachments:
             await email.admit()
         except MemoryFull as full:
             return _parked(full)
+        indexes = range(len(parts.attachments))
+        by_url = [index for index in indexes if parts.attachments[index].id is None]
+        stored = [index for index in indexes if index not in by_url]
+        files: dict[int, AttachedFile | None] = {}
         with self._borrow_downloads(parts.attachments) as downloads:
-            files = await asyncio.gather(
-                *(self._load_file(email, index, downloads) for index in range(len(parts.attachments)))
-            )
-        return email.failure or tuple(file for file in files if file is not None)
+            for group in (by_url, stored):
+                loaded = await asyncio.gather(*(self._load_file(email, index, downloads) for index in group))
+                files.update(zip(group, loaded, strict=True))
+        return email.failure or tuple(filter(None, (files[index] for index in indexes)))
 
     @contextmanager
     def _borrow_downloads(self, attachments: Sequence[Attachment]) -> Iterator[asyncio.Semaphore]:
@@ -139,6 +148,8 @@ class Attachments:
         attachment = email.attachments[index]
         try:
             if attachment.id is not None:
+                size = self._limit_bytes if attachment.size is None else attachment.size
+                await email.note_size(index, attachment.size or 0, size)
                 loaded = await self._read_stored(attachment, attachment.id)
             else:
                 async with downloads:
@@ -178,6 +189,8 @@ class Attachments:
                 "GET", attachment.url, limit_bytes=self._limit_bytes, seconds=FETCH_SECONDS, on_size=on_size
             )
         except Unreachable as error:
+            if email.waited_seconds > LONG_WAIT_SECONDS:
+                raise MemoryFull(LONG_WAIT_SECONDS) from error
             return _later(attachment, str(error))
         return _judged(attachment, fetched)
 

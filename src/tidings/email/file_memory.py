@@ -72,7 +72,7 @@ class FileMemory:
         while blockers := self._find_blockers(files):
             large = [one.size for one in blockers if one.size]
             if 2 * len(large) >= len(blockers):
-                raise MemoryFull(self._book_return(min(large)))
+                raise MemoryFull(self._book_return(min(large), len(blockers)))
             self._changed.clear()
             await self._changed.wait()
         admission = Admission(files)
@@ -92,7 +92,7 @@ class FileMemory:
             admission.size = size
             self._grant_waiting()
         if not await is_set_within(admission.granted, WAIT_SECONDS):
-            raise MemoryFull(self._book_return(size))
+            raise MemoryFull(self._book_return(size, self._max_admitted))
 
     def release(self, admission: Admission) -> None:
         """End an admission, unless it has ended."""
@@ -133,8 +133,8 @@ class FileMemory:
             self._uncollected_bytes = 0
             gc.collect()
 
-    def _book_return(self, size: int) -> float:
+    def _book_return(self, size: int, slots: int) -> float:
         """Seconds until the turn of an email of this size, at best. If it is early, it is parked again."""
         fastest = min(self._durations, default=ASSUMED_SECONDS)
-        share = max(size / self._size, 1 / self._max_admitted)
+        share = max(size / self._size, 1 / slots)
         return SHORTEST_HOLD + self._return_times.book(min(fastest, MAX_ASSUMED_SECONDS) * share)
