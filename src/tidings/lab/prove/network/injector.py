@@ -9,7 +9,7 @@ from uuid import UUID
 
 from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings
-from tidings.contracts.codes import Channel, Status
+from tidings.contracts.codes import Channel, Priority, Status
 from tidings.lab.prove.channels import mailbox_of
 from tidings.lab.prove.kills import ProcessKiller
 from tidings.lab.prove.network.disruptions import Disruptions
@@ -22,6 +22,8 @@ STEP_TIMEOUT = 60.0
 POLL_SECONDS = 0.05
 RETRY_SECONDS = 5.0
 """Time in which a caller gets its 503 and sends the request again."""
+STEP_PRIORITY = Priority.CRITICAL
+"""For probes that a fault waits for. Without Valkey, the load can use up the limit on other SMS."""
 
 
 @dataclass(eq=False, repr=False, kw_only=True)
@@ -66,9 +68,12 @@ class FaultInjector:
         if self.fault.silences(Link.WORKERS_CACHE):
             self.disruptions.cache_silences.append((began, time()))
 
-    async def probe_delivery(self, seconds: float) -> bool:
+    async def probe_delivery(self, seconds: float, priority: Priority = Priority.NORMAL) -> bool:
         """Send a notification on each channel. Returns whether all arrive within `seconds`."""
-        probes = [self.tasks.create_task(self.workload.send(channel)) for channel in self.channels]
+        probes = [
+            self.tasks.create_task(self.workload.send(channel, priority=priority))
+            for channel in self.channels
+        ]
         return await _wait_until(lambda: all(map(self._has_arrived, probes)), seconds)
 
     async def _silence_links(self) -> None:
@@ -103,7 +108,7 @@ class FaultInjector:
         self.network.silence(self.fault.links)
         self.network.resume(Link.WORKERS_BROKER)
         # These probes are behind the cancelled messages, so they show that the workers have got that far.
-        if not await self.probe_delivery(STEP_TIMEOUT):
+        if not await self.probe_delivery(STEP_TIMEOUT, STEP_PRIORITY):
             self.missed_step = "a worker sent nothing without Valkey"
         await asyncio.sleep(self.fault.seconds)
         self.network.resume(self.fault.links)
@@ -123,7 +128,7 @@ class FaultInjector:
             self.missed_step = "a queued notification could not be cancelled"
 
     async def _send_and_cancel(self, channel: Channel) -> bool:
-        notification_id = await self.workload.send(channel)
+        notification_id = await self.workload.send(channel, priority=STEP_PRIORITY)
         while True:
             with suppress(RemoteUnavailable):
                 if (await self.tidings.notifications.read(notification_id)).status is not Status.ACCEPTED:
@@ -146,7 +151,9 @@ class FaultInjector:
         servers = [server for server in self.end.servers if server.channel is channel]
         for server in servers:
             self.end.order(server, "withhold", mailbox=mailbox_of(user, channel))
-        probe = self.tasks.create_task(self.workload.send(channel, user=user, give_up=True))
+        probe = self.tasks.create_task(
+            self.workload.send(channel, user=user, give_up=True, priority=STEP_PRIORITY)
+        )
         if not await _wait_until(lambda: self._has_arrived(probe), STEP_TIMEOUT):
             self.missed_step = "a notification with give_up was not sent"
         self.tasks.create_task(self.killer.kill(channel.value))

@@ -9,7 +9,7 @@ from typing import Any
 from uuid import UUID
 
 from tidings.cli.errors import CannotContinue
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.users import User
 from tidings.lab.prove.callers import AcceptedRequest, RetryingClient
 from tidings.lab.prove.channels import GIVE_UP_TEMPLATE, fields_of
@@ -61,7 +61,13 @@ class Workload:
                 self._loaded += 1
 
     async def send(
-        self, channel: Channel, *, user: User | None = None, give_up: bool = False, by_address: bool = False
+        self,
+        channel: Channel,
+        *,
+        user: User | None = None,
+        give_up: bool = False,
+        by_address: bool = False,
+        priority: Priority = Priority.NORMAL,
     ) -> UUID:
         """Send a notification. `by_address` uses `to`, with which a retry only has to read the database."""
         number = self._requested
@@ -74,6 +80,7 @@ class Workload:
             if give_up
             else fields_of(channel, number)
         )
+        fields["priority"] = priority
         accepted = await self._client.send_notification(key, fields)
         self.responses[key] = accepted
         if give_up:
