@@ -228,3 +228,22 @@ async def test_only_unknown_outcomes_are_stopped(redis, ledger, gateway):
     for _ in range(2):
         assert await gateway.stop_retries(ids) == [unsure, abandoned]
     assert {await ledger.claim(one, "two", "fcm") for one in (unsure, abandoned)} == {Claim.STOPPED}
+
+
+async def test_cancel_is_undecided_if_redis_is_emptied_meanwhile(own_valkey):
+    """The claim of a send is lost just after the gateway has seen the workers' key."""
+
+    class EmptiedAfterFirstRead(Redis):
+        async def get(self, name):
+            value = await super().get(name)
+            if value is not None:
+                await self.flushall()
+            return value
+
+    sending = uuid4()
+    async with open_redis(own_valkey.url) as redis:
+        emptied = EmptiedAfterFirstRead(connection_pool=redis.connection_pool)
+        async with open_ledger(redis) as ledger:
+            await ledger.claim(sending, "email", "smtp")
+        assert await CancelLedger(emptied).bar([sending]) == {}
+        assert await ledger.history(sending) == {}

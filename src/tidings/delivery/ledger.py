@@ -396,13 +396,14 @@ class Ledger:
                 await self._show_presence(marks)
 
     async def _show_presence(self, marks: Sequence[str]) -> None:
-        """Let gateways decide cancels in this Redis."""
-        if self.losses.needs_reading:
+        """Let gateways decide cancels in this Redis. A missing key only returns after its loss is noted."""
+        values = {**dict.fromkeys(marks, "1"), WORKERS_HERE: " ".join(marks) or "1"}
+        missing = [key for key, value in values.items() if not await self._redis.set(key, value, xx=True)]
+        if missing or self.losses.needs_reading:
             await self.losses.read()
         if now() - self.losses.seen_empty_at > TIME_TO_RESTORE:
-            for mark in marks:
-                await self._redis.set(mark, b"1")
-            await self._redis.set(WORKERS_HERE, " ".join(marks) or b"1")
+            for key in missing:
+                await self._redis.set(key, values[key])
         self._present_at = monotonic()
 
     async def _visit(self, cluster: Cluster) -> list[str]:

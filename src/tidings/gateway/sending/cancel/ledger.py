@@ -138,11 +138,21 @@ async def _read_beginning(redis: Redis) -> datetime | None:
     return max((datetime.fromisoformat(one.decode()) for one in times if one), default=None)
 
 
-async def _bar(redis: Redis, keys: list[str]) -> Sequence[int]:
+async def _has_workers(redis: Redis) -> bool:
     marks = cast("bytes | None", await redis.get(WORKERS_HERE))
-    if not marks or (type(redis) is Cluster and not all(await redis.mget(marks.decode().split()))):
+    return marks is not None and (type(redis) is not Cluster or all(await redis.mget(marks.decode().split())))
+
+
+async def _bar(redis: Redis, keys: list[str]) -> Sequence[int]:
+    if not await _has_workers(redis):
         return []
-    return await ListScript(redis, _BAR)(keys, [CANCELLED, CANCELLED_SECONDS])
+    answers = await ListScript(redis, _BAR)(keys, [CANCELLED, CANCELLED_SECONDS])
+    if await _has_workers(redis):
+        return answers
+    # Redis was emptied just now, so the script may have missed sends. In a cluster, it cannot check that.
+    for key in keys:
+        await redis.hdel(key, CANCELLED)
+    return []
 
 
 async def _stop(redis: Redis, keys: list[str]) -> Sequence[int]:
