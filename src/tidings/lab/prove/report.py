@@ -109,6 +109,9 @@ def show_report(report: Report) -> None:
     boxes, digests, orders = found.mailboxes, found.digests, found.orders
     states = ", ".join(f"{count:,} {status}" for status, count in found.states.items())
     accepted, last_row = _rows_of_the_run(found)
+    missing = "accepted, but did not arrive"
+    if found.network:
+        missing += ", apart from those cancelled or given up"
     table(
         [
             ("  accepted", f"{found.accepted:,} of {found.requested:,}", accepted),
@@ -118,7 +121,7 @@ def show_report(report: Report) -> None:
                 f"{found.arrived:,}",
                 f"counted at the receiving end: {', '.join(report.channels)}",
             ),
-            ("  missing", f"{len(found.missing):,}", "accepted, but did not arrive"),
+            ("  missing", f"{len(found.missing):,}", missing),
             (
                 "  twice",
                 f"{len(found.duplicates):,}",
@@ -180,7 +183,11 @@ def _list_network_rows(network: NetworkFindings) -> list[tuple[str, str, str]]:
             f"{network.cancelled:,}",
             f"got a 200. {len(network.cancelled_arrived):,} of them arrived",
         ),
-        ("  give_up", f"{network.give_up:,}", f"must not arrive twice. {len(network.give_up_twice):,} did"),
+        (
+            "  at most once",
+            f"{network.give_up:,}",
+            f"have give_up, so they must not arrive twice. {len(network.give_up_twice):,} did",
+        ),
         (
             "  given up",
             f"{len(network.given_up):,}",
