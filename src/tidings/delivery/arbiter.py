@@ -38,6 +38,14 @@ class WantedSend(WantedClaim, frozen=True, kw_only=True):
     def may_go_without_redis(self) -> bool:
         return self.kind is DeliveryKind.FIRST if self.at_most_once else self.kind.is_first
 
+    @property
+    def may_have_begun(self) -> bool:
+        """Whether an earlier delivery may have made this send. A retry can be due to another recipient."""
+        if self.kind is DeliveryKind.RETRY:
+            _, target = self.place
+            return target != self.message.channel or bool(self.message.email and self.message.email.copies)
+        return self.kind is DeliveryKind.REDELIVERY
+
 
 class ClaimArbiter:
     """The delivery ledger, together with the claims in PostgreSQL."""
@@ -139,7 +147,7 @@ class ClaimArbiter:
 
     async def _may_be_forgotten(self, send: WantedSend) -> bool:
         """Whether the only trace of an earlier send may be lost."""
-        if not send.at_most_once or send.kind is not DeliveryKind.REDELIVERY:
+        if not send.at_most_once or not send.may_have_begun:
             return False
         return send.message.begins_at < await self.ledger.last_lost_at()
 

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable
 from contextvars import Context, copy_context
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Final
 
@@ -15,9 +15,9 @@ from tidings.contracts.codes import Status
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, StatusEvent
 from tidings.contracts.tracing import Trace
 from tidings.delivery.messages import DeliveryKind
-from tidings.delivery.outcome import Attempt, Outcome, Sent
+from tidings.delivery.outcome import Attempt, Outcome, Retry, Sent
 from tidings.delivery.settlement import RetrySchedule, conclude
-from tidings.kit.broker.port import Delivery, Settlement
+from tidings.kit.broker.port import Delay, Delivery, Settlement
 from tidings.kit.ids import now
 
 REPORT_SECONDS: Final = 0.2
@@ -77,6 +77,9 @@ class DeliveryJob:
         """The events to report, and the settlement after that. The events are also logged and counted."""
         message, trace = self.message, self.trace
         events, settlement = conclude(message, self.delivery, attempt, schedule)
+        is_unchecked = self.delivery.redelivered and not trace.has_claimed
+        if is_unchecked and isinstance(attempt.outcome, Retry) and isinstance(settlement, Delay):
+            settlement = replace(settlement, redelivered=True)  # only a claim rules out a dead worker's send
         if events:  # the first event is the notification's own, unless that was reported before
             recipient = None if events[0].target else _recipient(message, attempt.outcome, trace)
             events[0] = msgspec.structs.replace(

@@ -42,6 +42,8 @@ class DeliveryKind(Enum):
     """Nothing. Each notification has at most one message of this kind."""
     REPUBLISHED = auto()
     """Nothing, but a gateway may have published the notification twice."""
+    RETRY = auto()
+    """An earlier attempt has ended, and was reported."""
     REDELIVERY = auto()
     """A worker has had it before, and may have stopped at any point."""
     REPEAT = auto()
@@ -50,8 +52,10 @@ class DeliveryKind(Enum):
     @classmethod
     def of(cls, delivery: Delivery) -> "DeliveryKind":
         republished = delivery.message.headers.get(REPUBLISHED)
-        if delivery.attempt > 1 or delivery.redelivered or republished == REQUEUED:
+        if delivery.redelivered or republished == REQUEUED:
             return cls.REDELIVERY
+        if delivery.attempt > 1:
+            return cls.RETRY
         return cls.REPUBLISHED if republished else cls.FIRST
 
     @property

@@ -333,6 +333,27 @@ async def test_clean_stop_leaves_no_doubt_about_unsent_give_up(system, concurren
     await system.wait_for(by_settlement[UNTOUCHED], "sent")
 
 
+async def test_rejected_give_up_is_retried_after_redis_was_emptied(system):
+    """The outcome of its first attempt is known."""
+    async with system.worker() as worker:
+        message = await system.send("only-once")
+        await misbehave(system.simulator, {"smtp_code": 451, "stage": "data", "times": 1})
+        assert not (await deliver(worker, message)).redelivered
+    await system.tell_redis("FLUSHALL")
+    async with system.worker() as worker:
+        assert await deliver(worker, message, attempt=2) == Acknowledge()
+    assert await system.arrivals() == 1
+
+
+async def test_redelivery_that_fails_before_its_claim_stays_in_doubt(system):
+    """The worker that had it before may have sent it."""
+    async with system.worker() as worker:
+        message = await system.send("only-once")
+        await misbehave(system.simulator, {"smtp_code": 451, "stage": "rcpt", "times": 1})
+        settlement = await deliver(worker, message, redelivered=True)
+    assert (settlement.counted, settlement.redelivered) == (True, True)
+
+
 @pytest.mark.parametrize("is_upgrade", [False, True])
 async def test_redelivered_give_up_is_sent_if_redis_has_its_data(system, is_upgrade):
     """Neither a clean restart nor a ledger of release 1.0 counts as a loss."""
