@@ -230,19 +230,23 @@ async def test_only_unknown_outcomes_are_stopped(redis, ledger, gateway):
     assert {await ledger.claim(one, "two", "fcm") for one in (unsure, abandoned)} == {Claim.STOPPED}
 
 
-async def test_cancel_is_undecided_if_redis_is_emptied_meanwhile(own_valkey):
+@pytest.mark.parametrize("has_new_worker", [False, True])
+async def test_cancel_is_undecided_if_redis_is_emptied_meanwhile(own_valkey, has_new_worker):
     """The claim of a send is lost just after the gateway has seen the workers' key."""
 
-    class EmptiedAfterFirstRead(Redis):
+    class EmptiedAfterRead(Redis):
         async def get(self, name):
             value = await super().get(name)
             if value is not None:
                 await self.flushall()
+            if has_new_worker:
+                async with open_ledger(redis):
+                    pass
             return value
 
     sending = uuid4()
     async with open_redis(own_valkey.url) as redis:
-        emptied = EmptiedAfterFirstRead(connection_pool=redis.connection_pool)
+        emptied = EmptiedAfterRead(connection_pool=redis.connection_pool)
         async with open_ledger(redis) as ledger:
             await ledger.claim(sending, "email", "smtp")
         assert await CancelLedger(emptied).bar([sending]) == {}

@@ -129,7 +129,9 @@ class ClaimArbiter:
     ) -> ClaimResponse:
         notification_id = send.message.notification_id
         _, target = send.place
-        in_doubt = send.before is not None or granted is not Claim.GRANTED
+        in_doubt = (
+            send.before is not None or granted is not Claim.GRANTED or await self._may_be_forgotten(send)
+        )
         try:
             stored = await self._gateway.claim(NewClaim(notification_id, target, send.provider, in_doubt))
         except RemoteUnavailable as error:

@@ -27,7 +27,7 @@ _NEVER: Final = datetime.fromtimestamp(0, UTC)
 _ALWAYS: Final = datetime.max.replace(tzinfo=UTC)
 
 _COMPARE = """
-local key, worker, server, evicted, now, began, long_ago = KEYS[1], unpack(ARGV)
+local key, worker, server, evicted, now, inherited, long_ago = KEYS[1], unpack(ARGV)
 local function read(field) return redis.call('HGET', key, field) end
 local function write(...) redis.call('HSET', key, ...) end
 local function workers(is_wanted)
@@ -42,6 +42,7 @@ end
 local function is_absent(its_server) return its_server ~= read('server') end
 local function is_long_dead(its_server, seen_at) return its_server == server and seen_at < long_ago end
 if not read('server') then
+  local began = redis.call('EXISTS', KEYS[2]) == 1 and inherited or now
   write('server', server, 'evicted', evicted, 'began_at', began, 'changed_at', began, 'lost_at', began)
 elseif read('server') ~= server then
   for _, field in ipairs(workers(is_absent)) do
@@ -106,17 +107,18 @@ class LedgerLosses:
 
     async def _compare(self, mark: str, server: dict[str, Any]) -> list[datetime]:
         # Workers of release 1.0 only wrote the mark, so a missing hash beside it is no loss.
-        is_inherited = self._began_at is None and await self._redis.exists(mark)
+        may_inherit = self._began_at is None
         moment = now().isoformat()
         times = await self._redis.eval(
             _COMPARE,
-            1,
+            2,
             losses_key(mark),
+            mark,
             self._field,
             str(server.get("run_id")),
             server.get("evicted_keys", 0),
             moment,
-            _NEVER.isoformat() if is_inherited else moment,
+            _NEVER.isoformat() if may_inherit else moment,
             (now() - SAVING_TIME).isoformat(),
         )
         return [datetime.fromisoformat(one.decode()) for one in times]

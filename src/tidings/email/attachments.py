@@ -128,7 +128,9 @@ class Attachments:
             for group in (by_url, stored):
                 loaded = await asyncio.gather(*(self._load_file(email, index, downloads) for index in group))
                 files.update(zip(group, loaded, strict=True))
-        return email.failure or tuple(filter(None, (files[index] for index in indexes)))
+                if email.failure:
+                    return email.failure
+        return tuple(filter(None, (files[index] for index in indexes)))
 
     @contextmanager
     def _borrow_downloads(self, attachments: Sequence[Attachment]) -> Iterator[asyncio.Semaphore]:

@@ -196,7 +196,7 @@ def _list_network_rows(network: NetworkFindings) -> list[tuple[str, str, str]]:
         (
             "  unconfirmed",
             f"{network.unconfirmed:,}",
-            "requests met the failover before the standby had them, and needed a retry",
+            "requests were only on the old primary at the failover, and needed a retry",
         ),
         ("  status 500", f"{len(network.server_errors):,}", "responses to sends and cancels"),
     ]

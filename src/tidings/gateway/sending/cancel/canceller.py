@@ -19,6 +19,7 @@ from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
+from tidings.kit.ids import time_of
 
 CANCELS = Counter("tidings_cancels_total", "Requests to cancel a notification, by result", ["answer"])
 
@@ -68,7 +69,8 @@ class Canceller:
 
         The delivery ledger bars them first, which takes about a second for 100,000. Then their states change.
         """
-        decisions = await self._ledger.bar(ids)
+        # Broadcasts create their notifications when these are due.
+        decisions = await self._ledger.bar(ids, {one: time_of(one) for one in ids})
         barred = [one for one, is_barred in decisions.items() if is_barred]
         terms = CancelTerms(reason, only_tests=False, replaceable=True)
         for start in range(0, len(barred), MAX_CANCELS):
@@ -87,7 +89,7 @@ class Canceller:
     ) -> list[tuple[LockedNotification, ProblemError | None]]:
         states = await self._store.cancel(ids, (), terms)
         waiting = {one.id: one.due_at for one in states.values() if not one.status.settled}
-        decisions = await self._ledger.bar(await self._ledger.find_decidable(waiting))
+        decisions = await self._ledger.bar(list(waiting), waiting)
         if barred := [one for one, is_barred in decisions.items() if is_barred]:
             states |= await self._store.cancel(barred, barred, terms)
         stopped = await self.stop_retries([one for one in decisions if not decisions[one]])

@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, nullcontext
 from datetime import datetime, timedelta
+from functools import partial
 from typing import Final, cast
 from uuid import UUID
 
@@ -78,26 +79,25 @@ class CancelLedger:
     def __init__(self, redis: Redis | None) -> None:
         self._redis = redis
 
-    async def bar(self, ids: Sequence[UUID]) -> dict[UUID, bool]:
+    async def bar(
+        self, ids: Sequence[UUID], due_at: Mapping[UUID, datetime] | None = None
+    ) -> dict[UUID, bool]:
         """Bar notifications from being sent, permanently. Repeating it is harmless.
 
         Returns: for each id, True if it is barred, and False if a worker was first. Ids are missing if the
-        ledger cannot tell, because Redis is not responding or no worker has ever used it.
+        ledger cannot tell, because Redis is not responding or no worker has ever used it. So are those
+        that were `due_at` a time before a recent loss of data, because their worker may have died with it.
         """
-        return await self._decide(_bar, ids)
-
-    async def find_decidable(self, due_at: Mapping[UUID, datetime]) -> list[UUID]:
-        """Those of the notifications whose claims Redis has not just lost, perhaps with their worker."""
-        if self._redis is None or not due_at:
-            return []
+        if self._redis is None or not ids:
+            return {}
         try:
             began_at = await _read_beginning(self._redis)
         except UNREACHABLE as error:
-            log.warning("cancels_undecided", count=len(due_at), error=redis_reason(error))
-            return []
-        if began_at is None or began_at + REDELIVERY_TIME < now():
-            return list(due_at)
-        return [one for one, at in due_at.items() if at >= began_at]
+            log.warning("cancels_undecided", count=len(ids), error=redis_reason(error))
+            return {}
+        if due_at and began_at and began_at + REDELIVERY_TIME > now():
+            ids = [one for one in ids if due_at[one] >= began_at]
+        return await self._decide(partial(_bar, began_at), ids)
 
     async def stop_retries(self, ids: Sequence[UUID]) -> list[UUID]:
         """Bar further attempts of notifications that wait after an unknown outcome; returns their ids.
@@ -143,13 +143,14 @@ async def _has_workers(redis: Redis) -> bool:
     return marks is not None and (type(redis) is not Cluster or all(await redis.mget(marks.decode().split())))
 
 
-async def _bar(redis: Redis, keys: list[str]) -> Sequence[int]:
+async def _bar(began_at: datetime | None, redis: Redis, keys: list[str]) -> Sequence[int]:
     if not await _has_workers(redis):
         return []
     answers = await ListScript(redis, _BAR)(keys, [CANCELLED, CANCELLED_SECONDS])
-    if await _has_workers(redis):
+    if await _has_workers(redis) and await _read_beginning(redis) == began_at:
         return answers
-    # Redis was emptied just now, so the script may have missed sends. In a cluster, it cannot check that.
+    # Redis was emptied just now, so the script may have missed sends.
+    # The script cannot check that itself, because those keys have other slots in a cluster.
     for key in keys:
         await redis.hdel(key, CANCELLED)
     return []
