@@ -114,8 +114,10 @@ class ClaimArbiter:
         """Claim a send in PostgreSQL, too. If that fails, release the claim that the ledger has `granted`."""
         response: ClaimResponse | LedgerUnavailable
         try:
-            response = await self._claim_in_database(send, granted, outage)
-            if response is Claim.GRANTED and await self._may_be_forgotten(send):
+            may_be_forgotten = await self._may_be_forgotten(send)
+            in_doubt = may_be_forgotten or send.before is not None or granted is not Claim.GRANTED
+            response = await self._claim_in_database(send, granted, outage, in_doubt=in_doubt)
+            if response is Claim.GRANTED and may_be_forgotten:
                 response = Claim.FORGOTTEN
         except LedgerUnavailable as error:
             response = error
@@ -125,13 +127,10 @@ class ClaimArbiter:
         return response
 
     async def _claim_in_database(
-        self, send: WantedSend, granted: ClaimResponse, outage: LedgerUnavailable | None
+        self, send: WantedSend, granted: ClaimResponse, outage: LedgerUnavailable | None, *, in_doubt: bool
     ) -> ClaimResponse:
         notification_id = send.message.notification_id
         _, target = send.place
-        in_doubt = (
-            send.before is not None or granted is not Claim.GRANTED or await self._may_be_forgotten(send)
-        )
         try:
             stored = await self._gateway.claim(NewClaim(notification_id, target, send.provider, in_doubt))
         except RemoteUnavailable as error:

@@ -55,7 +55,7 @@ class DeliveryKind(Enum):
         if delivery.redelivered or republished == REQUEUED:
             return cls.REDELIVERY
         if delivery.attempt > 1:
-            return cls.RETRY
+            return cls.REDELIVERY if republished else cls.RETRY  # another copy may have been sent
         return cls.REPUBLISHED if republished else cls.FIRST
 
     @property

@@ -345,6 +345,17 @@ async def test_rejected_give_up_is_retried_after_redis_was_emptied(system):
     assert await system.arrivals() == 1
 
 
+async def test_retry_of_a_give_up_that_was_published_twice_stays_in_doubt(system):
+    """Redis has lost the claim of the other copy."""
+    async with system.worker() as worker:
+        message = await system.send("only-once")
+        async with system.unanswered_send(worker, message):
+            pass
+    await system.tell_redis("FLUSHALL")
+    async with system.worker() as worker:
+        assert isinstance(await deliver(worker, message, republished=True, attempt=2), Reject)
+
+
 async def test_redelivery_that_fails_before_its_claim_stays_in_doubt(system):
     """The worker that had it before may have sent it."""
     async with system.worker() as worker:
