@@ -99,7 +99,9 @@ def is_unconfirmed(response):
             '"(accepted|created|updated)":[1-9]', response.text
         )
     is_page = "html" in response.headers.get("content-type", "")
-    return response.status_code == 503 and (is_page or "PostgreSQL" in response.text)
+    # A route with a recipient may already fail in the user service, which has the same standby.
+    has_cause = "PostgreSQL" in response.text or "users_unavailable" in response.text
+    return response.status_code == 503 and (is_page or has_cause)
 
 
 @pytest.mark.parametrize("service", WITH_DATABASE)
