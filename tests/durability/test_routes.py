@@ -94,13 +94,11 @@ def scopes_for(operation):
 
 def is_unconfirmed(response):
     """Batches and imports report the outage for each of their items."""
-    if response.path.endswith(("/batch", "/import")):
-        return "PostgreSQL" in response.text and not re.search(
-            '"(accepted|created|updated)":[1-9]', response.text
-        )
-    is_page = "html" in response.headers.get("content-type", "")
     # A route with a recipient may already fail in the user service, which has the same standby.
     has_cause = "PostgreSQL" in response.text or "users_unavailable" in response.text
+    if response.path.endswith(("/batch", "/import")):
+        return has_cause and not re.search('"(accepted|created|updated)":[1-9]', response.text)
+    is_page = "html" in response.headers.get("content-type", "")
     return response.status_code == 503 and (is_page or has_cause)
 
 
