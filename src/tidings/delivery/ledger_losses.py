@@ -106,7 +106,7 @@ class LedgerLosses:
             await self._redis.hdel(losses_key(mark), self._field)
 
     async def _compare(self, mark: str, server: dict[str, Any]) -> list[datetime]:
-        # Workers of release 1.0 only wrote the mark, so a missing hash beside it is no loss.
+        # Workers of release 1.0 write the mark but no hash. So at a start, a mark alone means no lost data.
         may_inherit = self._began_at is None
         moment = now().isoformat()
         times = await self._redis.eval(

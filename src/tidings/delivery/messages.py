@@ -36,7 +36,7 @@ def new_message(report: msgspec.Struct) -> Message:
 
 
 class DeliveryKind(Enum):
-    """What may have happened to a message before this delivery."""
+    """Classifies a delivery by what may have happened to its message before."""
 
     FIRST = auto()
     """Nothing. Each notification has at most one message of this kind."""

@@ -21,7 +21,7 @@ ARRIVAL_SECONDS: Final = 0.2
 ALONE_SECONDS: Final = 5.0
 """The longest time for which a suspect holds up other messages. It may only be waiting for a slow server."""
 WATCH_SECONDS: Final = 30.0
-"""A suspect that has not killed the process within this time no longer keeps other suspects out."""
+"""How long a running suspect blocks other suspects. If the process survives that, they may start."""
 
 
 class Quarantine:

@@ -180,7 +180,7 @@ async def test_cancelling_queued_without_redis(
         # This Redis is empty, and no worker has used it yet.
         assert (await caller.cancel(sent)).status_code == 503
         async with open_ledger(redis):
-            # The loss is no longer recent.
+            # Date the loss back, because cancels get 503 just after one.
             await redis.hset(losses_key(WORKERS_HERE), "began_at", in_a_while(minutes=-1))
             assert (await caller.cancel(sent)).status_code == 200
     assert await ledger.history(sent) == {}  # the ledger of another Redis

@@ -203,7 +203,7 @@ async def test_cancel_holds_if_redis_evicts_it(system):
 
 
 async def test_stop_holds_if_only_the_gateway_lacks_redis(system):
-    """The worker's Redis never hears of the stop."""
+    """The gateway cannot write the stop to the worker's Redis."""
     audience = {"name": "One", "filter": {"field": "attributes.group", "is": "stopped"}}
     (await system.world.users.http.put("/audiences/stopped", json=audience)).raise_for_status()
     await system.world.users.add("/users", {"email": system.address, "attributes": {"group": "stopped"}})
