@@ -29,7 +29,7 @@ from tidings_running import Tidings
 
 from support.answering import answering
 from support.commands import folder_for_homes
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 FILE = random.Random(1).randbytes(9 * 2**20)  # noqa: S311 - no secret
 MAX_MIB = 400

@@ -28,7 +28,7 @@ from tidings.client.sdk import Tidings as Client
 from tidings.contracts.broadcasts import NewBroadcast
 from tidings.contracts.codes import Channel
 from tidings.contracts.templates import RenderRequest
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 SLOW_SHARE = 3
 """A slow case has a third of the recipients."""

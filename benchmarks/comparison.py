@@ -30,7 +30,7 @@ from tables import print_head, print_row
 from tidings_running import Tidings
 
 from support.commands import folder_for_homes
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 WARM_UP = 500
 NAMES = {"tidings": "Tidings", "celery": "Django and Celery", "asyncio": "FastAPI and aio-pika"}

@@ -22,7 +22,7 @@ from tables import print_head, print_row
 
 from support.commands import folder_for_homes
 from support.stack import Stack
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 GOAL_MS = 100
 WARM_UP = 3

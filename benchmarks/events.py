@@ -33,7 +33,7 @@ from support.commands import folder_for_homes
 from support.polling import eventually
 from support.servers import create_database
 from tidings.gateway.sending.digests.rescheduling import SPREADING
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 FOLLOWERS, REQUESTS, EVENTS_IN_DIGEST, ROUNDS = 100, 20, 5, 8
 MOST_SECONDS = 30.0

@@ -26,7 +26,7 @@ from tidings_running import Tidings
 
 from support.commands import folder_for_homes
 from support.polling import eventually
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 GOALS = {"critical": 1.0, "normal": 5.0}
 """Seconds within which each email of the second key must be sent."""

@@ -28,7 +28,7 @@ from support.servers import create_database
 from tidings.client.sdk import Tidings as Client
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.notifications import NewNotification
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 WARM_UP = 5
 IDLE_EVERY, CRITICAL_EVERY = 0.15, 0.04

@@ -32,7 +32,7 @@ from support.commands import folder_for_homes, start_command
 from support.ports import free_port
 from support.postgres import PostgresNode
 from tidings.contracts.batches import MAX_ITEMS
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 from tidings.outbox.table import table_sql
 
 COMMITS, ROWS, ROUNDS = 50, 2 * MAX_ITEMS, 3

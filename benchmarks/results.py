@@ -17,9 +17,9 @@ from tidings.contracts.results import MailboxProvider, ResultSplit
 from tidings.contracts.statistics import Interval
 from tidings.gateway.history.results.store import ResultQuery, ResultStore
 from tidings.gateway.history.statistics.periods import periods_in, span_asked_for
+from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.ids import now
-from tidings.kit.telemetry import configure_logging
-from tidings.kit.wall_clock import zone_named
+from tidings.kit.telemetry.logs import configure_logging
 
 ROUNDS = 9
 ZONE = zone_named("Asia/Tokyo")

@@ -20,7 +20,7 @@ from tidings.gateway.settings import GatewaySettings
 from tidings.gateway.upkeep.retention.partitions import PartitionStore, Week
 from tidings.gateway.upkeep.retention.worker import RetentionWorker
 from tidings.kit.ids import now
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 UNUSED = "http://127.0.0.1:9"
 """The settings need the addresses of other services, which retention never calls."""

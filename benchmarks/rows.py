@@ -21,7 +21,7 @@ from tidings_running import Tidings
 
 from support.commands import folder_for_homes
 from support.servers import create_database
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 WARM_UP = 1_000
 

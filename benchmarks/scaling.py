@@ -18,7 +18,7 @@ from tables import print_head, print_row
 from tidings_running import Tidings
 
 from support.commands import folder_for_homes
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 SIZES = (1, 2, 4)
 WARM_UP = 500

@@ -28,8 +28,8 @@ from tables import print_head, print_row
 from tidings_running import RunningTidings, Tidings
 
 from support.commands import folder_for_homes
-from tidings.kit.cache import open_redis
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.telemetry.logs import configure_logging
 
 ENDPOINT_SECONDS = 0.05
 SERVERS = ("PostgreSQL", "Valkey", "RabbitMQ")

@@ -28,8 +28,8 @@ from support.serving import SERVICE_PROCESSES
 from support.skips import NoSilentSkips
 from support.systems import EndingSystems, system_in
 from support.valkeys import Valkeys, running_valkeys
-from tidings.kit.auth import ServiceTokens
 from tidings.kit.http.process import COLLECT_EVERY
+from tidings.kit.security.auth import ServiceTokens
 
 # Timing belongs in benchmarks/, so a slow machine never causes a failure.
 # Few examples are enough, because each seed has others. Only the seed chooses them, also in CI.

@@ -3,11 +3,11 @@
 from collections.abc import Callable
 from functools import partial
 
+from tidings.rendering.engine.operators import Present, with_meaning
 from tidings.rendering.handlebars.translation import translate
-from tidings.rendering.operators import Present, with_meaning
-from tidings.rendering.plaintext import text_from_html
-from tidings.rendering.tags import readable
-from tidings.rendering.usage import uses_in
+from tidings.rendering.lint.usage import uses_in
+from tidings.rendering.plaintext.conversion import text_from_html
+from tidings.rendering.syntax.tags import readable
 
 Shape = Callable[[int], Callable[[], object]]
 

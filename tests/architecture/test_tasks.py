@@ -6,10 +6,10 @@ from architecture.sources import LAB, PACKAGE, functions, sources
 
 SERVICE_FILES = sorted(set(sources(PACKAGE)) - set(sources(LAB, PACKAGE / "cli")))
 FINITE = {
-    "delivery/routing/gathering.py: _run",
-    "kit/batching.py: _drain",
-    "kit/broker/handling.py: _handle",
-    "kit/database_urls.py: look_for_new_primary",
+    "delivery/routing/batch_accumulator.py: _run",
+    "kit/concurrency/batching.py: _drain",
+    "kit/broker/handler_runner.py: _handle",
+    "kit/postgres/urls.py: look_for_new_primary",
 }
 """Loops that end with one piece of work. The next work starts a new task."""
 AMBIGUOUS = {"close", "wait"}

@@ -6,7 +6,7 @@ import pytest
 
 from broker.scripted import Script, messages
 from support.polling import eventually
-from tidings.kit.broker.handling import RAISED_DELAY, RAISED_LIMIT
+from tidings.kit.broker.handler_runner import RAISED_DELAY, RAISED_LIMIT
 from tidings.kit.broker.port import Broker, BrokerTopology, Delay, Message, Reject, Requeue
 
 

@@ -9,9 +9,9 @@ from broker.conftest import OpenAnother
 from support.collector import collecting_spans
 from support.polling import eventually
 from tidings.kit.broker.port import Acknowledge, Delivery, Message, Reject, Settle
-from tidings.kit.telemetry import span_under_way
-from tidings.kit.tracing.export import open_tracing
-from tidings.kit.tracing.spans import span
+from tidings.kit.telemetry.logs import span_under_way
+from tidings.kit.telemetry.tracing.export import open_tracing
+from tidings.kit.telemetry.tracing.spans import span
 
 
 async def test_each_message_of_a_list_has_its_own_span(

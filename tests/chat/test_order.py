@@ -8,8 +8,8 @@ from support.servers import PATIENCE
 from tidings.chat.line import Lines
 from tidings.contracts.codes import Priority, Status
 from tidings.contracts.messages import DeliveryMessage
-from tidings.kit.cache import open_redis
 from tidings.kit.ids import new_id
+from tidings.kit.redis.cache import open_redis
 
 
 async def test_free_destination_waits_for_a_parked_message(any_valkey_url: str) -> None:

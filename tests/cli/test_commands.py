@@ -20,7 +20,7 @@ from tidings.contracts.explaining import Would
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.senders import NewSender
 from tidings.kit.ids import new_id, now
-from tidings.kit.signed_links import as_text
+from tidings.kit.security.signed_links import as_text
 from tidings.push.providers.webpush.keys import public_point, read_private_key
 
 pytestmark = pytest.mark.journey

@@ -8,8 +8,8 @@ from support.commands import run_command
 from support.ports import free_port
 from support.servers import SERVICE_SECRET
 from support.serving import serving
-from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.service import HttpApi, build_app
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 
 
 async def _no_database() -> None:

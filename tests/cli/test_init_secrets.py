@@ -10,8 +10,8 @@ import pytest
 from support.commands import run_command
 from tidings.email.senders.dkim import DkimSigner
 from tidings.gateway.settings import GatewaySettings
+from tidings.kit.security.signed_links import as_text
 from tidings.kit.settings import load_settings
-from tidings.kit.signed_links import as_text
 from tidings.push.providers.webpush.keys import public_point, read_private_key
 
 NAMES = {

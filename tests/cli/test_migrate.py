@@ -10,7 +10,7 @@ from structlog.testing import capture_logs
 from support.commands import run_command, run_process
 from support.polling import eventually
 from support.servers import PATIENCE, create_database, open_schema, provision
-from tidings.kit.database import open_database
+from tidings.kit.postgres.database import open_database
 
 
 @pytest.fixture

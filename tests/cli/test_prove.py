@@ -18,8 +18,8 @@ from support.servers import ValkeyNode
 from support.timeouts import LONG_TIMEOUT
 from support.valkeys import running_valkeys
 from tidings.cli.errors import CannotContinue
-from tidings.kit.cache import open_redis
-from tidings.kit.redis_slots import check_writes, primaries
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.hash_slots import check_writes, primaries
 from tidings.lab.prove.isolation import own_keys
 
 pytestmark = pytest.mark.journey

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from support.commands import run_command
-from tidings.rendering.engine import Engine
+from tidings.rendering.engine.sandbox import Engine
 from tidings.rendering.handlebars.translation import Dialect, translate
 
 ORDER = {"order": {"lines": [{"name": "Tea", "tags": ["hot"]}, {"name": "Cup", "tags": []}]}, "shop": "Acme"}

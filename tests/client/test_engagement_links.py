@@ -18,7 +18,7 @@ from tidings.client.internal.links import (
     read_link,
 )
 from tidings.kit.ids import now
-from tidings.kit.signed_links import InvalidLink, sign
+from tidings.kit.security.signed_links import InvalidLink, sign
 
 SECRET = "a secret that is long enough for tests"
 ID = "A" * 22

@@ -21,9 +21,9 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import UserPatch
 from tidings.gateway.access.outages import needing
+from tidings.kit.concurrency.fair_queuing import Flow
 from tidings.kit.errors import Unavailable
-from tidings.kit.fair_queuing import Flow
-from tidings.kit.telemetry import continue_logging
+from tidings.kit.telemetry.logs import continue_logging
 
 TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736"
 DOWN = problem(503, "database_unavailable")

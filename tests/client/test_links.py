@@ -17,7 +17,7 @@ from tidings.client.internal.links import (
     with_inert_links,
 )
 from tidings.contracts.codes import Channel
-from tidings.kit.signed_links import InvalidLink, parts_of, read, sign
+from tidings.kit.security.signed_links import InvalidLink, parts_of, read, sign
 
 SECRET = "a secret that is long enough for tests"
 SLUGS = st.none() | st.from_regex(r"[a-z0-9][a-z0-9_.-]{0,99}", fullmatch=True)

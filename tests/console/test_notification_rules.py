@@ -20,8 +20,8 @@ from tidings.contracts.codes import Channel, Priority, Reason, Status, Step, Ver
 from tidings.contracts.explaining import ExplainedStep, Explanation
 from tidings.contracts.notifications import Notification
 from tidings.contracts.users import Preferences, SuppressionReason, User
+from tidings.kit.formats.spreadsheets import cell
 from tidings.kit.ids import now
-from tidings.kit.spreadsheets import cell
 
 BERLIN = ZoneInfo("Europe/Berlin")
 ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")

@@ -37,8 +37,8 @@ from tidings.contracts.statistics import Period
 from tidings.gateway.history.results.reactions import BITS
 from tidings.gateway.history.statistics.periods import periods_in
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity, Subject
+from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.ids import new_id, now
-from tidings.kit.wall_clock import zone_named
 
 BERLIN = zone_named("Europe/Berlin")
 NOON = datetime(2026, 3, 30, 10, 30, tzinfo=UTC)

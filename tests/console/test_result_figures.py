@@ -8,7 +8,7 @@ from tidings.console.layout.measures import COMPLAINED, DELIVERED
 from tidings.console.results.trends import trend_of
 from tidings.contracts.results import COMPLAINT_LIMITS, ResultCounts, ResultPeriod, Results, ResultShares
 from tidings.contracts.statistics import Interval
-from tidings.kit.wall_clock import zone_named
+from tidings.kit.formats.wall_clock import zone_named
 
 TUESDAY_IN_INDIA = datetime(2026, 3, 30, 18, tzinfo=UTC)
 """The hour in which that day begins."""

@@ -17,11 +17,11 @@ from support.reports import Reports
 from support.serving import service_process
 from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Status
-from tidings.delivery.ledger_script import LEASE_SECONDS
+from tidings.delivery.ledger.script import LEASE_SECONDS
 from tidings.email.app import open_app
 from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import Broker
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
 
 
 async def claimed(redis: Redis, notification_id: UUID) -> bool:

@@ -12,7 +12,7 @@ from structlog.testing import capture_logs
 
 from support.servers import PATIENCE, create_database
 from tidings.kit.broker.postgres.schema import ensure_schema
-from tidings.kit.migrations import migrate
+from tidings.kit.postgres.migrations import migrate
 
 PACKAGE = Path(__file__).parents[2] / "src" / "tidings"
 SERVICES = sorted(folder.parent.name for folder in PACKAGE.glob("*/migrations") if any(folder.glob("*.sql")))

@@ -18,7 +18,7 @@ from tidings.email.settings import EmailSettings
 from tidings.gateway.settings import GatewaySettings
 from tidings.inbox.settings import InboxSettings
 from tidings.intake.settings import IntakeSettings
-from tidings.kit.openid import OpenIdSettings
+from tidings.kit.security.openid import OpenIdSettings
 from tidings.kit.settings import HttpSettings, Settings, StorageSettings
 from tidings.lab.simulator.settings import SimulatorSettings
 from tidings.outbox.settings import OutboxSettings

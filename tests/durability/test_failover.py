@@ -18,11 +18,11 @@ from support.timeouts import TIMEOUT
 from tidings.contracts.queues import STATUS_QUEUE, topology
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Acknowledge, BrokerUnavailable, Message
-from tidings.kit.database import open_database
-from tidings.kit.database_urls import connect, connected
 from tidings.kit.errors import Unavailable
 from tidings.kit.jobs import Jobs, Wakeup
 from tidings.kit.listener import listening
+from tidings.kit.postgres.database import open_database
+from tidings.kit.postgres.urls import connect, connected
 
 BOOKSHOP = {"schema": "bookshop", "package": "kit.bookshop", "patience": PATIENCE}
 

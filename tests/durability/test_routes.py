@@ -13,9 +13,9 @@ from http_contract.stocking import Stock
 from support.servers import SERVICE_SECRET
 from support.timeouts import TIMEOUT
 from tidings.contracts.scopes import RECIPIENT_SCOPE
-from tidings.kit.auth import ServiceTokens
 from tidings.kit.http.durability import FORWARDS, NO_BARRIER, READS_ONLY
 from tidings.kit.ids import now
+from tidings.kit.security.auth import ServiceTokens
 
 WITH_DATABASE = [name for name in sorted(SERVICES) if (PACKAGE / name / "migrations").exists()]
 """The gateway comes first, while the users and templates of its examples are not deleted yet."""

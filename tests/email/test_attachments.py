@@ -15,7 +15,7 @@ from tidings.email.attachments import Attachments
 from tidings.email.composed_email import AttachedFile
 from tidings.email.file_memory import FileMemory
 from tidings.kit.errors import Problem
-from tidings.kit.outbound import Outbound, open_outbound
+from tidings.kit.security.outbound import Outbound, open_outbound
 
 LIMIT = 1_000
 KEPT, BIG, LOST, ASLEEP = (UUID(int=number) for number in range(4))

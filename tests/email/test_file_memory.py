@@ -16,7 +16,7 @@ from tidings.delivery.outcome import Failed, Retry
 from tidings.email.attachments import SHARED_DOWNLOADS, Attachments
 from tidings.email.composed_email import LARGE_BYTES
 from tidings.email.file_memory import FileMemory
-from tidings.kit.outbound import open_outbound
+from tidings.kit.security.outbound import open_outbound
 
 MIB = 2**20
 SLOTS = 8

@@ -10,10 +10,10 @@ from tidings.contracts.contents import LocalForms
 from tidings.contracts.email import EmailForm
 from tidings.contracts.readings import READINGS
 from tidings.rendering import RenderError, TemplateReader
-from tidings.rendering.engine import Engine
+from tidings.rendering.engine.operators import lines_without_meaning
+from tidings.rendering.engine.sandbox import Engine
 from tidings.rendering.handlebars.translation import translate
-from tidings.rendering.operators import lines_without_meaning
-from tidings.rendering.tags import readable
+from tidings.rendering.syntax.tags import readable
 
 SIGNS = [
     "",

@@ -34,9 +34,9 @@ from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, FailedMessage
 from tidings.gateway.upkeep.retention.erasures import HistoryErasures
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import Connection, Database
 
 ROUNDS = 40
 PAIRS = 8

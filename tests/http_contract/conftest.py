@@ -24,9 +24,9 @@ from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 from tidings.inbox.app import open_inbox
 from tidings.inbox.settings import InboxSettings
-from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.ids import now
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 
 API_KEY = "tdg_live_" + "k" * 32
 DESCRIPTION = "/schema/openapi.json"

@@ -24,11 +24,11 @@ from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 from tidings.inbox.app import open_inbox
 from tidings.inbox.settings import InboxSettings
-from tidings.kit.auth import ServiceTokens
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker, Message
 from tidings.kit.ids import new_id, now
 from tidings.kit.jobs import Jobs
+from tidings.kit.security.auth import ServiceTokens
 
 
 @dataclass(frozen=True)

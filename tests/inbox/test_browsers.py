@@ -12,7 +12,7 @@ from inbox.conftest import TEST_API_KEY
 from support.polling import eventually
 from support.servers import SERVICE_SECRET, open_schema
 from support.timeouts import TIMEOUT
-from tidings.kit.encryption import unseal
+from tidings.kit.security.encryption import unseal
 
 OWN_ROUTES = (
     ("GET", "/v1/inbox"),

@@ -10,10 +10,10 @@ from litestar import HttpMethod, Litestar, Response, get, post, route
 from litestar.params import FromPath, FromQuery, JSONBody
 
 from support.servers import SERVICE_SECRET, client_of
-from tidings.kit.auth import Authenticator, Principal, ServiceTokens, requires
 from tidings.kit.errors import Conflict, FieldFault, Unavailable
 from tidings.kit.http.service import HttpApi, build_app
-from tidings.kit.telemetry import trace_headers
+from tidings.kit.security.auth import Authenticator, Principal, ServiceTokens, requires
+from tidings.kit.telemetry.logs import trace_headers
 
 MAX_BODY_BYTES = 10_000
 KNOWN_KEY = "tdg_test_known"

@@ -15,11 +15,11 @@ from litestar.datastructures import State
 from litestar.params import FromQuery
 from litestar.types import HTTPScope
 
-from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.batching import Batcher
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.http.fast_path import PlainRequest, ShortResponse, respond_to
 from tidings.kit.http.process import serve
 from tidings.kit.http.service import HttpApi, build_app
-from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, respond_to
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.kit.settings import HttpSettings, load_settings
 
 

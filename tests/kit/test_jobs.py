@@ -9,11 +9,11 @@ from structlog.testing import capture_logs
 
 from support.polling import eventually
 from support.servers import PATIENCE
-from tidings.kit.database import Database
-from tidings.kit.database_urls import create_pool
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 from tidings.kit.jobs import Job, Jobs, Look, Wakeup, read_job_states
+from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.urls import create_pool
 
 NEVER = 3600
 

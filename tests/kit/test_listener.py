@@ -7,9 +7,9 @@ from support.polling import eventually
 from support.relay import relay_to
 from support.servers import PATIENCE, create_database
 from support.timeouts import TIMEOUT
-from tidings.kit.database_urls import connect, connected
 from tidings.kit.jobs import Jobs, Wakeup
 from tidings.kit.listener import is_heard, listening
+from tidings.kit.postgres.urls import connect, connected
 
 
 async def test_silently_dropped_connection(postgres_admin_url: str) -> None:

@@ -15,7 +15,7 @@ from support.polling import eventually
 from support.relay import relay_to
 from support.valkeys import port_of, running_valkeys
 from tidings.client.http import open_session
-from tidings.kit.cache import open_redis, own_connection
+from tidings.kit.redis.cache import open_redis, own_connection
 
 
 async def reset_idle(relay):

@@ -13,8 +13,8 @@ from support.pgbouncer import pgbouncer, through
 from support.polling import eventually
 from support.relay import relay_to
 from support.servers import PATIENCE
-from tidings.kit.cache import open_redis
-from tidings.kit.migrations import Migrator
+from tidings.kit.postgres.migrations import Migrator
+from tidings.kit.redis.cache import open_redis
 
 REASONS = {
     "expired": "certificate has expired",

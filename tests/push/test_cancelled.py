@@ -15,7 +15,7 @@ from support.world import World
 from tidings.contracts.codes import Status
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker.port import Broker
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
 from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from push.outside import end_of, misbehave, publish, pushes_to
 from tidings.contracts.codes import Status
-from tidings.delivery.routing.shares import SILENT_SECONDS
+from tidings.delivery.routing.bulkhead import SILENT_SECONDS
 from tidings.push.app import open_app
 
 

@@ -21,7 +21,7 @@ from tidings.delivery.channel import BeforeBody
 from tidings.delivery.outcome import Answer
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.kit.ids import now
-from tidings.kit.outbound import open_outbound
+from tidings.kit.security.outbound import open_outbound
 from tidings.lab.simulator.providers.apns.request import KEY_ID, TEAM_ID
 from tidings.lab.simulator.providers.http import API_KEY
 from tidings.lab.simulator.providers.onesignal import APP_ID

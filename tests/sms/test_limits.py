@@ -14,9 +14,9 @@ from tidings.contracts.allowances import NewForecast
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.sms import RenderedSms
 from tidings.delivery.outcome import Retry, Suppressed
-from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
-from tidings.kit.redis_slots import tagged
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.hash_slots import tagged
 from tidings.sms.composed_sms import ComposedSms
 from tidings.sms.limits import HOUR, WITHOUT_REDIS, SmsGuard, SmsLimits
 

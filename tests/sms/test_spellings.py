@@ -10,8 +10,8 @@ from tidings.client.internal.links import PREFERENCES, preferences_path, read_li
 from tidings.contracts.codes import Channel
 from tidings.contracts.senders import NewSender
 from tidings.delivery.providers_file import in_order, stand_ins
-from tidings.kit.gsm import with_cheap_characters
-from tidings.kit.phone_numbers import is_phone, normal_phone
+from tidings.kit.formats.gsm import with_cheap_characters
+from tidings.kit.formats.phone_numbers import is_phone, normal_phone
 
 PHONE = "+447400123456"
 

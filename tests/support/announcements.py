@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 
 from support.polling import eventually
 from support.timeouts import TIMEOUT
-from tidings.kit.database_urls import connected
+from tidings.kit.postgres.urls import connected
 
 
 @asynccontextmanager

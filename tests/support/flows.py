@@ -3,7 +3,7 @@
 import asyncio
 from contextvars import copy_context
 
-from tidings.kit.fair_queuing import current_flow
+from tidings.kit.concurrency.fair_queuing import current_flow
 
 
 def in_flow(flow, work):

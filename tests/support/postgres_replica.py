@@ -10,7 +10,7 @@ import asyncpg
 
 from support.polling import eventually
 from support.postgres import PostgresNode, create_server_folder, run_program, start_server
-from tidings.kit.timeouts import is_set_within
+from tidings.kit.concurrency.timeouts import is_set_within
 
 _CANCEL_WAITS = "select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'"
 _IS_SYNCHRONOUS = "select count(*) = 1 from pg_stat_replication where sync_state = 'sync'"

@@ -19,7 +19,7 @@ from litestar.types import ASGIApp
 from support.connections import http_client
 from support.polling import eventually
 from tidings.cli.processes.forks import Forks
-from tidings.kit.http.shortcuts import connections_of
+from tidings.kit.http.fast_path import connections_of
 from tidings.kit.settings import HttpSettings
 
 BESIDE_EXAMPLES = pytest.mark.filterwarnings(

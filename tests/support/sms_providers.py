@@ -17,7 +17,7 @@ from tidings.contracts.sms import InlineSms
 from tidings.delivery.channel import Provider
 from tidings.delivery.outcome import Answer, Refused
 from tidings.delivery.providers_file import ProviderConfig, read_providers
-from tidings.kit.outbound import Outbound
+from tidings.kit.security.outbound import Outbound
 from tidings.sms.composed_sms import ComposedSms, OutboundSms
 from tidings.sms.providers.aws.provider import AwsSmsConfig
 from tidings.sms.providers.registry import SMS_KINDS

@@ -9,7 +9,7 @@ from tidings.contracts.contents import LocalForms
 from tidings.contracts.email import EmailForm, RenderedEmail
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import Renderer
-from tidings.rendering.tags import readable
+from tidings.rendering.syntax.tags import readable
 
 # `<kind>` stands for an expression of that kind. At the greatest depth, only patterns without one are used.
 GRAMMAR = {

@@ -17,9 +17,9 @@ from support.ports import free_port
 from support.servers import ASKED_AGAIN
 from support.timeouts import TIMEOUT
 from tidings.cli.home import Home
-from tidings.kit.cache import open_redis
-from tidings.kit.redis_servers import UNREACHABLE
-from tidings.kit.redis_slots import check_writes
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.hash_slots import check_writes
+from tidings.kit.redis.servers import UNREACHABLE
 from tidings.lab.prove.valkeys import GROUPS
 
 PASSWORD = "the-password-of-all-servers"

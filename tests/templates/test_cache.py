@@ -9,7 +9,7 @@ import pytest
 from redis.asyncio import Redis
 
 from support.servers import ValkeyNode, client_of, create_database, provision
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
 

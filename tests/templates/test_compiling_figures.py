@@ -3,7 +3,7 @@
 import pytest
 
 from templates.compiling import compiled, form, rendered
-from tidings.rendering.plaintext import text_of_finished
+from tidings.rendering.plaintext.conversion import text_of_finished
 
 STYLES = {
     "color:red": "215",

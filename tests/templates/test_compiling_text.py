@@ -4,7 +4,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from templates.compiling import compiled, form, rendered
-from tidings.rendering.plaintext import text_of_finished
+from tidings.rendering.plaintext.conversion import text_of_finished
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from importlib.resources import files
 from msgspec.structs import replace
 
 from support.servers import client_of
-from tidings.kit.database_urls import connected
+from tidings.kit.postgres.urls import connected
 from tidings.templates.app import open_app
 
 SOURCE = "{{ (year + month)|int }}"

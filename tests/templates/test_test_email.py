@@ -11,7 +11,7 @@ import pytest
 from client.remote import Remote, RemoteServer, Reply, problem, running_server
 from support.ports import free_port
 from support.servers import SERVICE_SECRET, client_of
-from tidings.kit.auth import ServiceTokens
+from tidings.kit.security.auth import ServiceTokens
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
 

@@ -10,7 +10,7 @@ from chat.providers.posting import ACCEPTED, SECRET, Poster
 from support.answering import answering
 from support.npm import NODE, run
 from tidings.kit.ids import now
-from tidings.kit.standard_webhooks import signed_headers
+from tidings.kit.security.standard_webhooks import signed_headers
 from typescript.package import DENO, PACKAGE, TSC, build, page_blocks, write_project
 
 TESTS = sorted(str(path) for path in (PACKAGE / "test").glob("*.test.[jt]s"))

@@ -15,7 +15,7 @@ from support.timeouts import TIMEOUT
 from support.world import open_world
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.migrations import migrate
+from tidings.kit.postgres.migrations import migrate
 
 API_KEY = "tdg_live_" + "o" * 32
 SECOND_KEY = "tdg_live_LsXYyOD--DV4o8RmjTNKErznx8NKO4gj-4FFJCQAvUg"

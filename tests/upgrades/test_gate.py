@@ -17,10 +17,10 @@ from support.serving import service_process
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 from tidings.intake.settings import IntakeSettings
-from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.diagnosis.reports import ProcessReport, process_reports
 from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
 from tidings.users.settings import UsersSettings
 from upgrades.third_format import NEWS, call
 

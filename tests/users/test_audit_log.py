@@ -10,8 +10,8 @@ import pytest
 from support.audit import Write, entries, write_operations
 from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import unsubscribe_path
-from tidings.kit.auth import ServiceTokens
 from tidings.kit.ids import now
+from tidings.kit.security.auth import ServiceTokens
 from users.conftest import MAX_DEVICES, AddUser
 
 CHANGE_NOTHING = {

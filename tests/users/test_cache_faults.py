@@ -20,8 +20,8 @@ from tidings.client.http import ServiceHttp, open_session
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.kept_contacts import CONTACT_TAG, GENERATION, contact_key
 from tidings.contracts.recipients import Recipient, WantedRecipient
-from tidings.kit.cache import open_redis, own_connection
-from tidings.kit.redis_slots import tagged
+from tidings.kit.redis.cache import open_redis, own_connection
+from tidings.kit.redis.hash_slots import tagged
 from tidings.users.app import open_app
 from users.conftest import END_PAUSE
 

@@ -13,7 +13,7 @@ from redis.asyncio import Redis
 from support.polling import eventually
 from support.servers import ValkeyNode, client_of, open_schema
 from tidings.contracts.users import NewUser, UserPatch
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
 from tidings.users.app import open_app
 from tidings.users.contacts.cache import ContactCache
 from tidings.users.contacts.store import ContactStore

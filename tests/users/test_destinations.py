@@ -13,8 +13,8 @@ from support.servers import SERVICE_SECRET, client_of
 from tidings.contracts.kept_contacts import contact_key
 from tidings.contracts.users import Contacts
 from tidings.contracts.users.destinations import MOST_DESTINATIONS, unseal_destination
-from tidings.kit.cache import open_redis
-from tidings.kit.standard_webhooks import new_secret
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.security.standard_webhooks import new_secret
 from tidings.users.app import open_app
 
 

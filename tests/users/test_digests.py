@@ -8,7 +8,7 @@ import pytest
 
 from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import preferences_path
-from tidings.kit.database_urls import connected
+from tidings.kit.postgres.urls import connected
 from users.pages import page_of
 
 AddUser = Callable[..., Awaitable[str]]

@@ -15,7 +15,7 @@ from support.postgres import PostgresNode
 from support.servers import PATIENCE, SERVICE_SECRET, create_database, provision
 from support.serving import serving
 from support.timeouts import TIMEOUT
-from tidings.kit.fair_queuing import TIME_SLICE
+from tidings.kit.concurrency.fair_queuing import TIME_SLICE
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 

@@ -6,7 +6,7 @@ from uuid import uuid4
 import httpx
 import pytest
 
-from tidings.kit.spreadsheets import table_text, unmarked
+from tidings.kit.formats.spreadsheets import table_text, unmarked
 
 CSV = {"Content-Type": "text/csv"}
 

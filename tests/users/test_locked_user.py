@@ -4,9 +4,9 @@ import asyncio
 
 from support.locks import until_waiting
 from support.servers import SERVICE_SECRET
-from tidings.kit.auth import ServiceTokens
-from tidings.kit.database_urls import connected
-from tidings.kit.fair_queuing import Flow
+from tidings.kit.concurrency.fair_queuing import Flow
+from tidings.kit.postgres.urls import connected
+from tidings.kit.security.auth import ServiceTokens
 
 
 async def test_changes_of_a_locked_user_leave_connections_for_others(users, users_settings, add_user):

@@ -18,7 +18,7 @@ from tidings.client.internal.links import (
 )
 from tidings.contracts.codes import Channel
 from tidings.contracts.followers import MOST_MUTES
-from tidings.kit.signed_links import InvalidLink
+from tidings.kit.security.signed_links import InvalidLink
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 from users.pages import page_of

@@ -12,7 +12,7 @@ import pytest
 from support.servers import SERVICE_SECRET, ValkeyNode, client_of, open_schema
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import NewUser
-from tidings.kit.database import Database
+from tidings.kit.postgres.database import Database
 from tidings.users.app import open_app
 from tidings.users.opt_outs.rules import Choice
 from tidings.users.opt_outs.store import OptOuts

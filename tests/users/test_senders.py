@@ -8,7 +8,7 @@ import pytest
 
 from support.polling import eventually
 from support.servers import SERVICE_SECRET
-from tidings.kit.auth import ServiceTokens
+from tidings.kit.security.auth import ServiceTokens
 
 SHOP = {
     "address": "hello@shop.example",

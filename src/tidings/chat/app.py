@@ -14,11 +14,11 @@ from tidings.chat.providers.app import build_providers
 from tidings.chat.settings import ChatSettings
 from tidings.chat.targets import Pace
 from tidings.contracts.codes import Channel
-from tidings.delivery.ledger import REDIS_TIMEOUT
+from tidings.delivery.ledger.store import REDIS_TIMEOUT
 from tidings.delivery.worker import channel_api, open_channel_app, open_collaborators, open_runtime
-from tidings.kit.cache import open_redis
 from tidings.kit.http.process import Service, serving
-from tidings.kit.outbound import open_outbound
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.security.outbound import open_outbound
 
 API = channel_api("chat")
 CLAIM_SECONDS: Final = 2.0

@@ -19,7 +19,7 @@ from tidings.delivery.channel import AddedValues, DeliveryChannel, Pacer
 from tidings.delivery.outcome import Failed, Refused
 from tidings.delivery.providers.sandbox import SandboxProvider
 from tidings.delivery.worker import Collaborators
-from tidings.kit.encryption import Unsealable
+from tidings.kit.security.encryption import Unsealable
 
 log = structlog.get_logger(__name__)
 

@@ -11,7 +11,7 @@ from tidings.chat.targets import Pace
 from tidings.contracts.allowances import RANKED, share_of
 from tidings.contracts.messages import DeliveryMessage
 from tidings.kit.ids import now
-from tidings.kit.redis_slots import tagged
+from tidings.kit.redis.hash_slots import tagged
 
 NAP_SECONDS: Final = 1.0
 """The broker cannot delay a message more precisely than this, so a shorter wait is spent in the worker."""

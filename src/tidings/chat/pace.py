@@ -17,7 +17,7 @@ from tidings.chat.targets import Pace
 from tidings.contracts.codes import ErrorOwner, Reason
 from tidings.delivery.outcome import Answer, Held, Refused
 from tidings.kit.ids import new_id, now
-from tidings.kit.redis_servers import UNREACHABLE, redis_reason
+from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 REMEMBERED: Final = 10_000
 LONGEST_HOLD_SECONDS: Final = 3600.0

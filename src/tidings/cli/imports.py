@@ -20,7 +20,7 @@ from tidings.contracts.audiences import NewAudience
 from tidings.contracts.base import is_slug, slug_of
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import ImportColumn, ImportFault
-from tidings.kit.spreadsheets import table_text
+from tidings.kit.formats.spreadsheets import table_text
 
 PROGRESS_SECONDS = 1.0
 

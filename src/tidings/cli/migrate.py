@@ -10,9 +10,8 @@ from tidings.cli.output import exit_unless
 from tidings.cli.ports import STORING, set_up
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.gateway.upkeep.rollback import find_obstacles
-from tidings.kit.indexes import build_beside
-from tidings.kit.migrations import Migrator
-from tidings.kit.output import steady_output
+from tidings.kit.postgres.indexes import build_beside
+from tidings.kit.postgres.migrations import Migrator
 from tidings.kit.settings import (
     CacheUrl,
     DatabaseUrl,
@@ -22,7 +21,8 @@ from tidings.kit.settings import (
     Settings,
     load_settings,
 )
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
+from tidings.kit.telemetry.output import steady_output
 
 
 class MigrationSettings(LogSettings, frozen=True, kw_only=True):

@@ -11,9 +11,9 @@ from tidings.cli.output import counted
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.gateway.notifications.dispatch.store import DispatchStore
 from tidings.gateway.upkeep.restore.store import leave_out_restored_steps
-from tidings.kit.database import open_database
+from tidings.kit.postgres.database import open_database
 from tidings.kit.settings import load_settings
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 STEP = 5_000
 

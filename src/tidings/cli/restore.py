@@ -13,12 +13,12 @@ from tidings.cli.options import run_async
 from tidings.cli.output import counted, moment, out
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.gateway.upkeep.restore.store import HeldWork, hold_work
-from tidings.kit.database import open_database
-from tidings.kit.database_urls import connected
 from tidings.kit.errors import Unavailable
-from tidings.kit.migrations import CONNECT_TIMEOUT, DIRECT_URL_SETTING, URL_SETTING, when_there
+from tidings.kit.postgres.database import open_database
+from tidings.kit.postgres.migrations import CONNECT_TIMEOUT, DIRECT_URL_SETTING, URL_SETTING, when_there
+from tidings.kit.postgres.urls import connected
 from tidings.kit.settings import load_settings
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry.logs import configure_logging
 
 PATIENCE = 600.0
 """Seconds for each step. A restored database has no statistics and an empty cache."""

@@ -12,7 +12,7 @@ from tidings.cli.output import counted
 from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import MAX_CHANGES, ChangedMembers
 from tidings.contracts.followers import ChangedFollowers
-from tidings.kit.text_files import decode_text
+from tidings.kit.formats.text_files import decode_text
 
 MAX_SHOWN = 10
 """How many unknown ids an error lists."""

@@ -17,14 +17,14 @@ import stamina
 from tidings.client.numbers import with_numbers
 from tidings.contracts.base import given
 from tidings.contracts.decoding import decode
-from tidings.kit.breaker import CallBreaker
+from tidings.kit.concurrency.breaker import CallBreaker
+from tidings.kit.concurrency.fair_queuing import FairSemaphore, Flow, current_flow
+from tidings.kit.concurrency.timeouts import steady_timeout
 from tidings.kit.errors import FieldFault, Problem
-from tidings.kit.fair_queuing import FairSemaphore, Flow, current_flow
+from tidings.kit.formats.surrogates import encode_json
 from tidings.kit.ids import new_id
-from tidings.kit.surrogates import encode_json
-from tidings.kit.telemetry import trace_headers
-from tidings.kit.timeouts import steady_timeout
-from tidings.kit.tracing.calls import recorded_calls
+from tidings.kit.telemetry.logs import trace_headers
+from tidings.kit.telemetry.tracing.calls import recorded_calls
 
 T = TypeVar("T")
 Params = Mapping[str, str | Sequence[str]]

@@ -53,9 +53,9 @@ from tidings.console.templates import beginning as new_template
 from tidings.console.templates import editor, partial_publishing, partials, publishing
 from tidings.console.templates import previews as template_previews
 from tidings.console.variables import previews as variables
-from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import HttpApi, build_app
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 
 PAGES = [
     *access.routes,

@@ -5,7 +5,7 @@ from typing import Annotated
 
 from msgspec import Meta, field
 
-from tidings.kit.openid import OpenIdSettings
+from tidings.kit.security.openid import OpenIdSettings
 from tidings.kit.settings import CACHE_SCHEME, OWN, SECRET, MetricsSecret, Port, about
 
 

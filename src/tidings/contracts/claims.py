@@ -1,6 +1,6 @@
 """The call with which a worker claims sends in the gateway's database, if Redis cannot decide about them.
 
-Entries and responses have the same text as in Redis (delivery/ledger_entries.py).
+Entries and responses have the same text as in Redis (delivery/ledger/entries.py).
 """
 
 from typing import Final

@@ -6,7 +6,7 @@ from typing import Literal
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Contact, QuietHours, Weekday, never_end
-from tidings.kit.wall_clock import moment_of, zone_named
+from tidings.kit.formats.wall_clock import moment_of, zone_named
 
 LONGEST = timedelta(days=8)
 """Adjacent quiet hours end after this time at the latest."""

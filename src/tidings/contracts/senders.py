@@ -65,7 +65,7 @@ class NewSender(Incoming, frozen=True, kw_only=True):
 
     def faults(self) -> Iterator[tuple[str, str]]:
         """Countries that do not exist, and names that phones cannot show: the field and a message."""
-        from tidings.kit.phone_numbers import unknown_country  # noqa: PLC0415 - most services need no phone numbers
+        from tidings.kit.formats.phone_numbers import unknown_country  # noqa: PLC0415 - most services need no phone numbers
 
         if message := unknown_country(country for country in self.sms if country != DEFAULT_SENDER):
             yield ".sms", message

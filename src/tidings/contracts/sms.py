@@ -9,7 +9,7 @@ from msgspec import Meta, structs
 from tidings.contracts.base import Incoming, Outgoing, RenderedMessage, UnfitText
 from tidings.contracts.codes import Channel, Reason, WhenAmbiguous
 from tidings.contracts.definitions import AddressKind, ChannelDefinition
-from tidings.kit.gsm import Length, length_of, with_cheap_characters, without_typography
+from tidings.kit.formats.gsm import Length, length_of, with_cheap_characters, without_typography
 
 MOST_PARTS: Final = 10
 """The highest `max_parts`. Providers accept up to 1,600 characters."""
@@ -190,13 +190,13 @@ def _too_long(rendered: RenderedSms) -> str | None:
 
 
 def _normal_number(text: str) -> str:
-    from tidings.kit.phone_numbers import normal_phone  # noqa: PLC0415 - slow, and most services do not need it
+    from tidings.kit.formats.phone_numbers import normal_phone  # noqa: PLC0415 - slow, and most services do not need it
 
     return normal_phone(text)
 
 
 def _is_number(text: str) -> bool:
-    from tidings.kit.phone_numbers import is_phone  # noqa: PLC0415 - the same
+    from tidings.kit.formats.phone_numbers import is_phone  # noqa: PLC0415 - the same
 
     return is_phone(text)
 

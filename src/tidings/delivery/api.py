@@ -11,14 +11,14 @@ from tidings.contracts.email import ContentFile
 from tidings.contracts.explaining import ChannelDryRun, NewChannelDryRun
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.providers import ChannelStates
-from tidings.delivery.allowances import Forecasts
-from tidings.delivery.dry_runs import ChannelDryRuns
+from tidings.delivery.health.allowances import Forecasts
+from tidings.delivery.health.provider_states.worker import ChannelProviders
 from tidings.delivery.outcome import Failed, Retry
-from tidings.delivery.preparation import Preparation
-from tidings.delivery.provider_states.worker import ChannelProviders
-from tidings.kit.auth import only_services, requires
+from tidings.delivery.pipeline.dry_runs import ChannelDryRuns
+from tidings.delivery.preparation.preparer import Preparation
 from tidings.kit.errors import Conflict, Unavailable
 from tidings.kit.http.durability import READS_ONLY
+from tidings.kit.security.auth import only_services, requires
 
 
 @post(

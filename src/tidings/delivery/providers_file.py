@@ -13,10 +13,10 @@ import msgspec
 from msgspec import Meta, structs
 
 from tidings.contracts.codes import Priority
+from tidings.kit.formats.text_files import decode_text
 from tidings.kit.http.choices import with_choices
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain
 from tidings.kit.settings import SettingsError
-from tidings.kit.text_files import decode_text
 
 Step = Annotated[str, Meta(min_length=1, max_length=500)]
 Secret = Annotated[str, Meta(min_length=1, max_length=10_000)]

@@ -13,14 +13,14 @@ from tidings.contracts.templates import DEFAULT_CATEGORY, TestResult
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact, Preferences
 from tidings.delivery.channel import OutboundMessage
-from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Held, ProviderAccepted
+from tidings.delivery.preparation.lookups import service_down
 from tidings.delivery.worker import ChannelRuntime
 from tidings.email.composed_email import ComposedEmail
 from tidings.email.senders.sender import EmailSender, EmailSenders, SenderLookup
-from tidings.kit.auth import only_services, requires
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
+from tidings.kit.security.auth import only_services, requires
 
 
 @get("/sending-domains", guards=[requires("emails:domains"), only_services], include_in_schema=False)

@@ -32,11 +32,11 @@ from tidings.email.refusals.reading import cause_of
 from tidings.email.return_path import ReturnPath
 from tidings.email.senders.sender import EmailSenders, SenderLookup
 from tidings.email.settings import EmailSettings
-from tidings.kit.auth import ServiceTokens
 from tidings.kit.broker.port import Broker
 from tidings.kit.diagnosis.releases import open_upgrade_gate
 from tidings.kit.http.process import Service, serving
-from tidings.kit.outbound import open_outbound
+from tidings.kit.security.auth import ServiceTokens
+from tidings.kit.security.outbound import open_outbound
 
 SENDER_REFUSED: Final = "sender_refused"
 """Counted instead of a soft bounce if a server blames our sender, domain, account or IP address."""

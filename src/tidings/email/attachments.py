@@ -15,7 +15,7 @@ from tidings.contracts.email import Attachment, EmailParts
 from tidings.delivery.outcome import Failed, Retry
 from tidings.email.composed_email import LARGE_BYTES, AttachedFile
 from tidings.email.file_memory import Admission, FileMemory, MemoryFull
-from tidings.kit.outbound import Fetched, ForbiddenAddress, Outbound, TooLarge, Unreachable
+from tidings.kit.security.outbound import Fetched, ForbiddenAddress, Outbound, TooLarge, Unreachable
 
 LIMIT_BYTES: Final = 10 * 1024 * 1024
 FETCH_SECONDS: Final = 20.0

@@ -15,9 +15,9 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, SuppressionReason, sender_key
 from tidings.delivery.channel import AddedValues, DeliveryChannel
-from tidings.delivery.consent import sender_of
-from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Refused, Retry
+from tidings.delivery.preparation.consent import sender_of
+from tidings.delivery.preparation.lookups import service_down
 from tidings.email.attachments import Attachments
 from tidings.email.composed_email import LARGE_BYTES, ComposedEmail, OutboundEmail, reader_of
 from tidings.email.mailbox_providers import mailbox_provider_of

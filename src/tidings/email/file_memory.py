@@ -13,9 +13,9 @@ from time import monotonic
 from typing import Final
 
 from tidings.contracts.email import Attachment
+from tidings.delivery.routing.bulkhead import ReturnTimes
 from tidings.delivery.routing.routes import SHORTEST_HOLD
-from tidings.delivery.routing.shares import ReturnTimes
-from tidings.kit.timeouts import is_set_within
+from tidings.kit.concurrency.timeouts import is_set_within
 
 WAIT_SECONDS: Final = 300.0
 """How long an admitted email waits for bytes. A broker does not leave a message with a worker without end."""

@@ -8,12 +8,12 @@ import aiohttp
 
 from tidings.client.http import ServiceHttp
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.auth import ServiceTokens
 from tidings.kit.broker.port import Broker, Handler
-from tidings.kit.database import Database
 from tidings.kit.diagnosis.releases import UpgradeGate
-from tidings.kit.gauges import GaugeReading
 from tidings.kit.jobs import Job
+from tidings.kit.postgres.database import Database
+from tidings.kit.security.auth import ServiceTokens
+from tidings.kit.telemetry.gauges import GaugeReading
 
 READ_TIMEOUT = 2.0
 """How long a reader waits for another service."""

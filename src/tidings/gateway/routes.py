@@ -46,10 +46,10 @@ from tidings.gateway.sending.dead_letters import api as dead_letters
 from tidings.gateway.sending.dead_letters.replays import api as replays
 from tidings.gateway.sending.resend import api as resend
 from tidings.gateway.sending.schedules import api as schedules
-from tidings.kit.auth import Principal
 from tidings.kit.http.collaborators import collaborator
 from tidings.kit.http.query_parameters import refuse_unknown_parameters
 from tidings.kit.http.service import HttpApi
+from tidings.kit.security.auth import Principal
 
 PUBLIC_API = (
     *accept.routes,

@@ -8,7 +8,7 @@ from tidings.contracts.channels import OptionalChannelSettings
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import RETRY_DELAYS, RetryDelays
 from tidings.contracts.scopes import Role
-from tidings.kit.openid import OpenIdClientId, OpenIdIssuer, check_openid
+from tidings.kit.security.openid import OpenIdClientId, OpenIdIssuer, check_openid
 from tidings.kit.settings import CACHE_SCHEME, SECRET, BrokerUrl, Port, TemplatesUrl, UsersUrl, about
 
 RabbitMqApiUrl = Annotated[

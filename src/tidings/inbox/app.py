@@ -23,11 +23,11 @@ from tidings.inbox.settings import InboxSettings
 from tidings.inbox.streams.changes import InboxChanges
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.database import Database, open_database
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, serving
 from tidings.kit.jobs import Job, Jobs, Look
 from tidings.kit.listener import listening
+from tidings.kit.postgres.database import Database, open_database
 
 
 @asynccontextmanager

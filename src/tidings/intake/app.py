@@ -12,11 +12,11 @@ from tidings.intake.diagnosis import CertificateCheck
 from tidings.intake.sending import Sending
 from tidings.intake.server import serve_smtp
 from tidings.intake.settings import IntakeSettings
-from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.http.monitoring import read_findings
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import HttpApi, build_app
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 
 API = HttpApi(name="intake", version=tidings.__version__, routes=[read_findings])
 

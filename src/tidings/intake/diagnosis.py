@@ -7,9 +7,9 @@ from typing import Final
 from cryptography import x509
 
 from tidings.intake.certificates import Certificates
-from tidings.kit.datetimes import written
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Severity, Subject
+from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import now
 
 NOTICE: Final = timedelta(days=14)

@@ -16,9 +16,9 @@ from tidings.intake.mime.parts import UnreadableEmail
 from tidings.intake.replies import Rejected, later, rejection, reply, unreadable
 from tidings.intake.requests import ReadEmail, read_email
 from tidings.intake.upgrades import REUSED, send_in_either_form
-from tidings.kit.fair_queuing import FairSemaphore, Flow, current_flow
-from tidings.kit.telemetry import add_log_ids, continue_trace, log_request_warning
-from tidings.kit.tracing.spans import SpanKind, remote_span
+from tidings.kit.concurrency.fair_queuing import FairSemaphore, Flow, current_flow
+from tidings.kit.telemetry.logs import add_log_ids, continue_trace, log_request_warning
+from tidings.kit.telemetry.tracing.spans import SpanKind, remote_span
 
 CALL_SECONDS = 20.0
 KEY_SECONDS = 600

@@ -17,12 +17,12 @@ import msgspec
 import structlog
 from prometheus_client import Counter
 
-from tidings.kit.background import background
+from tidings.kit.concurrency.background import background
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 
 if TYPE_CHECKING:  # Services without a database do not load its driver.
-    from tidings.kit.database import Database
+    from tidings.kit.postgres.database import Database
 
 RETRY_SECONDS: Final = 1.0
 START_GAP: Final = 0.03

@@ -6,9 +6,9 @@ from typing import Final
 
 import asyncpg
 
-from tidings.kit.database_urls import connect
+from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.jobs import Job, Wakeup
-from tidings.kit.timeouts import is_set_within
+from tidings.kit.postgres.urls import connect
 
 RECONNECT_SECONDS: Final = 1.0
 CHECK_SECONDS: Final = 15.0

@@ -10,12 +10,12 @@ from litestar import Litestar
 
 import tidings
 from tidings.client.http import RemoteProblem, open_session
-from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.http.monitoring import read_findings
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.jobs import Job, Jobs
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.outbox.client import RelayClient
 from tidings.outbox.database import open_application_database
 from tidings.outbox.diagnosis import OutboxChecks

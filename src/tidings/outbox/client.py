@@ -17,7 +17,7 @@ from tidings.contracts.keys import ApiKey
 from tidings.contracts.lookups import LookedUp, Lookup
 from tidings.contracts.scopes import Scope
 from tidings.kit.diagnosis.clocks import NOTICED, clock_in
-from tidings.kit.telemetry import log_request_warning
+from tidings.kit.telemetry.logs import log_request_warning
 
 CALL_SECONDS: Final = 20.0
 SCOPES: Final = (Scope.NOTIFICATIONS_WRITE, Scope.NOTIFICATIONS_READ)

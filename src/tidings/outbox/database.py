@@ -6,10 +6,10 @@ from typing import Any, Final
 
 import asyncpg
 
-from tidings.kit.database import Connection, Database
-from tidings.kit.database_urls import close_pool, create_pool
 from tidings.kit.errors import Unavailable
-from tidings.kit.session_limits import for_guest
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.session_limits import for_guest
+from tidings.kit.postgres.urls import close_pool, create_pool
 
 STATEMENT_SECONDS: Final = 10.0
 CONNECTIONS: Final = 4

@@ -6,9 +6,9 @@ from typing import Final
 from prometheus_client import Gauge
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Severity, Subject
-from tidings.kit.gauges import GaugeReading
+from tidings.kit.telemetry.gauges import GaugeReading
 from tidings.outbox.client import RelayClient
 from tidings.outbox.database import TableUnusable
 from tidings.outbox.inspection import Flaws, TableInspection

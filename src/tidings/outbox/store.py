@@ -13,7 +13,7 @@ import msgspec
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.digests import NEVER_HELD
-from tidings.kit.database import Connection
+from tidings.kit.postgres.database import Connection
 from tidings.outbox.database import ApplicationDatabase, Refused
 from tidings.outbox.order import BULK, CRITICAL, NORMAL, PRIORITIES, ROWS, DueRow, next_turn
 from tidings.outbox.refusals import Refusals

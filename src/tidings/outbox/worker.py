@@ -14,7 +14,7 @@ from prometheus_client import Counter
 
 from tidings.client.http import RemoteUnavailable
 from tidings.contracts.lookups import LookedUp
-from tidings.kit.failures import CallKind
+from tidings.kit.telemetry.failures import CallKind
 from tidings.outbox import rules
 from tidings.outbox.client import CALL_FAILED, RelayClient, problem_in
 from tidings.outbox.database import UnreadableData

@@ -14,8 +14,8 @@ from tidings.delivery.worker import channel_api, open_channel_app, open_collabor
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import HttpApi
 from tidings.kit.ids import now
-from tidings.kit.outbound import open_outbound
-from tidings.kit.signed_links import as_text
+from tidings.kit.security.outbound import open_outbound
+from tidings.kit.security.signed_links import as_text
 from tidings.push.browser.api import routes
 from tidings.push.channel import PushChannel
 from tidings.push.providers.expo.provider import ExpoProvider

@@ -13,8 +13,8 @@ from tidings.contracts.codes import Priority
 from tidings.contracts.push import RenderedPush
 from tidings.contracts.users import PushToken
 from tidings.delivery.channel import OutboundMessage, Provider
+from tidings.kit.formats.shortening import shortened
 from tidings.kit.ids import now
-from tidings.kit.shortening import shortened
 
 OutboundPush = OutboundMessage[RenderedPush, PushToken]
 PushProvider = Provider[RenderedPush, PushToken]

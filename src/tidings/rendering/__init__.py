@@ -7,11 +7,11 @@ services.
 """
 
 from tidings.rendering.faults import Fault, RenderError, UnfitResult
+from tidings.rendering.lint.source import PREFERENCE_LINKS, PROVIDED, TemplateReader, check_partial
 from tidings.rendering.locales import pick_locale
 from tidings.rendering.renderer import Renderer
-from tidings.rendering.schemas import check_schema
-from tidings.rendering.source import PREFERENCE_LINKS, PROVIDED, TemplateReader, check_partial
-from tidings.rendering.variables import check_variables
+from tidings.rendering.schemas.validator import check_schema
+from tidings.rendering.schemas.variables import check_variables
 
 __all__ = [
     "PREFERENCE_LINKS",

@@ -15,9 +15,9 @@ from tidings.contracts.templates import CompiledTemplate
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.rendering.faults import Fault, RenderError
-from tidings.rendering.plaintext import text_of_finished
+from tidings.rendering.lint.source import PROVIDED
+from tidings.rendering.plaintext.conversion import text_of_finished
 from tidings.rendering.renderer import M, Renderer
-from tidings.rendering.source import PROVIDED
 from tidings.rendering.weight import NEVER, light_values
 
 LIMITS = ProcessLimits(seconds=2, memory=256 * 1024 * 1024)

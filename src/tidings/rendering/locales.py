@@ -12,7 +12,7 @@ from langcodes.tag_parser import LanguageTagError
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.templates import CompiledTemplate
-from tidings.kit.language_tags import SAME_LANGUAGE, with_parents
+from tidings.kit.formats.language_tags import SAME_LANGUAGE, with_parents
 
 _NO_LANGUAGE = frozenset({"", "und", "mul", "mis", "zxx"})
 

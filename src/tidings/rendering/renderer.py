@@ -12,16 +12,11 @@ from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form
 from tidings.contracts.templates import CompiledTemplate
-from tidings.rendering.engine import Engine, EngineError, null_error
-from tidings.rendering.faults import Fault, RenderError, UnfitResult
-from tidings.rendering.fitting import fitted
-from tidings.rendering.locales import format_locale, pick_locale
-from tidings.rendering.meaning import CarriersNeeded, may_have_zeros
-from tidings.rendering.operators import Present, with_meaning
-from tidings.rendering.plaintext import text_of_finished
-from tidings.rendering.readings import cells_in, without_readings
-from tidings.rendering.source import PROVIDED, escaped, path_to, uses_partials
-from tidings.rendering.values import (
+from tidings.rendering.engine.coercion import CarriersNeeded, may_have_zeros
+from tidings.rendering.engine.imported_cells import cells_in, without_readings
+from tidings.rendering.engine.operators import Present, with_meaning
+from tidings.rendering.engine.sandbox import Engine, EngineError, null_error
+from tidings.rendering.engine.values import (
     METHODS,
     NullError,
     Nulls,
@@ -33,7 +28,12 @@ from tidings.rendering.values import (
     with_members,
     with_null_defaults,
 )
-from tidings.rendering.variables import passes_unchanged
+from tidings.rendering.faults import Fault, RenderError, UnfitResult
+from tidings.rendering.lint.source import PROVIDED, escaped, path_to, uses_partials
+from tidings.rendering.locales import format_locale, pick_locale
+from tidings.rendering.plaintext.conversion import text_of_finished
+from tidings.rendering.schemas.coercion import fitted
+from tidings.rendering.schemas.variables import passes_unchanged
 
 _PATH_ENDS = re.compile(r"[.\[]")
 _NOTHING: Mapping[str, str] = MappingProxyType({})

@@ -6,7 +6,7 @@ to be harmless count as heavy. They may be cheap anyway, but are rendered where 
 
 import re
 
-from tidings.rendering.tags import STRING, codes
+from tidings.rendering.syntax.tags import STRING, codes
 
 MAX_BYTES = 64 * 1024 * 1024
 """Number of bytes that one field may copy, or print by repeating the source's own text."""

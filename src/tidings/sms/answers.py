@@ -9,8 +9,8 @@ from typing import Final
 
 from tidings.contracts.messages import SubscriptionChange
 from tidings.contracts.replies import NUMBER_CHARACTERS, REPLY_CHARACTERS, NewReply
+from tidings.kit.formats.phone_numbers import country_of, readings_of
 from tidings.kit.ids import now
-from tidings.kit.phone_numbers import country_of, readings_of
 
 
 def _words(text: str) -> list[str]:

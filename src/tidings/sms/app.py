@@ -16,9 +16,9 @@ from tidings.delivery.receipts.sns import simulated_hosts
 from tidings.delivery.receipts.suppressions import SuppressionRules
 from tidings.delivery.receipts.worker import ReceiptRules
 from tidings.delivery.worker import channel_api, open_channel_app, open_collaborators, open_runtime
-from tidings.kit.auth import ServiceTokens
 from tidings.kit.http.process import Service, serving
-from tidings.kit.outbound import open_outbound
+from tidings.kit.security.auth import ServiceTokens
+from tidings.kit.security.outbound import open_outbound
 from tidings.sms.channel import SmsChannel
 from tidings.sms.diagnosis import UnlistedCountries, look_at_origins, look_at_senders
 from tidings.sms.limits import SmsGuard

@@ -19,11 +19,11 @@ from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, SuppressionReason
 from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.channel import AddedValues, DeliveryChannel
-from tidings.delivery.consent import sender_of
-from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Outcome, Refused, Retry, Suppressed, is_unsent
-from tidings.kit.gsm import without_typography
-from tidings.kit.phone_numbers import country_of
+from tidings.delivery.preparation.consent import sender_of
+from tidings.delivery.preparation.lookups import service_down
+from tidings.kit.formats.gsm import without_typography
+from tidings.kit.formats.phone_numbers import country_of
 from tidings.rendering.bounded import BoundedRenderer
 from tidings.sms.composed_sms import ComposedSms, OutboundSms
 from tidings.sms.limits import SmsGuard

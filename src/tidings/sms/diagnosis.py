@@ -9,7 +9,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.codes import Priority
 from tidings.contracts.senders import MAX_SENDERS, Senders, fault_of_origin
 from tidings.delivery.providers_file import Providers
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.diagnosis.incidents import ENDS, MANY, Incidents
 from tidings.sms.providers.aws.provider import AwsSmsConfig

@@ -22,12 +22,12 @@ from redis.asyncio import Redis
 from tidings.contracts.allowances import NewForecast, reserve_note, share_of
 from tidings.contracts.codes import Priority, Reason
 from tidings.contracts.warnings import RequestWarning
-from tidings.delivery.allowances import AUDIENCE, waiting
+from tidings.delivery.health.allowances import AUDIENCE, waiting
 from tidings.delivery.outcome import Retry, Suppressed
-from tidings.kit.phone_numbers import country_of
-from tidings.kit.redis_outages import unless_redis_fails
-from tidings.kit.redis_servers import UNREACHABLE, redis_reason
-from tidings.kit.redis_slots import tagged
+from tidings.kit.formats.phone_numbers import country_of
+from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.outages import unless_redis_fails
+from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 from tidings.sms.composed_sms import OutboundSms
 
 HOUR: Final = 3600

@@ -7,7 +7,7 @@ from msgspec import Meta
 
 from tidings.delivery.providers_file import Providers, read_providers, stand_ins
 from tidings.delivery.settings import ChannelSettings
-from tidings.kit.phone_numbers import unknown_country
+from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.settings import Port, SettingsError, about
 from tidings.sms.limits import SmsLimits
 from tidings.sms.providers.config import DEFAULT, SmsProviderFields

@@ -9,16 +9,16 @@ from litestar import Litestar
 from tidings.client.internal.credentials import open_credential_checks
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.cache import Cache, open_redis
-from tidings.kit.database import open_storage
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.diagnosis.configuration import look_at_settings
-from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Jobs
-from tidings.kit.redis_slots import check_writes
+from tidings.kit.postgres.database import open_storage
+from tidings.kit.redis.cache import Cache, open_redis
+from tidings.kit.redis.hash_slots import check_writes
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.comparison import Comparison
 from tidings.templates.catalogue.leases import NewestLeases

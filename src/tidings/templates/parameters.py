@@ -4,7 +4,7 @@ from typing import Annotated
 
 from litestar.params import FromPath, QueryParameter
 
-from tidings.kit.auth import requires
+from tidings.kit.security.auth import requires
 
 READ = [requires("templates:read")]
 WRITE = [requires("templates:write")]

@@ -12,16 +12,16 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.kept_contacts import GENERATION
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.cache import open_redis
-from tidings.kit.database import Database, open_storage
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.diagnosis.configuration import look_at_settings
-from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Job, Jobs
-from tidings.kit.redis_slots import check_writes
+from tidings.kit.postgres.database import Database, open_storage
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.hash_slots import check_writes
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.slices import AudienceSlices
 from tidings.users.audiences.store import AudienceStore, empty_deleted_lists

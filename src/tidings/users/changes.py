@@ -13,10 +13,10 @@ from litestar.params import JSONBody
 from tidings.contracts.changes import AppliedChanges, Changes, DestinationNews
 from tidings.contracts.replies import Reply
 from tidings.contracts.users.destinations import Destination
-from tidings.kit.auth import only_services, requires
-from tidings.kit.database import Connection, Database
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.security.auth import only_services, requires
 
 PAGE: Final = 200
 

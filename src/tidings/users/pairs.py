@@ -8,7 +8,7 @@ from typing import Final
 from uuid import UUID
 
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
-from tidings.kit.database import Connection
+from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import address_columns, is_address, is_meant
 
 # The limit keeps look-ups fast if thousands of users share an address.

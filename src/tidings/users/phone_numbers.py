@@ -5,7 +5,7 @@ from unicodedata import normalize
 
 from phonenumbers import country_code_for_region, supported_calling_codes
 
-from tidings.kit.phone_numbers import bare_phone, normal_phone
+from tidings.kit.formats.phone_numbers import bare_phone, normal_phone
 
 _PART = re.compile(r"[*•]{0,15}(?P<plus>\(?\+)?[0-9()./\u2010-\u2015\u2212-]{3,30}")
 _FEWEST_LAST = 4

@@ -3,8 +3,8 @@
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from tidings.kit.database import Connection, Database
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.session_plans import BY_KEY
 
 
 @asynccontextmanager

@@ -4,7 +4,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from tidings.contracts.channels import OptionalChannelSettings
-from tidings.kit.phone_numbers import unknown_country
+from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.settings import CacheUrl, GatewayUrl, Port, SettingsError, about
 
 

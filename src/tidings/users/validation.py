@@ -12,8 +12,8 @@ from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import NewUser, UserPatch
 from tidings.kit.errors import FieldFault, invalid_field, invalid_fields
-from tidings.kit.language_tags import known_tag
-from tidings.kit.wall_clock import UNKNOWN_ZONE, zone_named
+from tidings.kit.formats.language_tags import known_tag
+from tidings.kit.formats.wall_clock import UNKNOWN_ZONE, zone_named
 from tidings.users.phone_numbers import PhoneNumbers
 
 Person = TypeVar("Person", bound=NewUser | UserPatch)

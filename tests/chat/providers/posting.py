@@ -18,7 +18,7 @@ from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.chat import RenderedChat
 from tidings.contracts.codes import Channel
 from tidings.delivery.outcome import Answer
-from tidings.kit.outbound import open_outbound
+from tidings.kit.security.outbound import open_outbound
 
 PROVIDERS = ("slack", "teams", "discord", "telegram", "webhook")
 TOKEN = "123456:simulator-key"

@@ -11,7 +11,7 @@ from support.servers import SERVICE_SECRET
 from tidings.email.diagnosis.domains import look_at_domains
 from tidings.email.diagnosis.records import spf_record
 from tidings.email.settings import EmailSettings
-from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.settings import SettingsError
 
 SPF = '"v=spf1 include:_spf.relay.net -all"'

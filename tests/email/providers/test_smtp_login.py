@@ -28,7 +28,7 @@ from tidings.delivery.outcome import ProviderAccepted
 from tidings.email.providers.refresh_tokens import TokenStore
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.errors import SmtpError
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
 
 REFRESH = {
     "grant_type": "refresh_token",

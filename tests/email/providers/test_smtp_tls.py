@@ -10,8 +10,8 @@ import pytest
 from simulator.running import Simulator
 from support.smtp_provider import config_at, config_for, inbox, misbehave, rude_server, smtp_sending
 from tidings.contracts.codes import ErrorOwner, Reason
+from tidings.delivery.health.provider_states.rules import remedy_for
 from tidings.delivery.outcome import ProviderAccepted
-from tidings.delivery.provider_states.rules import remedy_for
 from tidings.email.providers.smtp.config import SmtpConfig
 
 

@@ -31,16 +31,16 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel
 from tidings.contracts.messages import Receipt
 from tidings.contracts.queues import topology
-from tidings.delivery.ledger import Ledger, open_ledger
+from tidings.delivery.ledger.store import Ledger, open_ledger
 from tidings.delivery.providers.console import ConsoleConfig
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.publisher import PublishReceipts, receipts_publisher
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import ReceiptsConsumer
-from tidings.delivery.reporter import Reporter
+from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
+from tidings.delivery.reporting.reporter import Reporter
 from tidings.email.app import EMAIL_RECEIPTS
 from tidings.email.providers.mailgun.provider import MailgunConfig
 from tidings.email.providers.postmark.provider import PostmarkConfig
@@ -50,12 +50,12 @@ from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.sendgrid.provider import SendGridConfig
 from tidings.email.providers.ses.provider import SesConfig
 from tidings.email.return_path import ReturnPath
-from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker
-from tidings.kit.cache import open_redis
 from tidings.kit.http.service import HttpApi, build_app
-from tidings.kit.outbound import Outbound, open_outbound
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.security.auth import Authenticator, ServiceTokens
+from tidings.kit.security.outbound import Outbound, open_outbound
 
 RETRY_DELAYS = (0.2, 0.4)
 MAILGUN_KEY = "the key of the account"

@@ -13,7 +13,7 @@ from support.signed_webhooks import OUTCOMES, Happening, Sender
 from support.world import World, fresh_address
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import ReceiptKind
-from tidings.delivery.ledger_entries import UnconfirmedSend
+from tidings.delivery.ledger.entries import UnconfirmedSend
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.email.providers.references import read_reference, write_reference
 from tidings.email.return_path import ReturnPath

@@ -18,14 +18,14 @@ from support.world import World, fresh_address
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
 from tidings.contracts.secrets import HIDDEN
-from tidings.delivery.ledger import Ledger
-from tidings.delivery.ledger_entries import UnconfirmedSend
+from tidings.delivery.ledger.entries import UnconfirmedSend
+from tidings.delivery.ledger.store import Ledger
 from tidings.delivery.outcome import Cancelled, ProviderAccepted
-from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.publisher import PublishEvents, PublishReceipts
+from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
 from tidings.gateway.sending.cancel.ledger import CancelLedger
-from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
 
 HARD, SOFT, DELIVERED = ReceiptKind.HARD_BOUNCE, ReceiptKind.SOFT_BOUNCE, ReceiptKind.DELIVERED
 START = now() - timedelta(hours=1)

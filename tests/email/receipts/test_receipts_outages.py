@@ -24,23 +24,23 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.messages import Receipt, ReceiptKind, ReceiptReport
 from tidings.contracts.queues import RECEIPTS_QUEUES, topology
-from tidings.delivery.ledger import Ledger
-from tidings.delivery.ledger_entries import UnconfirmedSend
+from tidings.delivery.ledger.entries import UnconfirmedSend
+from tidings.delivery.ledger.store import Ledger
 from tidings.delivery.outcome import ProviderAccepted
-from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.publisher import receipts_publisher
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import ReceiptsConsumer
-from tidings.delivery.reporter import Reporter
+from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
+from tidings.delivery.reporting.reporter import Reporter
 from tidings.email.app import EMAIL_RECEIPTS
-from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Acknowledge, Broker, Delay, Delivery, Message, Reject
-from tidings.kit.cache import open_redis
 from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 
 EMAILS = 250
 BATCH = 250

@@ -12,7 +12,7 @@ from tidings.email.providers.ses.webhook import SesWebhook
 from tidings.email.return_path import ReturnPath
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
-from tidings.kit.outbound import Outbound
+from tidings.kit.security.outbound import Outbound
 
 EVENT: dict[str, Any] = {"eventType": "Send", "mail": {"timestamp": "2026-11-20T09:30:00Z"}}
 

@@ -6,7 +6,7 @@ import pytest
 from gateway.growth.grown import fill
 from gateway.growth.plans import watching
 from support.servers import create_database, provision
-from tidings.kit.migrations import migrate
+from tidings.kit.postgres.migrations import migrate
 
 NOTIFICATIONS = 20_000
 """Enough rows for PostgreSQL to prefer an index to reading the whole table."""

@@ -9,7 +9,7 @@ from typing import Any
 import asyncpg
 
 from support.servers import open_schema
-from tidings.kit.database import Connection, Database
+from tidings.kit.postgres.database import Connection, Database
 
 _WHOLE = re.compile(
     r"Seq Scan on (notifications_2|events_2|dead_letters|callback_deliveries|schedules|audit_log"

@@ -29,11 +29,11 @@ from support.serving import BESIDE_EXAMPLES, FEW_OR_MANY_CASES, serving
 from support.timeouts import TIMEOUT
 from support.world import World, fresh_address
 from tidings.contracts.broadcasts import EVERYONE
-from tidings.delivery.ledger import open_ledger
+from tidings.delivery.ledger.store import open_ledger
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
 
 CHECKS = [not_a_server_error, status_code_conformance, content_type_conformance, response_schema_conformance]
 SELDOM_TAKEN = {

@@ -6,12 +6,12 @@ import pytest
 from redis.exceptions import ResponseError
 
 from support.servers import SERVICE_SECRET, ValkeyNode, open_schema
-from tidings.kit.cache import open_redis
-from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.diagnosis.redis import look_at_redis
-from tidings.kit.encryption import Unsealable, seal, unseal
 from tidings.kit.errors import Unavailable
-from tidings.kit.failures import FAILURES_NEEDED, failures_at_work
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.security.encryption import Unsealable, seal, unseal
+from tidings.kit.telemetry.failures import FAILURES_NEEDED, failures_at_work
 
 
 @pytest.fixture

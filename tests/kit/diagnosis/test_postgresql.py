@@ -12,9 +12,9 @@ from support.postgres import PostgresNode
 from support.postgres_replica import PostgresReplica
 from support.servers import create_database, open_schema, provision
 from tidings.kit.broker.postgres.schema import ensure_schema
-from tidings.kit.database_urls import connected
 from tidings.kit.diagnosis.postgresql import look_at_database, look_at_dead_messages
 from tidings.kit.errors import Unavailable
+from tidings.kit.postgres.urls import connected
 
 
 @pytest.fixture(scope="module")

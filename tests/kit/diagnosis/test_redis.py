@@ -11,8 +11,8 @@ from support.ports import free_port
 from support.relay import relay_to
 from support.servers import ValkeyNode
 from support.timeouts import TIMEOUT
-from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.redis import look_at_redis
+from tidings.kit.redis.cache import open_redis
 
 HEALTHY = {"appendonly": "yes", "save": "", "maxmemory": "0", "maxmemory-policy": "noeviction"}
 

@@ -7,8 +7,8 @@ from push.browser.conftest import Site
 from support.polling import eventually
 from support.ports import free_port
 from support.servers import SERVICE_SECRET, client_of
-from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.service import HttpApi, build_app
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.lab.simulator.demo.api import PushService, demo_routes
 
 PUSH = {"title": "Order 7", "body": "It is on its way", "notification_id": "n-7", "tag": "n-7"}

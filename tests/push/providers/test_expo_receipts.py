@@ -13,7 +13,7 @@ from support.ports import free_port
 from tidings.client.http import open_session
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import ProviderAccepted, Refused
-from tidings.kit.outbound import open_outbound
+from tidings.kit.security.outbound import open_outbound
 from tidings.push.providers.expo.provider import ExpoConfig, ExpoProvider
 from tidings.push.providers.resources import PushResources
 from tidings.push.receipts.worker import NoReceipts, ReceiptsClient

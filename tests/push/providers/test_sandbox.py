@@ -12,7 +12,7 @@ from tidings.contracts.codes import Channel, ErrorOwner
 from tidings.contracts.users import PushToken
 from tidings.delivery.outcome import ProviderAccepted, Refused
 from tidings.delivery.providers.console import ConsoleConfig
-from tidings.kit.outbound import open_outbound
+from tidings.kit.security.outbound import open_outbound
 from tidings.push.providers.console import PushConsoleProvider
 from tidings.push.providers.resources import PushResources
 from tidings.push.providers.sandbox import PushSandboxProvider, is_magic

@@ -25,8 +25,8 @@ from tidings.contracts.codes import Channel, ErrorOwner
 from tidings.contracts.push import RenderedAction, RenderedPush, StoredManner
 from tidings.delivery.outcome import ProviderAccepted, Refused
 from tidings.kit.ids import now
+from tidings.kit.security.signed_links import as_text
 from tidings.kit.settings import SettingsError
-from tidings.kit.signed_links import as_text
 from tidings.push.outbound_message import MAX_TTL_SECONDS
 from tidings.push.providers.webpush.encryption import (
     MAX_PLAINTEXT_BYTES,

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from tidings.kit.gsm import length_of
+from tidings.kit.formats.gsm import length_of
 from tidings.lab.simulator.phones.parts import parts_of
 
 ALPHABETS = (

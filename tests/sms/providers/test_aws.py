@@ -17,7 +17,7 @@ from tidings.contracts.messages import ReceiptKind
 from tidings.delivery.channel import Proven
 from tidings.delivery.receipts.webhook import Forged, WebhookRequest
 from tidings.kit.ids import now
-from tidings.kit.outbound import open_outbound
+from tidings.kit.security.outbound import open_outbound
 from tidings.sms.providers.registry import SMS_KINDS
 
 

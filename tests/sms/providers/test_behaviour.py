@@ -13,7 +13,7 @@ from support.sms_providers import CONFIGS, PHONE, SECRET, config_of, outbound, s
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Proven
 from tidings.delivery.outcome import ProviderAccepted
-from tidings.kit.telemetry import mask_address
+from tidings.kit.telemetry.logs import mask_address
 
 KINDS = tuple(CONFIGS)
 FIELDS = ("sid", "code", "message", "messages", "status", "MessageId", "__type", "Reason")

@@ -14,7 +14,7 @@ from support.sms_providers import GATEWAYS, PHONE, SECRET, SmsSending, config_of
 from tidings.contracts.messages import ReceiptKind
 from tidings.contracts.replies import NewReply
 from tidings.delivery.receipts.webhook import Forged, WebhookRequest
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
 from tidings.sms.providers.gateway.reports import report_url
 from tidings.sms.providers.registry import SMS_KINDS
 

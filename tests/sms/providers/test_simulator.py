@@ -19,7 +19,7 @@ from tidings.delivery.channel import Proven
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.providers_file import ProviderConfig, read_providers
 from tidings.delivery.receipts.webhook import Webhook, WebhookRequest
-from tidings.kit.outbound import open_outbound
+from tidings.kit.security.outbound import open_outbound
 from tidings.lab.simulator.providers.twilio.messages import ACCOUNT_SID
 from tidings.sms.providers.registry import SMS_KINDS
 

@@ -10,9 +10,9 @@ from support.sms_providers import GATEWAYS, SECRET, resources
 from support.world import SERVICE_SECRET
 from tidings.contracts.messages import Receipt
 from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook
-from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.diagnosis.incidents import MANY
 from tidings.kit.http.service import HttpApi, build_app
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.sms.providers.registry import SMS_KINDS
 
 

@@ -7,7 +7,7 @@ from tidings.chat.providers.teams import TeamsProvider
 from tidings.chat.providers.telegram import Moved, TelegramProvider
 from tidings.chat.providers.webhook import WebhookProvider
 from tidings.chat.targets import Pace
-from tidings.kit.outbound import Outbound
+from tidings.kit.security.outbound import Outbound
 
 
 def build_providers(

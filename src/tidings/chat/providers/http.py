@@ -27,7 +27,7 @@ from tidings.delivery.providers.http import (
 )
 from tidings.delivery.providers.statuses import MAX_WAIT_SECONDS, owner_of_status, wait_of
 from tidings.kit.ids import now
-from tidings.kit.outbound import ForbiddenAddress, NotConnected, Outbound, TooLarge, Unreachable
+from tidings.kit.security.outbound import ForbiddenAddress, NotConnected, Outbound, TooLarge, Unreachable
 
 OutboundChat = OutboundMessage[RenderedChat, OpenDestination]
 Verdict = AcceptedMessage | RejectedMessage | None

@@ -19,7 +19,7 @@ from tidings.delivery.channel import Proven
 from tidings.delivery.outcome import Refused
 from tidings.delivery.providers.http import AcceptedMessage, ApiReply, RejectedMessage
 from tidings.delivery.providers.statuses import owner_of_status
-from tidings.kit.outbound import Outbound
+from tidings.kit.security.outbound import Outbound
 
 Moved = Callable[[OutboundChat, str], Awaitable[bool]]
 """Stores a destination's new address, and never raises. Returns whether the user already had that address."""

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 
 from tidings.contracts.chat import RenderedChat, RenderedChatAction
-from tidings.kit.shortening import ELLIPSIS, shortened
+from tidings.kit.formats.shortening import ELLIPSIS, shortened
 
 _HOST = r"(?:[a-z0-9](?:[a-z0-9-]{0,40}[a-z0-9])?\.){1,5}[a-z]{2,20}"
 BARE_URL = rf"(?<!\S)https?://{_HOST}/[-a-zA-Z0-9_.~:/?#%&=+,;!@]*(?!\S)"

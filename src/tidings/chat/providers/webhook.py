@@ -11,8 +11,8 @@ from tidings.chat.providers.texts import Draft
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.delivery.providers.http import AcceptedMessage, ApiReply
 from tidings.kit.ids import now
-from tidings.kit.outbound import Outbound
-from tidings.kit.standard_webhooks import signed_headers
+from tidings.kit.security.outbound import Outbound
+from tidings.kit.security.standard_webhooks import signed_headers
 
 EVENT_TYPE = "chat.message"
 

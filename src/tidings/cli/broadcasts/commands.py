@@ -42,7 +42,7 @@ from tidings.contracts.broadcasts import (
     BroadcastStatus,
     NewBroadcast,
 )
-from tidings.kit.spreadsheets import as_csv
+from tidings.kit.formats.spreadsheets import as_csv
 
 ASK_EVERY: Final = 1.0
 NEWEST: Final = "newest"

@@ -13,11 +13,11 @@ from tidings.cli.output import answer
 from tidings.cli.target import Target, find_target
 from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings
-from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.findings import Diagnosis
 from tidings.kit.diagnosis.processes import failed_start
 from tidings.kit.diagnosis.reports import process_reports
-from tidings.kit.redis_servers import UNREACHABLE
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.servers import UNREACHABLE
 from tidings.kit.settings import CacheUrl, Settings, SettingsError, load_settings
 
 COULD_NOT_CHECK = 3

@@ -20,8 +20,8 @@ from tidings.cli.output import table
 from tidings.cli.ports import STORING
 from tidings.cli.setup.database import connected
 from tidings.cli.setup.roles import address_of, with_login, without_login
-from tidings.kit.database_urls import connect as open_connection
-from tidings.kit.database_urls import is_verified
+from tidings.kit.postgres.urls import connect as open_connection
+from tidings.kit.postgres.urls import is_verified
 
 BROKER = "broker"
 """The broker's schema, if PostgreSQL is used instead of RabbitMQ."""

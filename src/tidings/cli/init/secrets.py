@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives.serialization import (
 from tidings.cli.home import generate_secret
 from tidings.cli.init.folder import SecretsFolder, folder_option
 from tidings.cli.output import out, table
-from tidings.kit.signed_links import as_text
+from tidings.kit.security.signed_links import as_text
 from tidings.push.providers.webpush.keys import make_vapid_keys, public_point, read_private_key
 
 DKIM_BITS = 2048

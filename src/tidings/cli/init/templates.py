@@ -14,7 +14,7 @@ from tidings.cli.setup.templates import store_ready_made
 from tidings.cli.target import explained, find_target
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import ServiceHttp
-from tidings.kit.auth import ServiceTokens
+from tidings.kit.security.auth import ServiceTokens
 
 
 @click.command()

@@ -24,7 +24,7 @@ def run_service(name: str) -> None:
     Wrong settings end the process with code 2, and a port in use or a failed task with code 1. The reason is
     printed to stderr.
     """
-    from tidings.kit.background import TaskFailed  # noqa: PLC0415 - slow, and few commands need it
+    from tidings.kit.concurrency.background import TaskFailed  # noqa: PLC0415 - slow, and few commands need it
     from tidings.kit.http.process import CannotListen, run_process  # noqa: PLC0415 - as above
     from tidings.kit.http.shared_process import run_together  # noqa: PLC0415 - as above
 

@@ -48,18 +48,18 @@ _SHARED = (
     "tidings.contracts.queues",
     "tidings.kit.audit.api",
     "tidings.kit.broker.port",
-    "tidings.kit.cache",
-    "tidings.kit.database",
+    "tidings.kit.redis.cache",
+    "tidings.kit.postgres.database",
     "tidings.kit.diagnosis.api",
     "tidings.kit.http.process",
     "tidings.kit.http.resources",
     "tidings.kit.mail.addresses",
     "tidings.kit.mail.headers",
-    "tidings.kit.outbound",
+    "tidings.kit.security.outbound",
     "tidings.kit.subprocesses.pool",
     "tidings.rendering",
-    "tidings.rendering.list_marks",
-    "tidings.rendering.markup",
+    "tidings.rendering.plaintext.list_marks",
+    "tidings.rendering.syntax.markup",
 )
 
 STDIN, STDOUT, STDERR = 0, 1, 2

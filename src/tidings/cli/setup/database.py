@@ -11,7 +11,7 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.setup.jobs import LOOK_EVERY, LOOKS, DatabaseSetup
 from tidings.cli.setup.provision import provision
 from tidings.cli.setup.roles import role_name, without_login
-from tidings.kit.database_urls import connect as open_connection
+from tidings.kit.postgres.urls import connect as open_connection
 
 CONNECT_TIMEOUT = 60.0
 """Enough for a busy server, or one that has to wake up. A refused connection fails immediately."""

@@ -16,7 +16,7 @@ from tidings.client.api.credentials import ApiKeysClient
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import NewPushToken, NewUser, User, Users
-from tidings.kit.auth import ServiceTokens
+from tidings.kit.security.auth import ServiceTokens
 
 GONE = frozenset({HTTPStatus.NOT_FOUND, HTTPStatus.GONE})
 

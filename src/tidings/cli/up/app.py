@@ -21,7 +21,7 @@ from tidings.cli.up.progress import Progress, show_ready
 from tidings.cli.up.stack import Stack
 from tidings.cli.up.startup import Startup, plan_engines
 from tidings.cli.up.stopping import Interrupted, ShutdownSequence, first_of
-from tidings.kit.output import steady_output
+from tidings.kit.telemetry.output import steady_output
 
 
 @dataclass(frozen=True, slots=True)

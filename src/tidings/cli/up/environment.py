@@ -11,7 +11,7 @@ from tidings.cli.home import Home, HomeState
 from tidings.cli.ports import SERVICES, STORING, Ports, is_set, set_up
 from tidings.cli.setup.roles import role_url
 from tidings.contracts.codes import Channel
-from tidings.kit.text_files import decode_text
+from tidings.kit.formats.text_files import decode_text
 
 STOP_TIMEOUT = 8.0
 """How long services may take to finish their work when everything stops."""

@@ -20,7 +20,7 @@ from tidings.cli.processes.forks import Forks
 from tidings.cli.processes.supervisor import Child, Supervised
 from tidings.cli.setup.jobs import Job
 from tidings.cli.up.environment import STOP_TIMEOUT
-from tidings.kit.background import background
+from tidings.kit.concurrency.background import background
 
 READY_TIMEOUT = 1_800.0
 """After this time, a start counts as stuck. Seconds of CPU time can be many minutes on a busy machine."""

@@ -31,7 +31,7 @@ from tidings.contracts.templates import (
     TestRequest,
     TestResult,
 )
-from tidings.kit.compressed_tags import uncompressed_tag
+from tidings.kit.formats.compressed_etags import uncompressed_tag
 
 T = TypeVar("T")
 

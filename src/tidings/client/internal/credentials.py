@@ -9,10 +9,10 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 from tidings.client.http import HttpClient, RemoteProblem, RemoteUnavailable, ServiceHttp, open_session
 from tidings.contracts.keys import KeyCheck, KeyOwner, VerificationKeys
-from tidings.kit.access_tokens import AccessTokens, KeyRing, key_from_text
-from tidings.kit.auth import KeyCheck as Check
-from tidings.kit.auth import Principal, TokenCheck
 from tidings.kit.errors import Unavailable
+from tidings.kit.security.access_tokens import AccessTokens, KeyRing, key_from_text
+from tidings.kit.security.auth import KeyCheck as Check
+from tidings.kit.security.auth import Principal, TokenCheck
 
 REMEMBERED_SECONDS = 30
 UNKNOWN = frozenset({"unknown_api_key", "invalid_request"})

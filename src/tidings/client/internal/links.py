@@ -13,9 +13,9 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.sms import PHONE_NUMBER
 from tidings.contracts.topics import prefixes_of
-from tidings.kit.base64url import decode_base64url
+from tidings.kit.formats.base64url import decode_base64url
 from tidings.kit.ids import now
-from tidings.kit.signed_links import (
+from tidings.kit.security.signed_links import (
     InvalidLink,
     as_text,
     parts_of,

@@ -16,8 +16,8 @@ from tidings.contracts.recipients import (
     RecipientQuery,
     WantedRecipient,
 )
-from tidings.kit.batching import Batcher
-from tidings.kit.fair_queuing import Flow, current_flow
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.concurrency.fair_queuing import Flow, current_flow
 
 MOST_REGISTERED = 16
 """The limit for the devices and destinations in one call, because the service stores new ones one by one."""

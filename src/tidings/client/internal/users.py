@@ -46,10 +46,10 @@ from tidings.contracts.users import (
     SuppressionReason,
     Suppressions,
 )
-from tidings.kit.batching import Batcher
-from tidings.kit.breaker import CallBreaker
-from tidings.kit.redis_servers import UNREACHABLE, redis_reason
-from tidings.kit.redis_slots import tagged
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.concurrency.breaker import CallBreaker
+from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 MAX_IDS = 500
 SOURCE_CHARACTERS = 500

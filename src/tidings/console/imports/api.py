@@ -26,9 +26,9 @@ from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportFault, ImportOutline
 from tidings.kit.errors import ContentTooLarge
+from tidings.kit.formats.spreadsheets import table_text
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id, now
-from tidings.kit.spreadsheets import table_text
 
 MAX_MIB: Final = 64
 NEW_LIST: Final = "+"

@@ -10,8 +10,8 @@ from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import optional, or_none
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User, Users
+from tidings.kit.formats.phone_numbers import is_phone
 from tidings.kit.ids import uuid_of
-from tidings.kit.phone_numbers import is_phone
 
 SEVERAL = 10
 """How many people with the same address are offered."""

@@ -6,8 +6,8 @@ from typing import TypeVar
 
 from litestar.response import Stream
 
+from tidings.kit.formats.spreadsheets import as_csv, with_digits_kept
 from tidings.kit.ids import now
-from tidings.kit.spreadsheets import as_csv, with_digits_kept
 
 T = TypeVar("T")
 

@@ -32,8 +32,8 @@ from tidings.contracts.email import EMAIL_ADDRESS
 from tidings.contracts.notifications import Notification, Notifications
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User
+from tidings.kit.formats.spreadsheets import ROWS_AT_ONCE, some
 from tidings.kit.http.routes import Routes
-from tidings.kit.spreadsheets import ROWS_AT_ONCE, some
 
 COLUMNS: Final = (
     "accepted_at",

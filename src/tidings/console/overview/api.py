@@ -20,7 +20,7 @@ from tidings.console.overview.spans import CHOICES, ChartSpan, day_name, span_of
 from tidings.console.settings import ConsoleSettings
 from tidings.contracts.codes import Channel
 from tidings.contracts.results import ResultSplit
-from tidings.kit.datetimes import written
+from tidings.kit.formats.datetimes import written
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 

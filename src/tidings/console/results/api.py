@@ -15,7 +15,7 @@ from tidings.console.results.trends import highest, sparkline, trend_of
 from tidings.console.results.view import DIMENSIONS, ResultView, names_for, view_in
 from tidings.contracts.results import Results, ResultSplit
 from tidings.contracts.statistics import Interval
-from tidings.kit.datetimes import written
+from tidings.kit.formats.datetimes import written
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 

@@ -16,7 +16,7 @@ from tidings.contracts.notifications import Notification
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
 from tidings.contracts.users import Suppression, User
 from tidings.kit.audit.entries import AuditEntry
-from tidings.kit.phone_numbers import is_phone
+from tidings.kit.formats.phone_numbers import is_phone
 
 KINDS: Final = 5
 """If so many kinds cannot be searched, the gateway is down."""

@@ -15,7 +15,7 @@ from tidings.contracts.base import slug_of
 from tidings.contracts.results import ResultSplit
 from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import NewSender, Sender
-from tidings.kit.colors import accents_of
+from tidings.kit.formats.colors import accents_of
 from tidings.kit.http.policies import image_source
 from tidings.kit.http.routes import Routes
 

@@ -14,7 +14,7 @@ import aiohttp
 import msgspec
 
 from tidings.console.settings import ConsoleSettings
-from tidings.kit.openid import OpenIdProvider, nonce_of
+from tidings.kit.security.openid import OpenIdProvider, nonce_of
 
 RETURN_PATH: Final = "/sign-in/openid/done"
 

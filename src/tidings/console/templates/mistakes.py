@@ -13,7 +13,7 @@ from tidings.console.templates.fields import SourceFault
 from tidings.console.templates.languages import language_name
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
-from tidings.rendering.tags import TAGS, Statement
+from tidings.rendering.syntax.tags import TAGS, Statement
 
 MOST_QUOTED: Final = 80
 MOST_COMPARED: Final = 100

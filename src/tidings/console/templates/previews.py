@@ -20,9 +20,9 @@ from tidings.console.templates.typed import typed_fields
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Rendered
 from tidings.contracts.templates import RenderRequest, TemplateContent, TestRequest
+from tidings.kit.formats.language_tags import with_parents
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
-from tidings.kit.language_tags import with_parents
 from tidings.rendering import TemplateReader
 
 MOST_LOOKS: Final = 5

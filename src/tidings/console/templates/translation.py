@@ -5,8 +5,8 @@ from typing import Final
 
 from tidings.console.templates.fields import SourceFault, is_of_language
 from tidings.rendering.handlebars.translation import dialect_of, translate
-from tidings.rendering.merge_tags import translated
-from tidings.rendering.mistakes import CONVERT
+from tidings.rendering.lint.merge_tags import translated
+from tidings.rendering.lint.mistakes import CONVERT
 
 _MARKUP: Final = ("source", "preheader")
 

@@ -10,7 +10,7 @@ import msgspec
 from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing
-from tidings.kit.encryption import seal, unseal
+from tidings.kit.security.encryption import seal, unseal
 
 MOST_DESTINATIONS: Final = 20
 """How many destinations a user can have."""

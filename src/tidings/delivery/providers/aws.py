@@ -12,7 +12,7 @@ from tidings.delivery.outcome import Refused
 from tidings.delivery.providers.aws_credentials import AwsFields, NoAwsKey, keys_of
 from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider
 from tidings.kit.ids import now
-from tidings.kit.sigv4 import AwsKey, SigningScope, sign
+from tidings.kit.security.sigv4 import AwsKey, SigningScope, sign
 
 _THREAD_FROM_BYTES = 1024 * 1024
 COMMON_ERRORS: Final = {

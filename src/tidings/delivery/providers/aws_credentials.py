@@ -13,8 +13,8 @@ from typing import Any, Final, Literal, Protocol
 import structlog
 
 from tidings.contracts.codes import ErrorOwner
+from tidings.kit.security.sigv4 import AwsKey
 from tidings.kit.settings import SettingsError
-from tidings.kit.sigv4 import AwsKey
 
 CredentialSource = Literal["auto", "environment", "web_identity", "container", "instance_profile"]
 

@@ -16,7 +16,7 @@ from tidings.delivery.channel import Content, OutboundMessage, Send, Target, Tur
 from tidings.delivery.outcome import Answer, Refused, still_unknown
 from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider, RejectedMessage
 from tidings.delivery.providers.statuses import wait_of
-from tidings.kit.telemetry import mask_address
+from tidings.kit.telemetry.logs import mask_address
 
 MOST_MESSAGES: Final = 100
 MOST_BYTES: Final = 10 * 1024 * 1024

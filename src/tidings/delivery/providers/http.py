@@ -21,7 +21,7 @@ from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers.statuses import owner_of_status, wait_of
 from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.ids import now
-from tidings.kit.outbound import exact_url
+from tidings.kit.security.outbound import exact_url
 from tidings.kit.settings import SettingsError
 
 MAX_WORDS = 500

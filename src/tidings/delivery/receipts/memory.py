@@ -15,7 +15,7 @@ from redis.asyncio import Redis
 
 from tidings.contracts.messages import Receipt, SubscriptionChange
 from tidings.kit.ids import now
-from tidings.kit.redis_outages import unless_redis_fails
+from tidings.kit.redis.outages import unless_redis_fails
 
 SOFT_BOUNCE_LIMIT: Final = 3
 KEPT_SECONDS: Final = 7 * 24 * 3600

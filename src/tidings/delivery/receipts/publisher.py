@@ -7,8 +7,8 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.messages import Receipt, ReceiptReport, SubscriptionChange
 from tidings.contracts.queues import RECEIPTS_QUEUES
 from tidings.contracts.replies import NewReply
-from tidings.delivery.messages import new_message
 from tidings.delivery.receipts.webhook import WebhookEvent
+from tidings.delivery.reporting.messages import new_message
 from tidings.kit.broker.port import Broker
 
 EVENTS_PER_REPORT = 200

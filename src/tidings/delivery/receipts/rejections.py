@@ -5,10 +5,10 @@ from collections.abc import Iterable
 from typing import Final
 
 from tidings.delivery.routing.calls import DETAIL_CHARS
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.diagnosis.incidents import ENDS, MANY, Incidents
-from tidings.kit.telemetry import mask_address
+from tidings.kit.telemetry.logs import mask_address
 
 _NAME: Final = re.compile(r"[\w.-]{1,40}")
 _UNKNOWN: Final = Subject(Area.PROVIDERS, "unknown webhooks")

@@ -24,7 +24,7 @@ from tidings.delivery.providers_file import ProviderConfig
 from tidings.delivery.receipts.webhook import OLDEST, Forged, decoded
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
-from tidings.kit.outbound import ForbiddenAddress, Outbound, TooLarge, Unreachable
+from tidings.kit.security.outbound import ForbiddenAddress, Outbound, TooLarge, Unreachable
 
 CERTIFICATES_KEPT = 10
 CERTIFICATE_SECONDS = 24 * 3600

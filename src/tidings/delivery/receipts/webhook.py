@@ -10,8 +10,8 @@ import msgspec
 from tidings.contracts.messages import Receipt, SubscriptionChange
 from tidings.contracts.replies import NewReply
 from tidings.kit.errors import Malformed
+from tidings.kit.formats.surrogates import without_halves
 from tidings.kit.ids import now
-from tidings.kit.surrogates import without_halves
 
 DETAIL_CHARS = 1_000
 OLDEST = timedelta(days=3)

@@ -18,14 +18,14 @@ from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import Receipt, ReceiptKind, ReceiptReport, StatusEvent
 from tidings.contracts.queues import RECEIPTS_QUEUES
 from tidings.delivery.channel import SANDBOX
-from tidings.delivery.ledger import Ledger, LedgerUnavailable
-from tidings.delivery.ledger_entries import UnconfirmedSend
-from tidings.delivery.messages import read_message
+from tidings.delivery.ledger.entries import UnconfirmedSend
+from tidings.delivery.ledger.store import Ledger, LedgerUnavailable
 from tidings.delivery.outcome import ProviderAccepted
-from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.suppressions import AddressNotes, SuppressionRules, concurrently
-from tidings.delivery.reporter import Reporter
+from tidings.delivery.reporting.messages import read_message
+from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
+from tidings.delivery.reporting.reporter import Reporter
 from tidings.kit.broker.port import (
     Acknowledge,
     Broker,

@@ -15,9 +15,9 @@ from tidings.contracts.allowances import RANKED, reserve_note, share_of
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.providers import BudgetLeft
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.delivery.routing.gathering import Gathering
-from tidings.kit.batching import Batcher
-from tidings.kit.redis_servers import UNREACHABLE, redis_reason
+from tidings.delivery.routing.batch_accumulator import Gathering
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 LONGEST_PATIENCE = 30.0
 """Seconds that a message waits in its worker for a place in the budget, which holds back the queue."""

@@ -10,7 +10,7 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.providers import ProviderRefusal
 from tidings.delivery.outcome import Answer, Refused
 from tidings.kit.ids import now
-from tidings.kit.telemetry import mask_address
+from tidings.kit.telemetry.logs import mask_address
 
 RECENT_SECONDS = 300
 _SLICE_SECONDS = 15

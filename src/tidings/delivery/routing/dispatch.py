@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from tidings.contracts.codes import Priority
-from tidings.delivery.arbiter import ClaimArbiter
 from tidings.delivery.channel import Provider
+from tidings.delivery.ledger.arbiter import ClaimArbiter
 from tidings.delivery.outcome import Answer, Outcome
-from tidings.delivery.routing.turns import OpenSend, Turns, shared_bug, spans_of
-from tidings.kit.telemetry import continue_logging, span_under_way
+from tidings.delivery.routing.ledger_batcher import OpenSend, Turns, shared_bug, spans_of
+from tidings.kit.telemetry.logs import continue_logging, span_under_way
 
 
 @dataclass(slots=True, eq=False)

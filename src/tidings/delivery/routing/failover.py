@@ -14,17 +14,17 @@ from prometheus_client import Counter, Histogram
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict, WhenAmbiguous
 from tidings.contracts.tracing import Trace
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
-from tidings.delivery.claims import ALLOW_DUPLICATES, SendClaim
+from tidings.delivery.ledger.claims import ALLOW_DUPLICATES, SendClaim
 from tidings.delivery.outcome import Answer, Held, Outcome, ProviderAccepted, Refused, more_certain_answer
 from tidings.delivery.providers_file import Lane, Providers
-from tidings.delivery.routing.answers import short_result, summary, with_detours, with_hidden_secrets
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import LONGEST_PATIENCE
+from tidings.delivery.routing.bulkhead import shares
 from tidings.delivery.routing.dispatch import Dispatcher
+from tidings.delivery.routing.ledger_batcher import OpenSend
+from tidings.delivery.routing.responses import short_result, summary, with_detours, with_hidden_secrets
 from tidings.delivery.routing.routes import SHORTEST_HOLD, Route, Routes, SenderRoute
-from tidings.delivery.routing.shares import shares
-from tidings.delivery.routing.turns import OpenSend
-from tidings.kit.tracing.spans import SpanKind, span
+from tidings.kit.telemetry.tracing.spans import SpanKind, span
 
 TURN_SECONDS = 2.0
 """How long a message waits for its turn at a provider that is being probed."""

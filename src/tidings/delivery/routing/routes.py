@@ -22,7 +22,7 @@ from tidings.delivery.routing.breaker import Breaker, CallPermit
 from tidings.delivery.routing.budget import Budget
 from tidings.delivery.routing.calls import CallLog
 from tidings.delivery.routing.senders import RejectedSenders
-from tidings.kit.datetimes import written
+from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
 

@@ -14,7 +14,7 @@ from tidings.email.providers.smtp.server import host_of
 from tidings.email.senders.dkim import DkimSigner
 from tidings.email.senders.domains import SendingDomain
 from tidings.email.settings import EmailSettings
-from tidings.kit.diagnosis.examination import DiagnosticCheck, known_finding
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck, known_finding
 from tidings.kit.diagnosis.findings import Area, DnsRecord, Finding, Subject
 from tidings.kit.production import is_reserved
 

@@ -10,7 +10,7 @@ from base64 import b64encode
 from binascii import b2a_qp
 from typing import Literal, TypeGuard
 
-from tidings.kit.brief_cache import BriefCache
+from tidings.kit.concurrency.expiring_cache import BriefCache
 
 TextKind = Literal["html", "plain"]
 Lines = list[bytes]

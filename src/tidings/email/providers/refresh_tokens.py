@@ -11,8 +11,8 @@ from typing import Final
 
 from redis.asyncio import Redis
 
-from tidings.kit.cache import Cache
-from tidings.kit.encryption import Unsealable, seal, unseal
+from tidings.kit.redis.cache import Cache
+from tidings.kit.security.encryption import Unsealable, seal, unseal
 
 KEPT_SECONDS: Final = 90 * 24 * 3600
 PURPOSE: Final = "tidings refresh tokens"

@@ -6,7 +6,7 @@ import aiohttp
 
 from tidings.email.providers.refresh_tokens import TokenStore
 from tidings.email.return_path import ReturnPath
-from tidings.kit.outbound import Outbound
+from tidings.kit.security.outbound import Outbound
 
 
 @dataclass(frozen=True, slots=True)

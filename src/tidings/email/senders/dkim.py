@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 
-from tidings.kit.brief_cache import BriefCache
+from tidings.kit.concurrency.expiring_cache import BriefCache
 from tidings.kit.settings import SettingsError
 
 SIGNED = (

@@ -13,9 +13,9 @@ from tidings.contracts.codes import Reason
 from tidings.contracts.email import EmailParts
 from tidings.contracts.senders import DEFAULT_SENDER, Sender, choose_sender
 from tidings.contracts.users import Category
-from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Retry
-from tidings.delivery.verdicts import CREDENTIAL_SECONDS
+from tidings.delivery.pipeline.provider_outcomes import CREDENTIAL_SECONDS
+from tidings.delivery.preparation.lookups import service_down
 from tidings.email.senders.domains import SendingDomain
 from tidings.kit.mail.addresses import NamedAddress, ascii_address, ascii_domain
 from tidings.kit.mail.headers import on_one_line

@@ -15,9 +15,9 @@ from tidings.gateway.access.limits.usage import CallerLimits
 from tidings.gateway.access.upgrades import IntakeGate
 from tidings.gateway.parts import READ_TIMEOUT, Connections, Parts
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.auth import Authenticator
 from tidings.kit.http.service import Check, production_checks
 from tidings.kit.jobs import Job
+from tidings.kit.security.auth import Authenticator
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,4 +1,4 @@
--- Indexes that came after the first release: see kit/indexes.py.
+-- Indexes that came after the first release: see kit/postgres/indexes.py.
 
 -- Many notifications may match each of two filters, but none both. With these indexes, such a search reads no rows.
 -- They leave out notifications that were just accepted, so that accepting does not become slower.

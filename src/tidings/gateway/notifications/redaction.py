@@ -13,9 +13,9 @@ from tidings.contracts.messages import decode_message
 from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import LOCK_SPAN, span_of
 from tidings.kit.broker.deadletters import DETAIL
-from tidings.kit.database import Connection
 from tidings.kit.ids import first_id_at, now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 
 ERASED = "erased"
 """The recipient in notifications of an erased user."""

@@ -18,7 +18,7 @@ from tidings.contracts.messages import DeliveryMessage, decode_message
 from tidings.contracts.secrets import changed_edits, deleted
 from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import LOCK_SPAN, span_of
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 KEPT: Final = timedelta(hours=24)
 """How long secrets stay after a failure, so that the notification can be replayed after an outage."""

@@ -31,9 +31,9 @@ from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.fallbacks import AtOnce, First, NotSent, decide_fallback
 from tidings.gateway.notifications.progress import UNMARKED, LockedNotification, Progress, reason_of
 from tidings.gateway.notifications.storage.id_spans import Span, span_of
-from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database, sparse
 from tidings.kit.ids import now
-from tidings.kit.session_limits import lock_wait
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database, sparse
+from tidings.kit.postgres.session_limits import lock_wait
 
 SETTLED: Final = [status for status in Status if status.settled]
 WAITING: Final = [status for status in Status if not status.settled]

@@ -24,11 +24,11 @@ from tidings.gateway.notifications.storage.resolved import (
     fresh_receipt,
     kept_receipt,
 )
-from tidings.kit.batching import Batcher
-from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database, sparse
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.concurrency.fair_queuing import Flow, current_flow
 from tidings.kit.errors import Unavailable
-from tidings.kit.fair_queuing import Flow, current_flow
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database, sparse
 
 ATTACHMENTS_TIMEOUT = 5.0
 """How long a caller may wait for attachments to be stored."""

@@ -14,7 +14,7 @@ from tidings.contracts.messages import SENT_AGAIN, StatusEvent
 from tidings.gateway.notifications.progress import FROM_PROVIDERS, Progress
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import StoredTrace, stored_traces
-from tidings.kit.database import Connection, sparse
+from tidings.kit.postgres.database import Connection, sparse
 
 
 async def add(

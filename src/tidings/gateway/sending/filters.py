@@ -1,7 +1,7 @@
 """Keeps a filter for many cancels or replays from matching more than its caller meant."""
 
-from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.errors import FieldFault, invalid_fields
+from tidings.kit.security.auth import AuthenticatedRequest
 
 _IN_EVERY_RELEASE = {"user_id", "channel", "template_id", "reason", "since", "until"}
 

@@ -5,7 +5,7 @@ from zoneinfo import ZoneInfo
 import structlog
 
 from tidings.contracts.users import Contact
-from tidings.kit.wall_clock import zone_named
+from tidings.kit.formats.wall_clock import zone_named
 
 DEFAULT_ZONE = ZoneInfo("UTC")
 

@@ -3,8 +3,8 @@
 from datetime import timedelta
 from typing import Final
 
-from tidings.kit.database_urls import connected
 from tidings.kit.ids import first_id_at, now
+from tidings.kit.postgres.urls import connected
 
 RECENT: Final = timedelta(days=3)
 """Copies of sent emails are only searched in this time, because no index finds them."""

@@ -13,7 +13,7 @@ from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.inbox.arrivals.store import Arrival, ArrivalStore, Arrived
 from tidings.inbox.people import MAX_PER_NOTIFY, Person
-from tidings.kit.batching import Batcher
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 

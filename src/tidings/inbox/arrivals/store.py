@@ -9,7 +9,7 @@ from uuid import UUID
 from asyncpg import LockNotAvailableError
 
 from tidings.inbox.people import NOTIFY, Person
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 BATCH_TIMEOUT = 5.0
 """How long a batch may take, before its messages are retried."""

@@ -7,10 +7,10 @@ import asyncpg
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
-from tidings.delivery.reporter import Reporter
-from tidings.kit.database import BACKGROUND_TIMEOUT
+from tidings.delivery.reporting.reporter import Reporter
 from tidings.kit.jobs import Wakeup
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
+from tidings.kit.postgres.stores import SqlStore
 
 AT_ONCE = 500
 NEXT_REPORT = "select now() from reports order by number limit 1"

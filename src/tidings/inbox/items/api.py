@@ -30,13 +30,13 @@ from tidings.inbox.engagement.store import ReportsDue
 from tidings.inbox.items.examples import CHANGED, COUNTS, ITEM, PAGE
 from tidings.inbox.items.store import MESSAGE, ItemStore, Marks, Version
 from tidings.inbox.people import Part, Person
-from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Forbidden, invalid_field
 from tidings.kit.http.entity_tags import IfNoneMatch, is_known, not_modified
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import bad_cursor
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 
 INVALID = "`invalid_request`: `errors` lists each invalid field"
 UNKNOWN = "`unknown_message`: it was withdrawn or has expired, or is in another inbox"

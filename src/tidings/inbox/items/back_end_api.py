@@ -10,10 +10,10 @@ from tidings.inbox.items.api import INVALID, UNKNOWN, Before, Category, Limit, S
 from tidings.inbox.items.examples import COUNTS, PAGE
 from tidings.inbox.items.store import MESSAGE, ItemStore
 from tidings.inbox.people import Part, Person
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 USER = Resource("user", code="unknown_user")
 

@@ -24,11 +24,11 @@ from tidings.contracts.inboxes import (
 )
 from tidings.inbox.people import HAS_EXPIRED, NOTIFY, Part, Person
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import first_id_at, now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 
 CHANGE_TIMEOUT = 10.0
 """How long it may take to mark all messages of an inbox."""

@@ -1,4 +1,4 @@
--- Indexes that are built while the service works: see kit/indexes.py.
+-- Indexes that are built while the service works: see kit/postgres/indexes.py.
 
 -- The messages of one person that expire. `items_expiring` has those of all people, in the order of time.
 create index items_expiring_of_person on items (user_id, sandbox, expires_at)

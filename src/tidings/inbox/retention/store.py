@@ -12,9 +12,9 @@ import asyncpg
 
 from tidings.contracts.users import Erasure
 from tidings.inbox.people import HAS_EXPIRED, MAX_PER_NOTIFY, NOTIFY, Person
-from tidings.kit.database import Connection
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 
 BATCH_TIMEOUT: Final = 30.0
 STRAGGLERS: Final = timedelta(days=7)

@@ -16,11 +16,11 @@ from litestar.response import Stream
 from tidings.contracts.inboxes import ChangedInboxes, CountedInboxes, InboxOwner, InboxOwners, InboxPage
 from tidings.inbox.items.store import ItemStore
 from tidings.inbox.people import Part, Person, people_in
-from tidings.kit.auth import only_services, requires
+from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
 from tidings.kit.jobs import Wakeup
-from tidings.kit.timeouts import is_set_within
+from tidings.kit.security.auth import only_services, requires
 
 HEARTBEAT_SECONDS: Final = 5.0
 EXPORTED: Final = 50

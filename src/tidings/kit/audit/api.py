@@ -5,10 +5,10 @@ from litestar.di import NamedDependency
 from tidings.kit.audit.entries import AuditEntries
 from tidings.kit.audit.parameters import EXAMPLE, REFUSALS, Action, Actor, Correlation, Since, Subject, asked
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.auth import only_services, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, position_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import only_services, requires
 
 routes = Routes("/audit-log", guards=[requires("audit-log:read"), only_services], tags=["audit log"])
 

@@ -7,7 +7,7 @@ from uuid import UUID
 from litestar.params import QueryParameter
 
 from tidings.kit.audit.entries import AuditEntries, AuditEntry, AuditFilter
-from tidings.kit.datetimes import storable_time
+from tidings.kit.formats.datetimes import storable_time
 
 # PostgreSQL cannot store U+0000, so no entry contains it, and it cannot even be compared.
 _NAME = r"^[^\x00]*$"

@@ -8,9 +8,9 @@ import structlog
 from prometheus_client import Counter
 
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.database import Database
 from tidings.kit.ids import now
 from tidings.kit.jobs import Job
+from tidings.kit.postgres.database import Database
 
 BATCH: Final = 2_000
 """Entries deleted at a time. This takes about 20 ms, during which writers of the log wait."""

@@ -9,11 +9,11 @@ from typing import Final
 from uuid import UUID
 
 from tidings.kit.audit.entries import AuditedAction, AuditEntries, AuditEntry, AuditFilter
-from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now
-from tidings.kit.session_limits import lock_wait
-from tidings.kit.stores import SqlStore
-from tidings.kit.telemetry import log_ids
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.session_limits import lock_wait
+from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.telemetry.logs import log_ids
 
 ACTOR: Final = "tidings"
 """The actor of changes that Tidings makes automatically."""

@@ -1,11 +1,11 @@
-"""Keeps a message until its effect in PostgreSQL is as durable as a commit (`kit/commit_barrier.py`)."""
+"""Keeps a message until its effect in PostgreSQL is as durable as a commit (see `CommitBarrier`)."""
 
 from time import monotonic
 from typing import Final
 
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Handler, Settlement
-from tidings.kit.commit_barrier import CommitBarrier
 from tidings.kit.errors import Unavailable
+from tidings.kit.postgres.commit_barrier import CommitBarrier
 
 RETRY_SECONDS: Final = 1.0
 

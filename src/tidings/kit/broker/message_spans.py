@@ -22,8 +22,8 @@ from tidings.kit.broker.port import (
     Settle,
     Settlement,
 )
-from tidings.kit.telemetry import span_under_way
-from tidings.kit.tracing.spans import Attributes, SpanKind, TraceSpan, remote_span, tracing
+from tidings.kit.telemetry.logs import span_under_way
+from tidings.kit.telemetry.tracing.spans import Attributes, SpanKind, TraceSpan, remote_span, tracing
 
 
 class _Processing:

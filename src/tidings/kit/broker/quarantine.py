@@ -9,7 +9,7 @@ import asyncio
 from time import monotonic
 from typing import Final
 
-from tidings.kit.timeouts import is_set_within
+from tidings.kit.concurrency.timeouts import is_set_within
 
 SUSPECTS_AT_ONCE: Final = {3: 64, 4: 16, 5: 4}
 """How many suspects a process handles, by their returns. After more returns, a message is handled alone."""

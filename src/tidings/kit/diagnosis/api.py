@@ -3,9 +3,9 @@
 from litestar import Response, get
 from litestar.di import NamedDependency
 
-from tidings.kit.auth import only_services, requires
-from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.diagnosis.findings import Finding
+from tidings.kit.security.auth import only_services, requires
 
 PROCESS = "Tidings-Process"
 """The header with the name of the process that responds."""

@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 
 _GRAVE = frozenset({"service_secret", "public_url", "sender", "simulator"})

@@ -4,15 +4,15 @@ from collections.abc import Iterable, Sequence
 
 import asyncpg
 
-from tidings.kit.database import NO_WRITES, Database
-from tidings.kit.database_urls import connected
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.clocks import compare_clock
 from tidings.kit.diagnosis.configuration import fault_and_remedy
-from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
-from tidings.kit.migrations import Migrator
+from tidings.kit.postgres.database import NO_WRITES, Database
+from tidings.kit.postgres.migrations import Migrator
+from tidings.kit.postgres.urls import connected
 from tidings.kit.settings import SettingsError
 
 _LASTING = ("fsync", "synchronous_commit", "full_page_writes")

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from tidings.kit.broker.port import Broker, BrokerTopology, BrokerUnavailable, QueueCounts
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 
 _LONG = 0.5

@@ -16,7 +16,7 @@ from yarl import URL
 
 from tidings.kit.broker.port import BrokerTopology
 from tidings.kit.broker.rabbitmq.topology import Layout
-from tidings.kit.diagnosis.examination import CHECK_TIMEOUT, DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import CHECK_TIMEOUT, DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 
 FULL = 3

@@ -8,12 +8,12 @@ from typing import Any
 from redis.asyncio import Redis
 from redis.exceptions import NoPermissionError, RedisError, ResponseError
 
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.clocks import compare_clock
-from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.ids import now
-from tidings.kit.redis_servers import REDIS_CALLS, UNREACHABLE, redis_reason, refuse_other_modes
-from tidings.kit.redis_slots import check_writes, primaries
+from tidings.kit.redis.hash_slots import check_writes, primaries
+from tidings.kit.redis.servers import REDIS_CALLS, UNREACHABLE, redis_reason, refuse_other_modes
 from tidings.kit.settings import SettingsError
 
 PERMISSIONS = "ACL SETUSER tidings +info +config|get"

@@ -7,11 +7,11 @@ from typing import Final
 import structlog
 from redis.asyncio import Redis
 
-from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.reports import process_reports
 from tidings.kit.errors import Unavailable
 from tidings.kit.jobs import Job, Jobs
-from tidings.kit.redis_servers import UNREACHABLE
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.servers import UNREACHABLE
 
 LOOK_SECONDS: Final = 2.0
 OUTAGE_LOOKS: Final = 3

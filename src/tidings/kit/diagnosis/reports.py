@@ -11,16 +11,16 @@ import msgspec
 import structlog
 from redis.asyncio import Redis
 
-from tidings.kit.cache import open_redis
-from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.diagnosis.findings import Finding, Severity
 from tidings.kit.diagnosis.redis import compare_redis_clock
 from tidings.kit.ids import now
 from tidings.kit.jobs import Job, Jobs
-from tidings.kit.redis_servers import UNREACHABLE, redis_reason
-from tidings.kit.report_exchange import ReportExchange
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.report_exchange import ReportExchange
+from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 from tidings.kit.settings import Settings
-from tidings.kit.telemetry import mask_address
+from tidings.kit.telemetry.logs import mask_address
 
 WRITTEN_EVERY = 10.0
 KEPT_SECONDS = 30

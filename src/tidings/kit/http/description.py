@@ -15,13 +15,13 @@ from litestar.openapi.spec import Components, License, SecurityScheme
 from litestar.routes import HTTPRoute
 from litestar.serialization import encode_json
 
-from tidings.kit.auth import BEARER, SERVICE, SESSION, ScopeGuard, from_this_machine, only_services
 from tidings.kit.http.api_page.page import CONTENT_SECURITY_POLICY, page_of
-from tidings.kit.http.meanings import add_meanings
+from tidings.kit.http.field_descriptions import add_meanings
 from tidings.kit.http.problems import refusals, with_refusals
 from tidings.kit.http.query_parameters import has_known_parameters
 from tidings.kit.http.schemas import client_name, corrected
 from tidings.kit.http.webhooks import DescribedWebhook, described_webhooks, types_of
+from tidings.kit.security.auth import BEARER, SERVICE, SESSION, ScopeGuard, from_this_machine, only_services
 
 SCHEMA_PATH = "/schema"
 JSON_PATH = "/openapi.json"

@@ -1,4 +1,4 @@
-"""Holds back the response to a write until it is as durable as a commit (`kit/commit_barrier.py`).
+"""Holds back the response to a write until it is as durable as a commit (`kit/postgres/commit_barrier.py`).
 
 This applies to every route of a service with a database, unless the route has one of the options below.
 """
@@ -11,7 +11,7 @@ from litestar import Request
 from litestar.enums import ScopeType
 from litestar.types import ASGIApp, HTTPScope, Message, Receive, Scope, Send
 
-from tidings.kit.commit_barrier import CommitBarrier
+from tidings.kit.postgres.commit_barrier import CommitBarrier
 
 NO_BARRIER: Final = "no_barrier"
 READS_ONLY: Final = {NO_BARRIER: "reads only"}

@@ -11,8 +11,8 @@ from litestar import Response
 from litestar.openapi.spec import Example
 from litestar.params import HeaderParameter
 
-from tidings.kit.compressed_tags import uncompressed_tag
 from tidings.kit.errors import PreconditionFailed
+from tidings.kit.formats.compressed_etags import uncompressed_tag
 
 IfMatch = Annotated[
     str | None,

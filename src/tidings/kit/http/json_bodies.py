@@ -17,10 +17,10 @@ from litestar.exceptions import SerializationException
 from litestar.types import Receive, Scope, Send
 
 from tidings.kit.errors import Unprocessable, UnsupportedMediaType
+from tidings.kit.formats.surrogates import without_halves
 from tidings.kit.http.problems import field_fault
 from tidings.kit.http.slashes import restore_slashes
 from tidings.kit.http.spellings import respelled
-from tidings.kit.surrogates import without_halves
 
 UNNAMED = frozenset({"", "application/x-www-form-urlencoded"})
 """Content types of clients that do not name JSON: `curl -d` names a form."""

@@ -11,12 +11,12 @@ from litestar.datastructures import State
 from litestar.di import NamedDependency
 from prometheus_client import CONTENT_TYPE_LATEST, Gauge, generate_latest
 
-from tidings.kit.auth import from_this_machine
-from tidings.kit.diagnosis.examination import Examination
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.diagnosis.findings import Finding
 from tidings.kit.diagnosis.reports import DATA_FORMAT
 from tidings.kit.http.routes import Routes
 from tidings.kit.jobs import JobState, read_job_states
+from tidings.kit.security.auth import from_this_machine
 
 CHECK_TIMEOUT = 2.0
 

@@ -17,7 +17,7 @@ from msgspec import structs
 from tidings.kit.errors import FieldFault, Malformed, Problem, ProblemError, Unprocessable
 from tidings.kit.http.choices import MOMENT, with_choices
 from tidings.kit.http.patterns import in_words
-from tidings.kit.telemetry import log_ids
+from tidings.kit.telemetry.logs import log_ids
 
 PROBLEM_JSON = "application/problem+json"
 

@@ -19,21 +19,21 @@ import structlog
 import uvicorn
 from litestar import Litestar
 
-from tidings.kit.background import has_task_failed, supervising
+from tidings.kit.concurrency.background import has_task_failed, supervising
+from tidings.kit.concurrency.event_loop import run_in_loop
+from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.diagnosis.reports import report_failed_start, reporting
 from tidings.kit.errors import Unavailable
-from tidings.kit.event_loop import run_in_loop
-from tidings.kit.failures import failures_at_work
-from tidings.kit.gauges import GaugeReading
 from tidings.kit.http.connection import BoundedConnection
-from tidings.kit.http.shortcuts import connections_of
+from tidings.kit.http.fast_path import connections_of
 from tidings.kit.http.slow_clients import SlowHeads, limit_bodies
-from tidings.kit.loop_delay import watching_loop
 from tidings.kit.settings import HttpSettings, LogSettings, SettingsError, load_settings
-from tidings.kit.telemetry import configure_logging
-from tidings.kit.timeouts import is_set_within
-from tidings.kit.tracing.export import open_tracing
-from tidings.kit.waiting import Waiting
+from tidings.kit.telemetry.failures import failures_at_work
+from tidings.kit.telemetry.gauges import GaugeReading
+from tidings.kit.telemetry.logs import configure_logging
+from tidings.kit.telemetry.loop_delay import watching_loop
+from tidings.kit.telemetry.outage_logger import Waiting
+from tidings.kit.telemetry.tracing.export import open_tracing
 
 OPEN_FILES = 65_536
 """The number of open files that a process allows itself if the system sets no limit."""

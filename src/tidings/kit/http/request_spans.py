@@ -9,7 +9,7 @@ from litestar.datastructures import Headers
 from litestar.enums import ScopeType
 from litestar.types import ASGIApp, Message, Receive, Scope, Send
 
-from tidings.kit.tracing.spans import SpanKind, remote_span
+from tidings.kit.telemetry.tracing.spans import SpanKind, remote_span
 
 METHODS = frozenset(HTTPMethod)
 UNTRACED = ("/health", "/metrics")

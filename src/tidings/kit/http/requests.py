@@ -8,7 +8,7 @@ from litestar.enums import ScopeType
 from litestar.types import ASGIApp, HTTPScope, Message, Receive, Scope, Send
 from prometheus_client import Histogram
 
-from tidings.kit.telemetry import continue_trace
+from tidings.kit.telemetry.logs import continue_trace
 
 log = structlog.get_logger("tidings.access")
 

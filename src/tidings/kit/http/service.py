@@ -13,25 +13,25 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.routes import HTTPRoute
 from litestar.types import ControllerRouterHandler, ExceptionHandlersMap, Scope
 
-from tidings.kit.auth import Authenticator
-from tidings.kit.commit_barrier import CommitBarrier
-from tidings.kit.diagnosis.examination import Examination
-from tidings.kit.gauges import GaugeReading
+from tidings.kit.diagnosis.check_runner import Examination
 from tidings.kit.http import monitoring
 from tidings.kit.http.collaborators import check_collaborators, link_collaborators, resolve_in_turn
 from tidings.kit.http.description import SCHEMA_PATH, complete_descriptions, document_of, openapi_config
 from tidings.kit.http.durability import confirm_writes
+from tidings.kit.http.fast_path import Shortcut
 from tidings.kit.http.json_bodies import JsonRequest
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.query_parameters import refuse_unknown_parameters
 from tidings.kit.http.request_spans import record_requests
 from tidings.kit.http.requests import UNLOGGED_PATH, follow_requests
 from tidings.kit.http.schemas import StructSchemas
-from tidings.kit.http.shortcuts import Shortcut
 from tidings.kit.http.slashes import keep_slashes
 from tidings.kit.http.webhooks import DescribedWebhook
+from tidings.kit.postgres.commit_barrier import CommitBarrier
+from tidings.kit.security.auth import Authenticator
 from tidings.kit.settings import HttpSettings
-from tidings.kit.tracing.spans import tracing
+from tidings.kit.telemetry.gauges import GaugeReading
+from tidings.kit.telemetry.tracing.spans import tracing
 
 MAX_BODY_BYTES = 2 * 1024 * 1024
 

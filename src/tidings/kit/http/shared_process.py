@@ -9,14 +9,14 @@ from typing import Any
 
 import structlog
 
-from tidings.kit.background import background, has_task_failed
+from tidings.kit.concurrency.background import background, has_task_failed
+from tidings.kit.concurrency.event_loop import run_in_loop
 from tidings.kit.diagnosis.reports import report_failed_start
-from tidings.kit.event_loop import run_in_loop
-from tidings.kit.gauges import GaugeReading
 from tidings.kit.http.process import Service, SharedServer, process_of, settle_memory, shared_server
-from tidings.kit.loop_delay import watching_loop
 from tidings.kit.settings import HttpSettings, LogSettings, SettingsError
-from tidings.kit.telemetry import service_at_work
+from tidings.kit.telemetry.gauges import GaugeReading
+from tidings.kit.telemetry.logs import service_at_work
+from tidings.kit.telemetry.loop_delay import watching_loop
 
 OVERTIME = 0.25
 """The part of the shutdown time that is added for stopping the services in order, and handing work back."""

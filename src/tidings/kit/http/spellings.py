@@ -14,7 +14,7 @@ from typing import Any
 
 from msgspec import ValidationError, inspect, json
 
-from tidings.kit.language_tags import spelled_tag
+from tidings.kit.formats.language_tags import spelled_tag
 
 Respell = Callable[[Any], Any]
 

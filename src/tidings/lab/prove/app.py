@@ -19,7 +19,7 @@ from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import Notification
 from tidings.contracts.users import User
-from tidings.kit.background import background
+from tidings.kit.concurrency.background import background
 from tidings.lab.prove.application import Application
 from tidings.lab.prove.broadcast import BroadcastSender
 from tidings.lab.prove.callers import AcceptedRequest, Callers, open_client

@@ -14,9 +14,9 @@ from tidings.cli.setup.database import connected
 from tidings.cli.setup.roles import OWNERS, role_name, without_login
 from tidings.contracts.queues import topology
 from tidings.kit.broker.rabbitmq.topology import Layout
-from tidings.kit.cache import open_redis
-from tidings.kit.redis_servers import UNREACHABLE
-from tidings.kit.redis_slots import primaries
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.hash_slots import primaries
+from tidings.kit.redis.servers import UNREACHABLE
 from tidings.kit.settings import SettingsError
 
 CONNECT_TIMEOUT = 5.0

@@ -4,9 +4,9 @@ import asyncio
 from pathlib import Path
 
 import tidings
-from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.process import Service, serve
 from tidings.kit.http.service import HttpApi, build_app
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.lab.simulator import api
 from tidings.lab.simulator.bell import api as bell
 from tidings.lab.simulator.chats import api as chat_list

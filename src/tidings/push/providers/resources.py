@@ -6,7 +6,7 @@ from uuid import UUID
 
 import aiohttp
 
-from tidings.kit.outbound import Outbound
+from tidings.kit.security.outbound import Outbound
 
 ReportUrl = Callable[[UUID, UUID], str]
 """The URL where a browser reports that a notification was displayed or clicked on a device."""

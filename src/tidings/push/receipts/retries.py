@@ -17,8 +17,8 @@ from tidings.contracts.decoding import decode
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.push import PushTicket, TakenPush
 from tidings.delivery.outcome import DETAIL_CHARS, Answer, Failed, Refused, Retry, Sent, Suppressed
-from tidings.delivery.pipeline import Pipeline
-from tidings.delivery.reporter import Reporter
+from tidings.delivery.pipeline.steps import Pipeline
+from tidings.delivery.reporting.reporter import Reporter
 from tidings.kit.ids import now
 from tidings.push.receipts.tickets import Tickets
 

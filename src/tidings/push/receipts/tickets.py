@@ -8,10 +8,10 @@ import msgspec
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import TICKETS_QUEUE
-from tidings.delivery.messages import new_message
 from tidings.delivery.outcome import ProviderAccepted
-from tidings.kit.batching import Batcher
+from tidings.delivery.reporting.messages import new_message
 from tidings.kit.broker.port import Broker
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.ids import now
 
 PUSHES_PER_REPORT = 100

@@ -20,11 +20,10 @@ from tidings.contracts.codes import Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import TICKETS_QUEUE
-from tidings.delivery.messages import read_message
 from tidings.delivery.outcome import DETAIL_CHARS, Answer, Refused
-from tidings.delivery.verdicts import REASONS
+from tidings.delivery.pipeline.provider_outcomes import REASONS
+from tidings.delivery.reporting.messages import read_message
 from tidings.delivery.worker import ChannelRuntime
-from tidings.kit.batching import Batcher
 from tidings.kit.broker.port import (
     Acknowledge,
     BrokerUnavailable,
@@ -34,6 +33,7 @@ from tidings.kit.broker.port import (
     Settlement,
     consuming,
 )
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.ids import now
 from tidings.push.providers.expo.provider import ExpoProvider
 from tidings.push.receipts.retries import ThrottledPushes

@@ -5,8 +5,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
-from tidings.rendering.handlebars.pieces import ConvertError
 from tidings.rendering.handlebars.scopes import NameScope
+from tidings.rendering.handlebars.tokens import ConvertError
 
 _WORDS = re.compile(r"\"[^\"]*+\"|'[^']*+'|[()]|(?:\[[^\[\]]*+\]|[^\s()\"'=\[])++=?|=")
 _NUMBER = re.compile(r"-?\d+(?:\.\d+)?\Z")

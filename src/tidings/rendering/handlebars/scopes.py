@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from tidings.rendering.handlebars.pieces import ConvertError
+from tidings.rendering.handlebars.tokens import ConvertError
 
 _SEGMENT = re.compile(r"\[([^\[\]]*+)\]|([^.\[\]/]++)")
 _NAME = re.compile(r"[^\W\d]\w*+\Z")

@@ -8,9 +8,9 @@ from typing import Literal
 
 from tidings.contracts.base import slug_of
 from tidings.rendering.handlebars.expressions import CONDITIONS, Call, condition, parsed, shown
-from tidings.rendering.handlebars.pieces import ConvertError, Token, pieces, without_own_lines
 from tidings.rendering.handlebars.scopes import NameScope, ValuePath
-from tidings.rendering.merge_tags import PREFERENCES, UNSUBSCRIBE, link_to, translated
+from tidings.rendering.handlebars.tokens import ConvertError, Token, pieces, without_own_lines
+from tidings.rendering.lint.merge_tags import PREFERENCES, UNSUBSCRIBE, link_to, translated
 
 Dialect = Literal["sendgrid", "postmark"]
 

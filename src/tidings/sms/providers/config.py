@@ -7,7 +7,7 @@ from msgspec import Meta
 
 from tidings.contracts.senders import SmsOrigin, SmsOrigins
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.kit.phone_numbers import country_of, mainland_of
+from tidings.kit.formats.phone_numbers import country_of, mainland_of
 from tidings.sms.composed_sms import OutboundSms
 
 DEFAULT = "default"

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import aiohttp
 from redis.asyncio import Redis
 
-from tidings.kit.outbound import Outbound
+from tidings.kit.security.outbound import Outbound
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,7 +7,7 @@ https://www.twilio.com/docs/iam/test-credentials
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Refused
 from tidings.delivery.providers.sandbox import SandboxProvider
-from tidings.kit.phone_numbers import SANDBOX_PREFIX
+from tidings.kit.formats.phone_numbers import SANDBOX_PREFIX
 from tidings.sms.composed_sms import ComposedSms
 
 _REFUSALS = {

@@ -8,8 +8,8 @@ import structlog
 from tidings.contracts.codes import Channel
 from tidings.contracts.decoding import decode
 from tidings.contracts.templates import CompiledTemplate
-from tidings.kit.cache import Cache
 from tidings.kit.errors import Unprocessable, invalid_field
+from tidings.kit.redis.cache import Cache
 from tidings.rendering import check_schema
 from tidings.templates.catalogue.store import Pointer, StoredSource, TemplateStore
 from tidings.templates.errors import TEMPLATE, unknown_version

@@ -10,7 +10,7 @@ import msgspec
 from tidings.contracts.base import Incoming, given
 from tidings.contracts.templates import BreakingChange, FieldDifference, TemplateDifference
 from tidings.kit.errors import Unprocessable
-from tidings.rendering.source import forms
+from tidings.rendering.lint.source import forms
 from tidings.templates.catalogue.breaking import breaking_changes
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.content import content_of

@@ -9,7 +9,7 @@ from datetime import timedelta
 from cachetools import TTLCache
 
 from tidings.contracts.templates import NEWEST_SECONDS
-from tidings.kit.database import Database
+from tidings.kit.postgres.database import Database
 
 RECORDED_SECONDS = 60
 """One record covers all leases of a template for this long, so that reading hardly ever writes."""

@@ -10,9 +10,9 @@ import msgspec
 from tidings.contracts.codes import Channel
 from tidings.contracts.decoding import convert, known
 from tidings.contracts.templates import CompiledTemplate, Template, TemplateSummary, TemplateVersion
-from tidings.kit.database import Connection
 from tidings.kit.errors import NotFound
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 from tidings.templates.errors import TEMPLATE, unknown_draft, unknown_version
 
 MAX_VERSION = 2**31 - 1

@@ -15,10 +15,10 @@ from tidings.contracts.secrets import value_at
 from tidings.contracts.templates import CompiledTemplate, StoredFallback, TemplateContent
 from tidings.rendering import Fault, TemplateReader
 from tidings.rendering.faults import without_place
-from tidings.rendering.markup import pieces
-from tidings.rendering.plaintext import text_from_html
-from tidings.rendering.source import path_to
-from tidings.rendering.tags import TAGS, readable
+from tidings.rendering.lint.source import path_to
+from tidings.rendering.plaintext.conversion import text_from_html
+from tidings.rendering.syntax.markup import pieces
+from tidings.rendering.syntax.tags import TAGS, readable
 from tidings.templates.compiling.css import NestedTooDeep, inline_css
 from tidings.templates.compiling.expansion import Expansion, ExpansionError
 from tidings.templates.compiling.mjml import MjmlError, translate_mjml

@@ -13,8 +13,8 @@ from html.parser import HTMLParser
 
 from css_inline import CSSInliner, InlineError
 
-from tidings.rendering.markup import Attribute, Piece, is_sheet, pieces, prints_markup
-from tidings.rendering.tags import TAGS, is_statement
+from tidings.rendering.syntax.markup import Attribute, Piece, is_sheet, pieces, prints_markup
+from tidings.rendering.syntax.tags import TAGS, is_statement
 from tidings.templates.compiling.tags import Tokens
 from tidings.templates.compiling.varying_css import (
     BRANCH,

@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from tidings.rendering.tags import TAGS, Statement, is_statement
+from tidings.rendering.syntax.tags import TAGS, Statement, is_statement
 
 MAX_EXPANDED = 1024 * 1024
 """Characters a field may come to with its partials in place."""

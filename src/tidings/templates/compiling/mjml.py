@@ -12,8 +12,8 @@ from xml.parsers import expat
 
 import mrml
 
-from tidings.rendering.markup import VOID, Piece, names, pieces
-from tidings.rendering.tags import TAGS, is_statement
+from tidings.rendering.syntax.markup import VOID, Piece, names, pieces
+from tidings.rendering.syntax.tags import TAGS, is_statement
 from tidings.templates.compiling.tags import Tokens
 
 MAX_DEPTH = 100

@@ -9,8 +9,8 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.templates import TemplateContent
 from tidings.kit.errors import FieldFault, Unprocessable
 from tidings.rendering import Fault, check_schema, check_variables
-from tidings.rendering.source import forms
-from tidings.rendering.tags import readable
+from tidings.rendering.lint.source import forms
+from tidings.rendering.syntax.tags import readable
 from tidings.templates.compiling.content import Compiled, compile_content
 
 MAX_COMPILED = 8 * 1024 * 1024

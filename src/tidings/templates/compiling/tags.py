@@ -2,7 +2,7 @@
 
 import re
 
-from tidings.rendering.tags import TAGS
+from tidings.rendering.syntax.tags import TAGS
 
 
 class Tokens:

@@ -10,8 +10,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
-from tidings.rendering.markup import VOID, Piece, names
-from tidings.rendering.tags import Statement
+from tidings.rendering.syntax.markup import VOID, Piece, names
+from tidings.rendering.syntax.tags import Statement
 
 MOVES = "data-tidings-moves"
 """The attribute of an element whose position among its siblings depends on the values."""

@@ -10,11 +10,11 @@ from litestar.di import NamedDependency
 from tidings.contracts.base import is_slug
 from tidings.contracts.templates import NewPartial, Partial
 from tidings.contracts.templates import Partials as PartialPage
-from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.http.entity_tags import IfMatch, IfNoneMatch
 from tidings.kit.http.pages import PageSize, page_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest
 from tidings.templates import examples
 from tidings.templates.compiling.rules import check_partial
 from tidings.templates.entity_tags import fresh, require_match, tagged

@@ -8,9 +8,9 @@ import msgspec
 
 from tidings.contracts.templates import Partial
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 
 SHOWN_USERS = 20
 

@@ -7,7 +7,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, Rendered, RenderWarning
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import PROVIDED, TemplateReader
-from tidings.rendering.source import path_to
+from tidings.rendering.lint.source import path_to
 from tidings.templates.compiling.content import not_compiled
 
 

@@ -9,10 +9,10 @@ from tidings.contracts.contents import Rendered
 from tidings.contracts.email import TestEmail
 from tidings.contracts.scopes import Scope
 from tidings.contracts.templates import RenderRequest, TestRequest, TestResult
-from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.errors import Forbidden
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest
 from tidings.templates import examples
 from tidings.templates.errors import template_id_in
 from tidings.templates.parameters import READ, UNKNOWN_SOURCE, WRITE, TemplateId

@@ -7,7 +7,7 @@ from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.contents import RENDERED, SHORT, RenderWarning
 from tidings.contracts.templates import CompiledTemplate, TemplateContent
 from tidings.rendering import Renderer, RenderError, TemplateReader
-from tidings.rendering.source import forms, path_to
+from tidings.rendering.lint.source import forms, path_to
 from tidings.templates.compiling.content import Compiled
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.previews.advice import size_warnings

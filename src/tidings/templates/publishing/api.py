@@ -8,9 +8,9 @@ from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
 from tidings.contracts.templates import Duplicate, NewTemplate, NewVersion, Publication, Rollback, Template
-from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.http.entity_tags import IfMatch
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest
 from tidings.templates import examples
 from tidings.templates.entity_tags import tagged
 from tidings.templates.errors import template_id_in

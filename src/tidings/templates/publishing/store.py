@@ -6,9 +6,9 @@ from dataclasses import dataclass
 
 from tidings.contracts.templates import Publication, Template, TemplateContent
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 from tidings.templates.catalogue.store import SOURCE, StoredSource, read_draft, read_version, source_of
 from tidings.templates.compiling.content import Compiled
 from tidings.templates.errors import TEMPLATE

@@ -20,11 +20,11 @@ from tidings.contracts.audiences import (
 )
 from tidings.contracts.base import is_slug
 from tidings.contracts.users import Users
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of, position_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
 from tidings.users.audiences.filters.reading import read_filter
 from tidings.users.audiences.members import AudienceMembers

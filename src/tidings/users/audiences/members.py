@@ -13,8 +13,8 @@ from tidings.contracts.audiences import (
 )
 from tidings.contracts.users import Users
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
+from tidings.kit.postgres.database import Connection, Database
 from tidings.users.audiences.filters.nodes import Node, conditions_in, member_of
 from tidings.users.audiences.filters.sql import Definition, Parameters, Selection, checks_of, selection_of
 from tidings.users.audiences.store import AUDIENCE, AudienceStore

@@ -6,10 +6,10 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
 
 from tidings.contracts.audiences import MAX_RECEIVERS, ReceiverChanges
-from tidings.kit.auth import only_services, requires
-from tidings.kit.database import Database
 from tidings.kit.http.routes import Routes
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.security.auth import only_services, requires
 from tidings.users.audiences.filters.nodes import conditions_in
 from tidings.users.audiences.members import change_list
 from tidings.users.audiences.store import AudienceStore

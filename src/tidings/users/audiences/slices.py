@@ -25,12 +25,12 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.sms import PHONE_NUMBER
 from tidings.contracts.users import Category, Contact, SuppressionReason
-from tidings.kit.auth import only_services, requires
-from tidings.kit.database import Database
+from tidings.kit.formats.phone_numbers import country_of
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
-from tidings.kit.phone_numbers import country_of
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.security.auth import only_services, requires
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.audiences.walk import FIRST, Span, steps

@@ -10,10 +10,10 @@ import structlog
 from tidings.contracts.audiences import MAX_AUDIENCES, Audience, AudienceDefinition, NewAudience
 from tidings.contracts.broadcasts import EVERYONE
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, NotFound, invalid_field
 from tidings.kit.http.resources import Resource
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.stores import SqlStore
 from tidings.users.audiences.filters.nodes import Node, audiences_in, conditions_in, member_of
 from tidings.users.audiences.filters.reading import read_filter
 from tidings.users.audiences.filters.references import check_references

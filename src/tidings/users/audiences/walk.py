@@ -9,8 +9,8 @@ from time import monotonic
 from typing import Any, Final
 from uuid import UUID
 
-from tidings.kit.database import Database
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.session_plans import BY_KEY
 from tidings.users.audiences.filters.sql import Parameters, Selection
 
 FIRST: Final = UUID(int=0)

@@ -8,7 +8,7 @@ from itertools import islice
 from typing import Final
 
 from tidings.contracts.warnings import RequestWarning
-from tidings.kit.database import Database
+from tidings.kit.postgres.database import Database
 from tidings.users.audiences.filters.attributes import Attribute
 from tidings.users.audiences.filters.nodes import Condition, Field, Node, conditions_in
 from tidings.users.audiences.filters.sql import Definition, Parameters, Selection

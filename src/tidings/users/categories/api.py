@@ -11,12 +11,12 @@ from litestar.params import FromPath, JSONBody
 from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Categories, Category, CategoryWords, NewCategory
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.resources import Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users.categories.store import CategoryStore
 from tidings.users.validation import id_faults, refuse, unstorable
 

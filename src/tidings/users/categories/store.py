@@ -7,10 +7,10 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.users import Category, NewCategory
 from tidings.kit.audit.store import record
-from tidings.kit.auth import Principal
-from tidings.kit.database import Connection
 from tidings.kit.errors import Conflict, Forbidden, invalid_field
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import Principal
 
 BUILT_IN = frozenset({"transactional", "security"})
 """Always required, because services must be able to send such notifications."""

@@ -8,11 +8,11 @@ from msgspec import structs
 
 from tidings.contracts.kept_contacts import compact
 from tidings.contracts.users import AddressedContactQuery, Contact, ContactQuery, Contacts
-from tidings.kit.auth import only_services, requires
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
+from tidings.kit.security.auth import only_services, requires
 from tidings.users import examples
 from tidings.users.contacts.cache import CategoriesAndSenders, ContactFinder
 from tidings.users.contacts.store import ContactStore

@@ -19,12 +19,12 @@ from tidings.contracts.kept_contacts import (
 )
 from tidings.contracts.senders import Sender
 from tidings.contracts.users import Category, Contact
-from tidings.kit.cache import count_error
-from tidings.kit.database import Connection, Database
+from tidings.kit.concurrency.timeouts import steady_timeout
 from tidings.kit.errors import Unavailable
-from tidings.kit.redis_servers import UNREACHABLE
-from tidings.kit.redis_slots import ListScript, tagged
-from tidings.kit.timeouts import steady_timeout
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.redis.cache import count_error
+from tidings.kit.redis.hash_slots import ListScript, tagged
+from tidings.kit.redis.servers import UNREACHABLE
 from tidings.users.contacts.pause import CachePause
 from tidings.users.contacts.store import ContactStore
 

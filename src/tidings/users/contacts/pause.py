@@ -7,7 +7,7 @@ from time import monotonic
 from litestar.types import ASGIApp, Message, Receive, Scope, Send
 
 from tidings.contracts.kept_contacts import LEASE_SECONDS
-from tidings.kit.database import Connection, Database
+from tidings.kit.postgres.database import Connection, Database
 
 LOOK_SECONDS = 0.1
 """How long a process of this service relies on its last look at the pause."""

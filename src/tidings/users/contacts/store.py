@@ -11,7 +11,7 @@ from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.decoding import convert
 from tidings.contracts.readings import READINGS
 from tidings.contracts.users import AddressedContactQuery, Contact, Preferences
-from tidings.kit.database import Connection, Database
+from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import is_address
 from tidings.users.opt_outs.rules import chosen, off_at_addresses, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts

@@ -14,11 +14,11 @@ from tidings.contracts.users import (
     MovedDestination,
     NewDestination,
 )
-from tidings.kit.auth import AuthenticatedRequest, only_services, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, only_services, requires
 from tidings.users import examples
 from tidings.users.destinations.rules import checked_destination
 from tidings.users.destinations.store import DestinationStore

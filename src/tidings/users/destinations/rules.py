@@ -12,7 +12,7 @@ from msgspec import structs
 from tidings.contracts.users import NewDestination
 from tidings.contracts.users.destinations import REASON_CHARACTERS
 from tidings.kit.errors import FieldFault
-from tidings.kit.standard_webhooks import PREFIX
+from tidings.kit.security.standard_webhooks import PREFIX
 from tidings.users.validation import fit, refuse, unstorable
 
 SECRET_BYTES: Final = range(24, 65)

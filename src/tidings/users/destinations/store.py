@@ -15,11 +15,11 @@ from tidings.contracts.users import AddedDestination, Destination, SealedDestina
 from tidings.contracts.users.destinations import MOST_DESTINATIONS, seal_destination, unseal_destination
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
-from tidings.kit.database import Connection, Database
-from tidings.kit.encryption import Unsealable
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id
-from tidings.kit.standard_webhooks import new_secret
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.security.encryption import Unsealable
+from tidings.kit.security.standard_webhooks import new_secret
 from tidings.users.changes import note_removed
 from tidings.users.destinations.rules import CheckedDestination, address_for, kept_reason, shown
 from tidings.users.people.destinations import destination_key

@@ -8,12 +8,12 @@ from litestar.openapi import ResponseSpec
 from litestar.params import JSONBody, QueryParameter
 
 from tidings.contracts.users import NewPushToken, PushToken
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import Gone, NotFound
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
 from tidings.users.devices.rules import checked_device
 from tidings.users.devices.store import DeviceStore

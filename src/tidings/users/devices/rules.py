@@ -10,8 +10,8 @@ from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, EllipticCurv
 
 from tidings.contracts.push import normal_token
 from tidings.contracts.users import NewPushToken, WebPushSubscription
-from tidings.kit.base64url import decode_base64url
 from tidings.kit.errors import FieldFault
+from tidings.kit.formats.base64url import decode_base64url
 from tidings.users.validation import fit, known_time_zone, normal_locale, refuse, unstorable
 
 SECRET_BYTES = 16

@@ -10,8 +10,8 @@ import structlog
 from tidings.contracts.users import PushToken
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
-from tidings.kit.database import Connection, Database
 from tidings.kit.ids import new_id
+from tidings.kit.postgres.database import Connection, Database
 from tidings.users.devices.rules import Device
 from tidings.users.people.store import DEVICE_AS_JSON, Forget, lock_user
 

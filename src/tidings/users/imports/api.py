@@ -10,15 +10,15 @@ from litestar.params import QueryParameter
 
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import ImportOutline, SuppressionReason
-from tidings.kit.auth import AuthenticatedRequest, requires
+from tidings.kit.concurrency.fair_queuing import time_sliced
 from tidings.kit.errors import UnsupportedMediaType, invalid_field
-from tidings.kit.fair_queuing import time_sliced
+from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.http.callers import check_caller
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.durability import CONFIRMS_ITSELF, READS_ONLY
 from tidings.kit.http.routes import Routes
-from tidings.kit.phone_numbers import unknown_country
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
 from tidings.users.imports import suppressed
 from tidings.users.imports.answers import (

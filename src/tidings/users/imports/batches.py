@@ -11,8 +11,8 @@ import msgspec
 
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportEvent, ImportFault, ImportSummary
 from tidings.contracts.users.imports import NOT_IMPORTED, Adjustment
+from tidings.kit.concurrency.fair_queuing import time_sliced
 from tidings.kit.errors import FieldFault, NotFound, Unavailable
-from tidings.kit.fair_queuing import time_sliced
 from tidings.kit.http.callers import check_caller
 from tidings.kit.ids import new_id
 from tidings.users.imports.lines import Unreadable, UnreadableImport

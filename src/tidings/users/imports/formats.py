@@ -13,8 +13,8 @@ from tidings.contracts.readings import DateOrder, DecimalMark, Reading
 from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
+from tidings.kit.formats.phone_numbers import LONGEST
 from tidings.kit.http.spellings import respelled
-from tidings.kit.phone_numbers import LONGEST
 from tidings.users.imports.batches import MOST_WARNINGS, Report, note
 from tidings.users.imports.columns import IDENTIFYING, OtherColumns, name_warning
 from tidings.users.imports.consent import Consent, cell_warning, clear_consent_in, consent_in, count_reasons

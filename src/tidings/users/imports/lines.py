@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Sequence
 from io import IncrementalNewlineDecoder
 from typing import NamedTuple
 
-from tidings.kit.text_files import UTF_8, read_mark
+from tidings.kit.formats.text_files import UTF_8, read_mark
 
 MAX_LINE = 64 * 1024
 """In characters."""

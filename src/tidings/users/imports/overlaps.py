@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
-from tidings.kit.database import Connection
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.session_plans import BY_KEY
 from tidings.users.imports.batches import note
 from tidings.users.imports.formats import Row
 from tidings.users.recipients.rules import key_of

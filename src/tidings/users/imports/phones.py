@@ -4,7 +4,7 @@ import re
 from contextlib import suppress
 
 from tidings.kit.errors import FieldFault
-from tidings.kit.phone_numbers import NO_COUNTRY_CODE, country_of
+from tidings.kit.formats.phone_numbers import NO_COUNTRY_CODE, country_of
 from tidings.users.phone_numbers import PhoneNumbers
 
 _ROUNDED = re.compile(r"[0-9](?:[.,][0-9]+)?E\+[0-9]+")

@@ -15,11 +15,11 @@ from tidings.contracts.readings import Reading
 from tidings.contracts.users import ImportFault, NewSuppression, NewUser
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, NotFound, Unavailable, invalid_field
 from tidings.kit.ids import new_id
-from tidings.kit.session_limits import lock_wait
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.session_limits import lock_wait
+from tidings.kit.postgres.session_plans import BY_KEY
 from tidings.users.addresses import (
     FIELD_COLUMNS,
     NAMING_TYPES,

@@ -12,8 +12,8 @@ from tidings.contracts.readings import DateOrder
 from tidings.contracts.users import ImportFault, NewSuppression, SuppressionReason
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault, Unprocessable
+from tidings.kit.formats.phone_numbers import is_phone
 from tidings.kit.http.spellings import respelled
-from tidings.kit.phone_numbers import is_phone
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.columns import (
     IDENTIFYING,

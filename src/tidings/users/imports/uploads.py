@@ -8,9 +8,9 @@ import msgspec
 
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
+from tidings.kit.formats.spreadsheets import unmarked
+from tidings.kit.formats.surrogates import without_halves
 from tidings.kit.http.patterns import in_words
-from tidings.kit.spreadsheets import unmarked
-from tidings.kit.surrogates import without_halves
 from tidings.users.imports.batches import ReadRow, note
 from tidings.users.imports.cells import Cells, read_rows
 from tidings.users.imports.columns import ColumnNames, is_address_for, is_contact

@@ -22,8 +22,8 @@ from tidings.contracts.users import (
     PushToken,
     StoredChoice,
 )
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Forbidden
+from tidings.kit.security.auth import Principal
 
 BLOCK_BYTES = 64
 """The block size of SHA-256, to which HMAC pads its key (RFC 2104)."""

@@ -10,7 +10,7 @@ from tidings.contracts.channels import SINGLE_KINDS, channels_with, kind_of
 from tidings.contracts.decoding import convert
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import OptOut
-from tidings.kit.database import Connection, Database
+from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import address_columns, is_address
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
 from tidings.users.pairs import PAIRED

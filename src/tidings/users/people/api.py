@@ -12,11 +12,11 @@ from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, PathParameter, QueryParameter
 
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch, Users
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import WithoutBody, example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
 from tidings.users.people.rules import shown_to
 from tidings.users.people.store import PageQuery, UserStore

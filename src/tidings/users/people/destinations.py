@@ -3,7 +3,7 @@
 from hashlib import sha256
 from typing import Final
 
-from tidings.kit.database import Connection, Database
+from tidings.kit.postgres.database import Connection, Database
 
 _SHOWN = "'id', id, 'provider', provider, 'name', name, 'shown', shown, 'created_at', created_at"
 _LIST = """

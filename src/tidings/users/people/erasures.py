@@ -10,9 +10,9 @@ from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
 from tidings.contracts.users import Erasure, Erasures
-from tidings.kit.auth import only_services, requires
-from tidings.kit.database import Connection, Database
 from tidings.kit.http.routes import Routes
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.security.auth import only_services, requires
 
 PAGE = 200
 After = Annotated[int, QueryParameter(ge=0, le=2**63 - 1, description="the number of the last one known")]

@@ -9,9 +9,9 @@ from asyncpg import Record
 
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
-from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now, uuid_of
-from tidings.kit.session_limits import lock_wait
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.session_limits import lock_wait
 from tidings.users.addresses import NAMING_TYPES, address_columns, given_rows, is_meant, naming_columns
 from tidings.users.people.inherited import mark_inherited
 from tidings.users.people.set_times import note_set_times

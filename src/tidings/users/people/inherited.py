@@ -15,7 +15,7 @@ from msgspec.structs import asdict, replace
 
 from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users import NewUser
-from tidings.kit.database import Connection
+from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import TEXT_FIELDS
 from tidings.users.people.set_times import details_in
 

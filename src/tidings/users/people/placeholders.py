@@ -10,7 +10,7 @@ from uuid import UUID
 
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
-from tidings.kit.database import Connection
+from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import NAMING_TYPES, given_rows, is_meant, naming_columns
 
 _ADD = "insert into placeholders select unnest($1::uuid[])"

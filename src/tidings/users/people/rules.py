@@ -8,8 +8,8 @@ import msgspec
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users.people import NewUser, User, UserPatch
 from tidings.contracts.users.preferences import Preferences
-from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault
+from tidings.kit.security.auth import Principal
 from tidings.users.addresses import TEXT_FIELDS
 
 MAX_ATTRIBUTES_BYTES = 2 * 1024 * 1024

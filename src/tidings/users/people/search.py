@@ -7,12 +7,12 @@ from litestar.di import NamedDependency
 from litestar.params import JSONBody
 
 from tidings.contracts.users import Users, UserSearch
-from tidings.kit.auth import requires
-from tidings.kit.database import Database
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.postgres.database import Database
+from tidings.kit.security.auth import requires
 from tidings.users import examples
 from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.phone_numbers import PhoneNumbers, endings

@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any
 from uuid import UUID
 
-from tidings.kit.database import Connection
+from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import TEXT_FIELDS
 
 _NOTE = """

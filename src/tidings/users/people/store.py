@@ -19,10 +19,10 @@ from tidings.contracts.push import normal_token
 from tidings.contracts.topics import StoredMute
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch
 from tidings.kit.audit.store import record
-from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.errors import Conflict, FieldFault, Gone, invalid_fields
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now, uuid_of
+from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, TEXT_FIELDS, is_address
 from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts

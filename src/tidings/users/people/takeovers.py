@@ -12,8 +12,8 @@ from asyncpg import Record
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
-from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.users.pairs import paired_with
 
 CLOSING_SECONDS: Final = 2.0

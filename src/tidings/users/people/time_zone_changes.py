@@ -3,9 +3,9 @@
 from litestar.di import NamedDependency
 
 from tidings.contracts.users import Moves
-from tidings.kit.auth import only_services, requires
-from tidings.kit.database import Database
 from tidings.kit.http.routes import Routes
+from tidings.kit.postgres.database import Database
+from tidings.kit.security.auth import only_services, requires
 from tidings.users.people.erasures import After
 
 PAGE = 500

@@ -4,7 +4,7 @@ from uuid import UUID
 
 from tidings.contracts.followers import FollowedTopic
 from tidings.contracts.topics import is_prefix, prefixes_of
-from tidings.kit.database import Connection
+from tidings.kit.postgres.database import Connection
 from tidings.users.pairs import PAIRED
 
 _LAST_TOPIC = "\U0010ffff" * 200

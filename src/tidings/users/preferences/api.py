@@ -19,10 +19,10 @@ from tidings.contracts.users import (
     StoredChoice,
     StoredQuietHours,
 )
-from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.http.entity_tags import IfMatch, tag_of
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users.opt_outs.rules import choices_in, refuse_test_key
 from tidings.users.people.api import UserInPath
 from tidings.users.people.store import UserStore

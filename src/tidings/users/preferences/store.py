@@ -11,8 +11,8 @@ from tidings.contracts.digests import Frequency
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.users import Category, NewPreferences, OptOut, Preferences, sender_key
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection, Database
 from tidings.kit.http.entity_tags import require_tag, tag_of
+from tidings.kit.postgres.database import Connection, Database
 from tidings.users.categories.store import categories_by_id
 from tidings.users.opt_outs.rules import Choice, chosen
 from tidings.users.opt_outs.store import OptOuts

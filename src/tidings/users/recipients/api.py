@@ -13,12 +13,12 @@ from litestar.params import FromQuery, JSONBody
 from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.recipients import FoundRecipient, FoundRecipients, RecipientFault, RecipientQuery
 from tidings.contracts.users import Contact
-from tidings.kit.auth import only_services, requires
-from tidings.kit.commit_barrier import CommitBarrier
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.routes import Routes
 from tidings.kit.http.service import MAX_BODY_BYTES
+from tidings.kit.postgres.commit_barrier import CommitBarrier
+from tidings.kit.security.auth import only_services, requires
 from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.pause import take_wait
 from tidings.users.phone_numbers import PhoneNumbers

@@ -13,9 +13,9 @@ from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users import Contact
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, FieldFault, Gone
 from tidings.kit.ids import new_id
+from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import FIELD_COLUMNS, FIELDS, NAMING_TYPES, USER_TYPES, given_rows
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore

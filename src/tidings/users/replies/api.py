@@ -10,11 +10,11 @@ from litestar.params import JSONBody, QueryParameter
 from msgspec import structs
 
 from tidings.contracts.replies import NewReply, Replies, Reply
-from tidings.kit.auth import AuthenticatedRequest, only_services, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, only_services, requires
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.replies.store import ReplyStore
 from tidings.users.validation import normal_field

@@ -11,8 +11,8 @@ import msgspec
 
 from tidings.contracts.replies import NewReply, Reply
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection, Database
 from tidings.kit.ids import new_id
+from tidings.kit.postgres.database import Connection, Database
 
 BATCH: Final = 2_000
 

@@ -11,7 +11,6 @@ from litestar.params import FromPath, JSONBody, QueryParameter
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.senders import DEFAULT_SENDER, NewSender, Sender, Senders
-from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import FieldFault, Forbidden
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
@@ -19,6 +18,7 @@ from tidings.kit.http.resources import Resource
 from tidings.kit.http.routes import Routes
 from tidings.kit.mail.addresses import ascii_address, normal_email
 from tidings.kit.mail.headers import CONTROLS
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users.senders.store import SenderStore
 from tidings.users.validation import fit, id_faults, refuse, unstorable
 

@@ -6,7 +6,7 @@ import msgspec
 from tidings.contracts.senders import MAX_SENDERS, NewSender, Sender
 from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 _READ_ALL = "select * from senders"
 _READ = "select * from senders where id = $1"

@@ -22,13 +22,13 @@ from tidings.contracts.users import (
     SuppressionReason,
     Suppressions,
 )
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.suppressions.rules import checked_suppression, with_normal_address

@@ -13,8 +13,8 @@ from tidings.contracts.push import DEVICE
 from tidings.contracts.users import NewSuppression, Suppression, SuppressionReason
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record, record_all
-from tidings.kit.database import Connection, Database
 from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import SUPPRESSION_TABLES, SUPPRESSIONS, compared, is_address
 from tidings.users.destinations.rules import shown
 from tidings.users.people.destinations import destination_key

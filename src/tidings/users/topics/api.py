@@ -26,12 +26,12 @@ from tidings.contracts.followers import (
 )
 from tidings.contracts.topics import Mute, StoredMute, Topic, TopicOrPrefix, is_prefix
 from tidings.contracts.users import Category
-from tidings.kit.auth import AuthenticatedRequest, only_services, requires
 from tidings.kit.errors import FieldFault, invalid_field
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of, position_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, only_services, requires
 from tidings.users import examples
 from tidings.users.categories.store import CategoryStore
 from tidings.users.opt_outs.rules import refuse_test_key

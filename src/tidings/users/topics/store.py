@@ -19,9 +19,9 @@ from tidings.contracts.followers import (
 )
 from tidings.contracts.topics import Mute, prefixes_of
 from tidings.kit.audit.store import record
-from tidings.kit.database import Database
 from tidings.kit.errors import Conflict
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.stores import SqlStore
 from tidings.users.pairs import paired_with
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.identities import find_users, ids_of

@@ -20,7 +20,7 @@ from tidings.kit.errors import Conflict, Gone, NotFound
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.requests import UNLOGGED_PATH
 from tidings.kit.http.routes import Routes
-from tidings.kit.signed_links import InvalidLink
+from tidings.kit.security.signed_links import InvalidLink
 from tidings.users.unsubscribe.pages import page
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre, RecipientVisit
 from tidings.users.unsubscribe.rules import PageSender, is_on, mute_id, submitted, switch_id

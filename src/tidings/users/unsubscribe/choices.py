@@ -9,9 +9,9 @@ from tidings.contracts.base import LONGEST_TAG
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Preferences
 from tidings.contracts.users.choices import Choices
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users.categories.api import EXAMPLE as MARKETING
 from tidings.users.people.api import UserInPath
 from tidings.users.people.store import UserStore

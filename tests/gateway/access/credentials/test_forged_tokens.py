@@ -19,8 +19,8 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from gateway.access.credentials.conftest import NewToken, bearer, status_and_code
 from gateway.conftest import API_KEY
 from support.servers import SERVICE_SECRET
-from tidings.kit.encryption import unseal
 from tidings.kit.ids import new_id, now
+from tidings.kit.security.encryption import unseal
 
 
 @dataclass(frozen=True)

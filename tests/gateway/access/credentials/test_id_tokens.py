@@ -14,7 +14,7 @@ from tidings.contracts.scopes import Role
 from tidings.gateway.access.credentials.sessions.openid import Identity, IdTokens, values_in
 from tidings.kit.errors import Unauthenticated
 from tidings.kit.ids import now
-from tidings.kit.openid import VerificationKeyOfProvider, nonce_of
+from tidings.kit.security.openid import VerificationKeyOfProvider, nonce_of
 
 ISSUER = "https://login.example.com/"
 SECRET = "s" * 43

@@ -11,8 +11,8 @@ from support.polling import eventually
 from support.servers import PATIENCE
 from tidings.gateway.access.limits.counters import Charge, Counters, LimitVerdict
 from tidings.gateway.access.limits.rules import Limit
-from tidings.kit.cache import open_redis
-from tidings.kit.redis_slots import primaries
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.hash_slots import primaries
 
 TEN = Limit("notifications", 10, 3_600, "things")
 TWO = Limit("requests", 2, 3_600, "things")

@@ -17,7 +17,7 @@ from tidings.gateway.notifications.dispatch.store import DispatchStore
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.sending.cancel.store import CancelStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
-from tidings.kit.database import Database
+from tidings.kit.postgres.database import Database
 
 
 @dataclass(frozen=True)

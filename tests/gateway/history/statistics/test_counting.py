@@ -20,7 +20,7 @@ from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.cancel.store import CancelTerms
 from tidings.gateway.sending.dead_letters.store import FailedMessage
 from tidings.kit.ids import new_id, now
-from tidings.kit.migrations import migrate
+from tidings.kit.postgres.migrations import migrate
 
 COUNT = 5
 TERMS = CancelTerms(None, only_tests=False)

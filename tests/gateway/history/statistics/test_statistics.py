@@ -15,8 +15,8 @@ from tidings.contracts.statistics import Interval
 from tidings.gateway.history.statistics.periods import periods_in
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
+from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.ids import now
-from tidings.kit.wall_clock import zone_named
 
 pytestmark = pytest.mark.background_jobs
 

@@ -21,10 +21,10 @@ from tidings.gateway.notifications.dispatch.losses import QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import OverdueStore
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker, Delay, Message, consuming
-from tidings.kit.cache import open_redis
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.ids import new_id, now
-from tidings.kit.report_exchange import ReportExchange
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.report_exchange import ReportExchange
 
 QUEUE = "email.queue"
 ADD = """

@@ -14,8 +14,8 @@ from support.polling import eventually
 from support.timeouts import TIMEOUT
 from support.world import World
 from tidings.gateway.sending.accept.room import Room
+from tidings.kit.concurrency.fair_queuing import FairSemaphore, Flow
 from tidings.kit.errors import ContentTooLarge, Overloaded
-from tidings.kit.fair_queuing import FairSemaphore, Flow
 
 
 async def test_transaction_is_lost(gateway: Gateway, world: World, admin: asyncpg.Connection) -> None:

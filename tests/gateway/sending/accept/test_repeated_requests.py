@@ -22,7 +22,7 @@ from support.servers import PATIENCE, open_schema
 from support.world import World
 from tidings.gateway.notifications.dispatch.store import DispatchStore
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.database import BACKGROUND_TIMEOUT
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
 
 JSON = {"Content-Type": "application/json"}
 

@@ -18,10 +18,10 @@ from support.world import World, fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import RecordedRecipient, StatusReport
 from tidings.contracts.queues import STATUS_QUEUE, topology
-from tidings.delivery.ledger import open_ledger
+from tidings.delivery.ledger.store import open_ledger
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker, Message
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
 
 _numbers = count()
 NEWS = {"email": {"subject": "News", "text": "There are news"}}

@@ -9,9 +9,9 @@ from gateway.sending.broadcasts.test_editing import FIXED
 from support.polling import eventually
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.ledger import STOPPED
-from tidings.delivery.ledger import open_ledger
-from tidings.delivery.ledger_entries import UnconfirmedSend
-from tidings.kit.cache import open_redis
+from tidings.delivery.ledger.entries import UnconfirmedSend
+from tidings.delivery.ledger.store import open_ledger
+from tidings.kit.redis.cache import open_redis
 
 
 @pytest.mark.parametrize("action", ["stop", "correction", "erasure"])

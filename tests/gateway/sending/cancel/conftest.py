@@ -17,10 +17,10 @@ from support.world import World
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import StatusEvent, StatusReport
 from tidings.contracts.queues import STATUS_QUEUE, topology
-from tidings.delivery.ledger import Ledger, open_ledger
+from tidings.delivery.ledger.store import Ledger, open_ledger
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker, Message
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT
 from tidings.contracts.codes import Status
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.notifications import NotificationFilter
-from tidings.delivery.ledger import Ledger
+from tidings.delivery.ledger.store import Ledger
 
 pytestmark = pytest.mark.background_jobs
 

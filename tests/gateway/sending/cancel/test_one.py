@@ -16,13 +16,13 @@ from support.world import World, fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.ledger import WORKERS_HERE, losses_key
 from tidings.contracts.messages import StatusEvent
-from tidings.delivery.ledger import Ledger, open_ledger
-from tidings.delivery.ledger_entries import Claim, UnconfirmedSend
+from tidings.delivery.ledger.entries import Claim, UnconfirmedSend
+from tidings.delivery.ledger.store import Ledger, open_ledger
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker.port import Broker
-from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
 
 pytestmark = pytest.mark.background_jobs
 

@@ -24,7 +24,7 @@ from tidings.email.settings import EmailSettings
 from tidings.gateway.app import open_app
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import UNTOUCHED, Acknowledge, Delay, Reject, Requeue
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
 
 
 @dataclass

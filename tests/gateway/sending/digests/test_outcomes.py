@@ -8,10 +8,10 @@ import pytest
 
 from gateway.sending.digests.conftest import DIGESTED, NOT_NEEDED, QUEUED, WAITING
 from tidings.contracts.codes import Reason, Status
-from tidings.delivery.ledger import open_ledger
-from tidings.delivery.ledger_entries import UnconfirmedSend
-from tidings.kit.cache import open_redis
+from tidings.delivery.ledger.entries import UnconfirmedSend
+from tidings.delivery.ledger.store import open_ledger
 from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
 
 
 async def send_pushes(comments, *topics, unless="displayed", **fields):

@@ -10,9 +10,9 @@ from delivery.outside import emails_to, misbehave
 from support.polling import eventually
 from support.timeouts import TIMEOUT
 from support.world import fresh_address
-from tidings.delivery.ledger import open_ledger
-from tidings.delivery.ledger_entries import Claim, UnconfirmedSend
-from tidings.kit.cache import open_redis
+from tidings.delivery.ledger.entries import Claim, UnconfirmedSend
+from tidings.delivery.ledger.store import open_ledger
+from tidings.kit.redis.cache import open_redis
 from users.pages import page_of
 
 

@@ -17,8 +17,8 @@ from support.ports import free_port
 from support.servers import PATIENCE
 from support.timeouts import TIMEOUT
 from support.world import World
-from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
 
 TABLES = """
 select relname from pg_class

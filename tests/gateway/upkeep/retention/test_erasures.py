@@ -14,12 +14,12 @@ from support.servers import create_database, provision
 from support.serving import serving
 from support.world import World, fresh_address
 from tidings.contracts.ledger import ledger_key
-from tidings.delivery.ledger import open_ledger
+from tidings.delivery.ledger.store import open_ledger
 from tidings.delivery.outcome import Cancelled
 from tidings.gateway.upkeep.retention.erasures import BATCH
-from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
-from tidings.kit.migrations import migrate
+from tidings.kit.postgres.migrations import migrate
+from tidings.kit.redis.cache import open_redis
 
 
 async def erased(stored: Stored, user_id: str) -> bool:

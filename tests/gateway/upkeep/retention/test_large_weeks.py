@@ -15,7 +15,7 @@ from support.polling import eventually
 from support.servers import provision
 from tidings.gateway.upkeep.retention.partitions import MOST_KEPT, PartitionStore, Week
 from tidings.gateway.upkeep.retention.worker import DROP_TRIES
-from tidings.kit.database import open_database
+from tidings.kit.postgres.database import open_database
 
 OLD = days_ago(100)
 FINISHED = 2_000

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from tidings.cli.errors import CannotContinue
-from tidings.kit.text_files import decode_text
+from tidings.kit.formats.text_files import decode_text
 from tidings.rendering.handlebars.translation import Dialect, id_of
 
 _ENDINGS = {

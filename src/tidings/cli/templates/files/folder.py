@@ -12,7 +12,7 @@ from tidings.cli.templates.files.faults import Faulty, FileFault
 from tidings.cli.templates.files.names import is_part
 from tidings.contracts.base import is_slug
 from tidings.contracts.templates import TemplateContent
-from tidings.kit.text_files import decode_text
+from tidings.kit.formats.text_files import decode_text
 
 PARTIALS = "partials"
 _LEFT_BEHIND = ("thumbs.db", "desktop.ini", "~")

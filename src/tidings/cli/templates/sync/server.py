@@ -16,7 +16,7 @@ from tidings.client.api.authoring import AuthoringClient, WithEtag
 from tidings.contracts.base import Locale
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.templates import Partial, Template, TemplateContent, TemplateSource, TemplateSummary
-from tidings.kit.compressed_tags import uncompressed_tag
+from tidings.kit.formats.compressed_etags import uncompressed_tag
 
 T = TypeVar("T")
 

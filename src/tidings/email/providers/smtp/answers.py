@@ -19,7 +19,7 @@ from tidings.email.providers.smtp.replies import (
 from tidings.email.providers.smtp.wire import SmtpReply
 from tidings.email.refusals.causes import Affected
 from tidings.kit.ids import now
-from tidings.kit.telemetry import mask_address
+from tidings.kit.telemetry.logs import mask_address
 
 MAX_WORDS = 900
 

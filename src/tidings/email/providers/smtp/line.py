@@ -22,7 +22,7 @@ from tidings.email.providers.smtp.pool import SmtpPool
 from tidings.email.providers.smtp.replies import CLOSING, PERMANENT, Stage
 from tidings.email.providers.smtp.scheduler import Request
 from tidings.email.providers.smtp.session import SmtpSession
-from tidings.kit.alarm import Alarm
+from tidings.kit.concurrency.deadline_timer import Alarm
 
 CAREFUL_SECONDS: Final = 10.0
 """If an announced body was not sent, for example because the email was cancelled, no body is announced early

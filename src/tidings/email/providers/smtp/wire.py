@@ -7,7 +7,7 @@ from collections import deque
 from functools import lru_cache
 from typing import Final
 
-from tidings.kit.alarm import Alarm
+from tidings.kit.concurrency.deadline_timer import Alarm
 
 _LINE = re.compile(rb"([2-5][0-9]{2})(?:([ -])(.*))?", re.DOTALL)
 _MAX_REPLY_BYTES: Final = 64 * 1024

@@ -14,12 +14,12 @@ from tidings.gateway.access.credentials.store import KeyStore
 from tidings.kit.audit.entries import AuditEntries, AuditFilter
 from tidings.kit.audit.parameters import EXAMPLE, REFUSALS, Action, Actor, Correlation, Since, Subject, asked
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.auth import requires
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, position_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
+from tidings.kit.security.auth import requires
 
 LoggingService = Literal["gateway", "users", "templates", "inbox"]
 Log = Literal[LoggingService, "all"]

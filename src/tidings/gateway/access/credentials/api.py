@@ -14,12 +14,12 @@ from tidings.gateway.access.credentials.management import KeyManagement, issued
 from tidings.gateway.access.credentials.sessions.checks import SessionChecks
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.upgrades import IntakeGate
-from tidings.kit.auth import AuthenticatedRequest, authenticated, only_services, requires
 from tidings.kit.errors import NotFound
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, authenticated, only_services, requires
 
 SHOWN_ONCE = {"Cache-Control": "no-store"}
 INVALID = "`invalid_request`: `errors` lists each invalid field"

@@ -25,12 +25,12 @@ from tidings.gateway.access.credentials.token_api import TokenExchange
 from tidings.gateway.access.credentials.verification import KeyChecks, LivingTokens
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.access_tokens import AccessTokens, KeyRing
-from tidings.kit.auth import Authenticator
 from tidings.kit.http.service import Check
 from tidings.kit.ids import new_id
 from tidings.kit.jobs import Job
-from tidings.kit.openid import OpenIdProvider
+from tidings.kit.security.access_tokens import AccessTokens, KeyRing
+from tidings.kit.security.auth import Authenticator
+from tidings.kit.security.openid import OpenIdProvider
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -13,10 +13,10 @@ from tidings.gateway.access.credentials.secrets import PREFIX_CHARS, new_key, se
 from tidings.gateway.access.credentials.store import API_KEY, KeyStore
 from tidings.gateway.access.credentials.verification import KeyChecks
 from tidings.gateway.access.outages import needing
-from tidings.kit.auth import Principal
-from tidings.kit.datetimes import written
 from tidings.kit.errors import Conflict, Forbidden, invalid_field
+from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import new_id, now
+from tidings.kit.security.auth import Principal
 
 
 class KeyManagement:

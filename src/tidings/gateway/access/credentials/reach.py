@@ -1,7 +1,7 @@
 """Access rules besides scopes: a test key only reaches data that test keys have created."""
 
 from tidings.contracts.notifications import Notification
-from tidings.kit.auth import EVERYTHING, Principal
+from tidings.kit.security.auth import EVERYTHING, Principal
 
 
 def owner_for(caller: Principal, scope: str = EVERYTHING) -> str | None:

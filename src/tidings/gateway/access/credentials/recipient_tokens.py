@@ -24,10 +24,10 @@ from tidings.gateway.access.credentials.management import refuse_missing
 from tidings.gateway.access.credentials.secrets import ANY_PREFIX, SECRET_CLAIM, SecretSeal
 from tidings.gateway.access.credentials.verification import KeyChecks
 from tidings.gateway.access.outages import needing
-from tidings.kit.access_tokens import AccessTokens
-from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault, Unauthenticated, invalid_field, invalid_fields
 from tidings.kit.ids import uuid_of
+from tidings.kit.security.access_tokens import AccessTokens
+from tidings.kit.security.auth import Principal
 
 RECIPIENT_AUDIENCE: Final = "tidings/recipient"
 INBOX: Final = str(Channel.INBOX)

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from hashlib import sha256
 
 from tidings.contracts.keys import Mode
-from tidings.kit.base64url import decode_base64url
-from tidings.kit.encryption import Unsealable, seal, unseal
+from tidings.kit.formats.base64url import decode_base64url
+from tidings.kit.security.encryption import Unsealable, seal, unseal
 
 PREFIX_CHARS = 13
 """Stored in the clear: the mode and four characters, too few to help anyone guess the rest."""

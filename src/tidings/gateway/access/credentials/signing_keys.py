@@ -9,11 +9,11 @@ from cachetools import TTLCache
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from tidings.contracts.keys import MAX_TOKEN_SECONDS, VerificationKey, VerificationKeys
-from tidings.kit.access_tokens import LEEWAY_SECONDS, key_as_text
 from tidings.kit.audit.store import record
-from tidings.kit.encryption import Unsealable, seal, unseal
 from tidings.kit.ids import new_id, now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.access_tokens import LEEWAY_SECONDS, key_as_text
+from tidings.kit.security.encryption import Unsealable, seal, unseal
 
 
 @dataclass(frozen=True, slots=True)

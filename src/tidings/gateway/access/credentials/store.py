@@ -12,11 +12,11 @@ from tidings.contracts.keys import ApiKey
 from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
 from tidings.gateway.access.credentials.secrets import Secret
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection
 from tidings.kit.errors import Conflict
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 
 API_KEY = Resource("API key", code="unknown_api_key")
 

@@ -15,8 +15,13 @@ from tidings.gateway.access.credentials.management import refuse_missing
 from tidings.gateway.access.credentials.recipient_tokens import TokenRecipients, warnings_about
 from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, SecretSeal, digest_of
 from tidings.gateway.access.credentials.signing_keys import SigningKeys
-from tidings.kit.access_tokens import ALGORITHM, AUDIENCE, ISSUER
-from tidings.kit.auth import (
+from tidings.kit.diagnosis.releases import UpgradeGate
+from tidings.kit.errors import Forbidden, invalid_field
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.routes import Routes
+from tidings.kit.ids import new_id, now
+from tidings.kit.security.access_tokens import ALGORITHM, AUDIENCE, ISSUER
+from tidings.kit.security.auth import (
     ACCESS_TOKEN,
     AuthenticatedRequest,
     Principal,
@@ -24,11 +29,6 @@ from tidings.kit.auth import (
     credential_in,
     requires,
 )
-from tidings.kit.diagnosis.releases import UpgradeGate
-from tidings.kit.errors import Forbidden, invalid_field
-from tidings.kit.http.examples import example_of
-from tidings.kit.http.routes import Routes
-from tidings.kit.ids import new_id, now
 
 
 class TokenExchange:

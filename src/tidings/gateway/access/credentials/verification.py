@@ -10,11 +10,11 @@ from cachetools import TTLCache
 
 from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, SESSION_PREFIX, SecretSeal, digest_of
 from tidings.gateway.access.credentials.store import Holder, KeyStore
-from tidings.kit.access_tokens import AccessTokens, principal_of
-from tidings.kit.auth import KeyCheck, Principal
-from tidings.kit.batching import Batcher
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Unauthenticated, Unavailable
 from tidings.kit.ids import now
+from tidings.kit.security.access_tokens import AccessTokens, principal_of
+from tidings.kit.security.auth import KeyCheck, Principal
 
 REMEMBERED_SECONDS = 10
 

@@ -12,10 +12,10 @@ from prometheus_client import Counter
 from tidings.gateway.access.idempotency.responses import Draft, ResponseEncryption
 from tidings.gateway.access.idempotency.rules import fingerprint_of_write, may_see
 from tidings.gateway.access.idempotency.store import EarlierResponse, ResponseStore, WriteClaim
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Forbidden, Unavailable, Unprocessable
 from tidings.kit.http.callers import connection_end
 from tidings.kit.http.collaborators import collaborator
+from tidings.kit.security.auth import Principal
 
 HAS_KEYS_OF_ITS_OWN = "has_keys_of_its_own"
 """Option of routes that have their own idempotency."""

@@ -8,8 +8,8 @@ from litestar import Response
 from litestar.types import HTTPResponseBodyEvent, HTTPResponseStartEvent
 
 from tidings.gateway.access.idempotency.rules import FirstCaller
-from tidings.kit.auth import Principal
-from tidings.kit.encryption import Unsealable, seal, unseal
+from tidings.kit.security.auth import Principal
+from tidings.kit.security.encryption import Unsealable, seal, unseal
 
 MAX_BODY_BYTES = 256 * 1024
 KEPT_HEADERS = ("cache-control", "content-type", "etag", "link", "location", "vary")

@@ -5,8 +5,8 @@ from hashlib import sha256
 
 import msgspec
 
-from tidings.kit.auth import Principal
 from tidings.kit.http.json_bodies import decode_json
+from tidings.kit.security.auth import Principal
 
 
 class FirstCaller(msgspec.Struct, frozen=True, array_like=True):

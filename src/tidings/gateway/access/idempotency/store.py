@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 from uuid import UUID
 
-from tidings.kit.database import Database
 from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import Database
 
 STORE_TIMEOUT = 5.0
 """Time limit for storing a response. Without it, the write would run again when it is repeated."""

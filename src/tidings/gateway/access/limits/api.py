@@ -11,8 +11,8 @@ from tidings.gateway.access.limits.counters import Standing
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.access.limits.rules import Limit
 from tidings.gateway.access.limits.usage import CallerLimits
-from tidings.kit.auth import Principal, authenticated
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import Principal, authenticated
 
 _EXAMPLE = Limits(
     enforced=True,

@@ -10,10 +10,10 @@ from prometheus_client import Counter
 from redis.asyncio import Redis
 
 from tidings.gateway.access.limits.rules import Limit
-from tidings.kit.batching import Batcher
-from tidings.kit.breaker import CallBreaker
-from tidings.kit.redis_servers import UNREACHABLE, redis_reason
-from tidings.kit.redis_slots import check_writes, tagged
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.concurrency.breaker import CallBreaker
+from tidings.kit.redis.hash_slots import check_writes, tagged
+from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 REST_SECONDS = 1.0
 """How long Redis is skipped after a timeout. It is also how often that is logged."""

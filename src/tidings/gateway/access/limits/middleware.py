@@ -12,8 +12,8 @@ from tidings.gateway.access.limits.counters import Counters
 from tidings.gateway.access.limits.rules import policies_of
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.auth import Principal
-from tidings.kit.cache import open_redis
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.security.auth import Principal
 
 COUNTS_ITSELF = "counts_itself"
 """Option of routes that count the request together with its notifications, in one round trip."""

@@ -12,9 +12,9 @@ from prometheus_client import Counter
 from tidings.contracts.codes import Channel
 from tidings.gateway.access.limits.counters import AT_ONCE, Charge, Counters, LimitVerdict, Standing
 from tidings.gateway.access.limits.rules import Policies
-from tidings.kit.auth import Principal
 from tidings.kit.errors import ContentTooLarge, TooManyRequests
 from tidings.kit.http.service import Check
+from tidings.kit.security.auth import Principal
 
 REFUSED = Counter("tidings_limits_refused_total", "Requests rejected because a limit was used up", ["limit"])
 

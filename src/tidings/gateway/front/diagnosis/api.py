@@ -5,10 +5,10 @@ from datetime import UTC, datetime
 from litestar.di import NamedDependency
 
 from tidings.gateway.front.diagnosis.collector import Diagnoses
-from tidings.kit.auth import requires
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity, Subject
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import requires
 
 _EXAMPLE = Diagnosis(
     severity=Severity.ERROR,

@@ -15,8 +15,8 @@ from tidings.gateway.front.diagnosis.stored_settings import look_at_digests, loo
 from tidings.gateway.notifications.dispatch.losses import QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import OverdueStore
 from tidings.gateway.parts import Connections
+from tidings.kit.diagnosis.check_runner import Examination, known_finding
 from tidings.kit.diagnosis.configuration import look_at_settings
-from tidings.kit.diagnosis.examination import Examination, known_finding
 from tidings.kit.diagnosis.findings import Area, Subject
 from tidings.kit.diagnosis.postgresql import look_at_database, look_at_dead_messages, look_for_broker_pooler
 from tidings.kit.diagnosis.queues import look_at_broker, look_at_queues

@@ -6,9 +6,9 @@ from uuid import UUID
 
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.gateway.sending.broadcasts.states import BY_REQUEST
-from tidings.kit.database import Database
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.postgres.database import Database
 
 NEWEST: Final = 20
 

@@ -15,7 +15,7 @@ from litestar.response import Stream
 
 from tidings.gateway.front.inbox.browsers import PATH
 from tidings.gateway.front.inbox.streams import EVENT_STREAM, HEADERS
-from tidings.kit.diagnosis.examination import CHECK_TIMEOUT, DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import CHECK_TIMEOUT, DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.http.routes import Routes
 from tidings.kit.production import is_reserved

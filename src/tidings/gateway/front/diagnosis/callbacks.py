@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 from typing import Final
 
-from tidings.kit.database import Database
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.postgres.database import Database
 
 _SUBJECT: Final = Subject(Area.SERVICES, "callbacks of relayed rows")
 _DETAIL: Final = "An outbox relay sends with the API key “{}”, which has no endpoint, so it gets no callbacks"

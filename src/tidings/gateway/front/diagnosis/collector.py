@@ -15,19 +15,19 @@ from prometheus_client import Gauge
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.channels import ENABLED_BY
-from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.api import PROCESS
+from tidings.kit.diagnosis.check_runner import CHECK_TIMEOUT, Examination
 from tidings.kit.diagnosis.configuration import fault_and_remedy
-from tidings.kit.diagnosis.examination import CHECK_TIMEOUT, Examination
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Severity, Subject, merged, worst
 from tidings.kit.diagnosis.processes import failed_start, judge_outdated, judge_processes
 from tidings.kit.diagnosis.reports import STOP_OUTDATED, ProcessReport, find_outdated, process_reports
-from tidings.kit.gauges import GaugeReading
 from tidings.kit.http.monitoring import Health
 from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
-from tidings.kit.redis_servers import UNREACHABLE
-from tidings.kit.redis_slots import check_writes
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.hash_slots import check_writes
+from tidings.kit.redis.servers import UNREACHABLE
+from tidings.kit.telemetry.gauges import GaugeReading
 
 KEPT_SECONDS = 10.0
 """All callers share one diagnosis for this time: checks are slow, and providers count calls."""

@@ -7,7 +7,7 @@ from typing import Final
 from tidings.gateway.notifications.dispatch.losses import Inconclusive, QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import OverdueStore
 from tidings.kit.broker.port import BrokerUnavailable
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 
 _SUBJECT: Final = Subject(Area.BROKER, "lost messages")

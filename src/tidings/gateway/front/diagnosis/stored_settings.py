@@ -13,7 +13,7 @@ from tidings.contracts.senders import MAX_SENDERS, Senders, SendingDomains
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Categories
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.mail.addresses import ascii_domain
 

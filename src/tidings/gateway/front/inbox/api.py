@@ -24,10 +24,10 @@ from tidings.gateway.front.inbox.browsers import PATH
 from tidings.gateway.front.inbox.feed import CountFeed
 from tidings.gateway.front.inbox.streams import stream_of
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
-from tidings.kit.auth import AuthenticatedRequest, ServiceTokens, only_services, requires
 from tidings.kit.errors import Forbidden, Unprocessable
 from tidings.kit.http.collaborators import collaborator
 from tidings.kit.http.durability import FORWARDS
+from tidings.kit.security.auth import AuthenticatedRequest, ServiceTokens, only_services, requires
 
 TIMEOUT = aiohttp.ClientTimeout(total=20, sock_connect=2)
 MAX_BODY_BYTES = 64 * 1024

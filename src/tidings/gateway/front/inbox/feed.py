@@ -16,9 +16,9 @@ from tidings.client.internal.inboxes import InboxesClient
 from tidings.contracts.inboxes import MOST_OWNERS, InboxOwner, InboxPart
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
 from tidings.gateway.front.proxy.forwarding import without_service
+from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.errors import TooManyRequests
 from tidings.kit.jobs import Wakeup
-from tidings.kit.timeouts import is_set_within
 
 MOST_STREAMS: Final = 20
 """Open streams of one person at one gateway."""

@@ -10,8 +10,8 @@ from prometheus_client import Gauge
 
 from tidings.contracts.inboxes import InboxPart
 from tidings.gateway.front.inbox.feed import CountFeed, Permission
-from tidings.kit.auth import Principal
 from tidings.kit.ids import now
+from tidings.kit.security.auth import Principal
 
 EVENT_STREAM: Final = "text/event-stream"
 HEARTBEAT_SECONDS: Final = 20.0

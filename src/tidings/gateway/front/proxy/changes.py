@@ -22,12 +22,12 @@ from tidings.gateway.access.outages import needing
 from tidings.gateway.sending.broadcasts.listing.needs import BroadcastNeeds
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Unavailable, invalid_field
+from tidings.kit.formats.surrogates import without_halves
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.ids import uuid_of
 from tidings.kit.mail.addresses import ascii_domain, normal_email
-from tidings.kit.surrogates import without_halves
+from tidings.kit.security.auth import Principal
 
 MOST_READ_BYTES: Final = {"senders": 64 * 1024, "categories": MAX_BODY_BYTES, "audiences": MAX_BODY_BYTES}
 """Limits for the bodies that the gateway reads itself. All other bodies are streamed."""

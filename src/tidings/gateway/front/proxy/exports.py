@@ -24,9 +24,9 @@ from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
 from tidings.gateway.sending.schedules.planner import Planner
 from tidings.gateway.sending.schedules.store import ScheduleStore
-from tidings.kit.auth import Principal
-from tidings.kit.database import Database
 from tidings.kit.errors import Unavailable
+from tidings.kit.postgres.database import Database
+from tidings.kit.security.auth import Principal
 
 PAGE = 200
 CONTENTS_AT_ONCE = 20

@@ -18,7 +18,7 @@ from tidings.kit.errors import Problem, ProblemError, TooSlow, Unavailable
 from tidings.kit.http.callers import until_caller_leaves
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.problems import PROBLEM_JSON
-from tidings.kit.telemetry import trace_headers
+from tidings.kit.telemetry.logs import trace_headers
 
 WITH_BODY = frozenset({"POST", "PUT", "PATCH"})
 BODY_HEADERS = ("content-type", "content-length")

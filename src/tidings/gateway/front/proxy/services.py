@@ -21,12 +21,12 @@ from tidings.gateway.history.search.user_ids import UserIds
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.removals.worker import Removals
 from tidings.gateway.sending.schedules.planner import Planner
-from tidings.kit.auth import Principal, ServiceTokens, authenticated
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.http.callers import until_caller_leaves
 from tidings.kit.http.durability import FORWARDS
 from tidings.kit.ids import in_one_form
+from tidings.kit.security.auth import Principal, ServiceTokens, authenticated
 
 LIMIT = aiohttp.ClientTimeout(total=None, sock_connect=2, sock_read=10)
 """An import may take minutes, but never ten seconds without any data."""

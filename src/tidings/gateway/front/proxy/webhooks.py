@@ -22,7 +22,7 @@ from tidings.client.http import open_session
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
-from tidings.kit.breaker import CallBreaker
+from tidings.kit.concurrency.breaker import CallBreaker
 from tidings.kit.errors import NotFound, Unavailable
 from tidings.kit.http.durability import FORWARDS
 from tidings.kit.http.routes import Routes

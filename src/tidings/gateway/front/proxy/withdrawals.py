@@ -18,8 +18,8 @@ from tidings.gateway.access.credentials.recipient_tokens import INBOX
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.removals.worker import Removals
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, NotFound
+from tidings.kit.security.auth import Principal
 
 REASON: Final = "The message in the inbox was withdrawn"
 _REMOVAL: Final = re.compile(r"POST /v1/topics/.+|DELETE /v1/users/.+/topics/*", re.DOTALL)

@@ -17,10 +17,10 @@ from litestar.response import Redirect
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.gateway.front.proxy.forwarding import without_service
 from tidings.gateway.front.schema.documents import SERVICES, Document, forwarded_part, whole_api
-from tidings.kit.auth import from_this_machine
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.api_page.page import page_of
 from tidings.kit.http.description import HEADERS, JSON_PATH, SCHEMA_PATH
+from tidings.kit.security.auth import from_this_machine
 
 KEPT_SECONDS = 300.0
 """After an update of a service, its old description is shown for at most this long."""

@@ -11,7 +11,7 @@ from tidings.gateway.front.inbox.browsers import PATH
 from tidings.gateway.front.inbox.streams import EVENT_STREAM
 from tidings.gateway.front.proxy.services import FORWARDED, INBOX, service_of
 from tidings.gateway.front.schema.description import described_by
-from tidings.kit.auth import RECIPIENT
+from tidings.kit.security.auth import RECIPIENT
 
 Document = dict[str, Any]
 

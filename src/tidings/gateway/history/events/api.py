@@ -26,11 +26,11 @@ from tidings.gateway.history.search import examples
 from tidings.gateway.history.search.filters import ChannelName, DigestId, States, Template, TopicName, User
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
-from tidings.kit.auth import AuthenticatedRequest, Authenticator, requires
 from tidings.kit.errors import Unauthenticated
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import in_one_form
+from tidings.kit.security.auth import AuthenticatedRequest, Authenticator, requires
 
 EVENT_STREAM = "text/event-stream"
 _HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx would collect events

@@ -9,9 +9,9 @@ from typing import Final
 
 from tidings.contracts.events import NotificationStep
 from tidings.gateway.history.events.store import EventStore, PlacedStep, Position
+from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.errors import TooManyRequests
 from tidings.kit.jobs import Wakeup
-from tidings.kit.timeouts import is_set_within
 
 CHANNEL: Final = "tidings_events"
 BUFFER: Final = 1_000

@@ -12,7 +12,7 @@ from tidings.contracts.codes import Channel, Status
 from tidings.contracts.decoding import convert
 from tidings.contracts.events import NotificationStep
 from tidings.contracts.notifications import TimelineEvent
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 BATCH_TIMEOUT = 60.0
 """No caller waits for it."""

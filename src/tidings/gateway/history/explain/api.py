@@ -14,9 +14,9 @@ from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.explain.store import Background, ExplanationStore
 from tidings.gateway.history.explain.summary import IN_TABLE, WaitingConditions, is_due
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 routes = Routes(
     "/v1/notifications/{notification_id:str}/explain",

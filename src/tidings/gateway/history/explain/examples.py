@@ -8,7 +8,7 @@ from litestar.openapi.spec import Example
 
 from tidings.contracts.codes import Channel, Reason, Status, Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Explanation, Would
-from tidings.kit.datetimes import written
+from tidings.kit.formats.datetimes import written
 
 ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")
 AT = datetime(2026, 1, 31, 23, 30, tzinfo=UTC)

@@ -10,7 +10,7 @@ from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.providers import BreakerState, ChannelStates, ProviderState
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.kit.broker.port import Broker, BrokerUnavailable
-from tidings.kit.datetimes import written
+from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import now
 
 PING_SECONDS: Final = 1.0

@@ -13,7 +13,7 @@ from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.notifications.dispatch.store import SOURCE_OF_ROW
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE
 from tidings.gateway.notifications.storage.short_rows import WHOLE_TRACE
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 MOST_REPLAYS = 100
 MOST_AHEAD = 10_000

@@ -8,7 +8,7 @@ from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.history.explain.outages import Outage
 from tidings.gateway.history.explain.store import MOST_AHEAD, Background
-from tidings.kit.datetimes import written
+from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import now
 
 _TAKEN = {Status.SENT: "It was sent: {} accepted it", Status.DELIVERED: "It was delivered, as {} reported"}

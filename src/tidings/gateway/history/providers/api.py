@@ -16,9 +16,9 @@ from tidings.contracts.providers import (
     RecentCalls,
 )
 from tidings.gateway.history.providers.client import ProviderReader
-from tidings.kit.auth import requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import requires
 
 _AT = datetime(2026, 1, 31, 12, tzinfo=UTC)
 _RESPONSE = "451 4.3.2 Please try again later"

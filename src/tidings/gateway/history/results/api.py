@@ -20,9 +20,9 @@ from tidings.contracts.results import (
 from tidings.gateway.history.results.store import NOTHING, ResultQuery, ResultStore
 from tidings.gateway.history.search.filters import INVALID, ChannelName, Since, Template, Until
 from tidings.gateway.history.statistics.api import By, Tests, Zone, periods_in_query
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 MOST_GROUPS: Final = 200
 MOST_PERIODS_OF_GROUPS: Final = 10_000

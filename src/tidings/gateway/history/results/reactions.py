@@ -10,8 +10,8 @@ import msgspec
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import ResultLabels, StatusEvent
 from tidings.contracts.results import Reaction
-from tidings.kit.database import Connection
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 
 BITS: Final = {Reaction.COMPLAINED: 1, Reaction.UNSUBSCRIBED: 2, Reaction.SEEN: 4, Reaction.CLICKED: 8}
 """The bits of `notifications.reactions`. A bit is never cleared, so a repeated report counts once."""

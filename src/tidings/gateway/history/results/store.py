@@ -12,8 +12,8 @@ from tidings.contracts.results import Reaction, ResultCounts, ResultShares, Resu
 from tidings.gateway.history.results.reactions import BITS
 from tidings.gateway.history.statistics.periods import DAY, HOUR, Span
 from tidings.gateway.history.statistics.store import add_up_in_steps
-from tidings.kit.database import BACKGROUND_TIMEOUT
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
+from tidings.kit.postgres.stores import SqlStore
 
 Figures = tuple[ResultCounts, ResultShares]
 NOTHING: Final[Figures] = ResultCounts(), ResultShares()

@@ -15,13 +15,13 @@ from tidings.gateway.history.search.expected import ExpectedSubjects
 from tidings.gateway.history.search.filters import BY_QUERY, INVALID, between
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
 from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.durability import READS_ONLY, skip_barrier
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 BAD_PAGE = "`malformed_request` or `bad_cursor`"
 

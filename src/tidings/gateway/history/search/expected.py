@@ -21,9 +21,9 @@ from tidings.contracts.secrets import hidden, hidden_variables, value_at
 from tidings.contracts.templates import CompiledTemplate
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import SIZE_OF_MESSAGE, WHOLE_MESSAGE, WHOLE_TRACE
-from tidings.kit.database import Database
+from tidings.kit.postgres.database import Database
 from tidings.rendering.locales import pick_locale
-from tidings.rendering.secrets import secret_paths
+from tidings.rendering.schemas.secrets import secret_paths
 
 UNKNOWN: Final = "…"
 """Stands for a part of a subject that only the worker can fill in."""

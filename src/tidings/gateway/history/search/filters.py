@@ -11,8 +11,8 @@ from litestar.params import QueryParameter
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.notifications import NotificationFilter
 from tidings.gateway.history.search.user_ids import UserIds
-from tidings.kit.datetimes import storable_time
 from tidings.kit.errors import invalid_field
+from tidings.kit.formats.datetimes import storable_time
 
 
 def between(since: datetime | None, until: datetime | None) -> tuple[datetime | None, datetime | None]:

@@ -8,8 +8,8 @@ import asyncpg
 from tidings.contracts.decoding import convert
 from tidings.contracts.lookups import MAX_COUNTED, LookedUp, NewLookup
 from tidings.gateway.notifications.storage.id_spans import GROUP_BITS, ONLY_BY_INDEX, PLAN_ONCE
-from tidings.kit.database import Connection
 from tidings.kit.errors import Unprocessable
+from tidings.kit.postgres.database import Connection
 
 LOOKUP_TIMEOUT = 5.0
 """Seconds for a lookup. The usual limit is too short to count the largest groups."""

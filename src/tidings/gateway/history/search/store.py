@@ -23,11 +23,11 @@ from tidings.gateway.history.search.subjects import find_subjects
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE, WHOLE_TRACE
-from tidings.kit.database import Connection
 from tidings.kit.http.pages import position_of
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import time_of
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 
 PROVIDERS_CLOCK = timedelta(seconds=1)
 """Many providers send times in whole seconds, so a receipt may seem this much older than its send."""

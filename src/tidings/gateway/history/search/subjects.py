@@ -16,8 +16,8 @@ from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.subjects import SubjectSearch
 from tidings.gateway.history.search.search import Search
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
-from tidings.kit.database import Connection
 from tidings.kit.errors import invalid_field
+from tidings.kit.postgres.database import Connection
 
 MOST_READ: Final = 10_000
 """How many attempts one request reads."""

@@ -20,12 +20,12 @@ from tidings.gateway.history.search.filters import (
 )
 from tidings.gateway.history.statistics.periods import Span, periods_in, span_asked_for
 from tidings.gateway.history.statistics.store import OutcomeStore, StatisticsQuery
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
+from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
-from tidings.kit.wall_clock import zone_named
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 MOST_NAMES: Final = 50
 

@@ -10,11 +10,11 @@ from msgspec.structs import replace
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.statistics import Backlog, ChannelBacklog
 from tidings.gateway.history.explain.outages import Outage, OutageFinder
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 MOST: Final = 10_000
 """How many notifications of each state and reason are counted."""

@@ -6,7 +6,7 @@ from typing import Final
 
 from tidings.contracts.statistics import Interval
 from tidings.kit.errors import invalid_field
-from tidings.kit.wall_clock import moment_of
+from tidings.kit.formats.wall_clock import moment_of
 
 HOUR: Final = timedelta(hours=1)
 DAY: Final = timedelta(days=1)

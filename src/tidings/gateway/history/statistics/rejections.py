@@ -18,12 +18,12 @@ from tidings.contracts.statistics import RejectedRequests, RejectionCause
 from tidings.contracts.templates import Template
 from tidings.gateway.access.outages import needing
 from tidings.gateway.notifications.storage.short_rows import SIZE_OF_MESSAGE, WHOLE_MESSAGE
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import NotFound
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
-from tidings.kit.stores import SqlStore
-from tidings.rendering.variables import check_variables
+from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import AuthenticatedRequest, requires
+from tidings.rendering.schemas.variables import check_variables
 
 MOST: Final = 10_000
 BATCH: Final = 500

@@ -8,8 +8,8 @@ from typing import Final
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.statistics import Split
 from tidings.gateway.history.statistics.periods import Span
-from tidings.kit.database import BACKGROUND_TIMEOUT, Database
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
+from tidings.kit.postgres.stores import SqlStore
 
 BATCH: Final = 5_000
 

@@ -13,8 +13,8 @@ from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.decoding import decode
 from tidings.contracts.messages import StatusEvent, StatusReport
 from tidings.gateway.history.tracking.store import TrackingStore
-from tidings.kit.batching import Batcher
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Settlement
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Unavailable
 
 DATABASE_DOWN_SECONDS = 1.0

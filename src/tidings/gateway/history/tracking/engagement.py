@@ -19,12 +19,12 @@ from tidings.contracts.base import Incoming, Slug
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.gateway.history.tracking.store import TrackingStore
-from tidings.kit.batching import Batcher
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Gone, NotFound, Problem, Unprocessable
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.requests import UNLOGGED_PATH
 from tidings.kit.ids import now
-from tidings.kit.signed_links import InvalidLink
+from tidings.kit.security.signed_links import InvalidLink
 
 MAX_BODY_BYTES = 1024
 MAX_BATCH = 200

@@ -23,14 +23,14 @@ from tidings.gateway.notifications.callbacks import examples
 from tidings.gateway.notifications.callbacks.app import Callbacks
 from tidings.gateway.notifications.callbacks.rules import check_address, found_for, owner_of
 from tidings.gateway.notifications.callbacks.store import ENDPOINT, MOST_ENDPOINTS
-from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
-from tidings.kit.standard_webhooks import new_secret
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
+from tidings.kit.security.standard_webhooks import new_secret
 
 UNKNOWN = "`unknown_callback_endpoint`: The endpoint does not exist or belongs to another API key"
 INVALID = "`invalid_request` or `forbidden_address`: `errors` lists each invalid field"

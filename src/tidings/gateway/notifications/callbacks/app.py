@@ -13,8 +13,8 @@ from tidings.gateway.notifications.callbacks.sender import CallbackSender
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.database import Database
-from tidings.kit.outbound import open_outbound
+from tidings.kit.postgres.database import Database
+from tidings.kit.security.outbound import open_outbound
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,7 @@ from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.changes import ChangeFeed
 from tidings.contracts.callbacks import ReplyCallback
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
-from tidings.kit.database import Connection, Database
+from tidings.kit.postgres.database import Connection, Database
 
 _OF_REPLIES = (
     "select id, body from callback_deliveries where type = 'reply.received' and event_id = any($1::uuid[])"

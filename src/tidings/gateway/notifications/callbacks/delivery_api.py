@@ -26,14 +26,14 @@ from tidings.gateway.notifications.callbacks.app import Callbacks
 from tidings.gateway.notifications.callbacks.recorder import endpoint_body
 from tidings.gateway.notifications.callbacks.rules import DELIVERY, found_for
 from tidings.gateway.notifications.callbacks.store import ENDPOINT
-from tidings.kit.auth import AuthenticatedRequest, requires
-from tidings.kit.datetimes import storable_time
 from tidings.kit.errors import Conflict
+from tidings.kit.formats.datetimes import storable_time
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 UNKNOWN = "`unknown_callback_endpoint`: The endpoint does not exist or belongs to another API key"
 UNKNOWN_DELIVERY = "`unknown_callback_endpoint` or `unknown_callback_delivery`"

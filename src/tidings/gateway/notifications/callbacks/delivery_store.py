@@ -13,9 +13,9 @@ from tidings.contracts.callbacks import (
 )
 from tidings.gateway.notifications.storage.short_rows import READS_SHORT_ROWS
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
+from tidings.kit.postgres.stores import SqlStore
 
 KEPT = timedelta(days=30)
 

@@ -38,8 +38,8 @@ from tidings.contracts.changes import DestinationNews
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.replies import Reply
 from tidings.contracts.users.destinations import Destination
-from tidings.kit import standard_webhooks
 from tidings.kit.http.webhooks import DescribedWebhook
+from tidings.kit.security import standard_webhooks
 
 AT = datetime(2026, 1, 31, 12, tzinfo=UTC)
 EVENT_ID = UUID("3f0c9c3e-1f7a-5b0e-8c53-0c7b4b1a9d21")

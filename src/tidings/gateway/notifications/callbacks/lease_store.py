@@ -14,9 +14,9 @@ from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.callbacks.sender import REJECTIONS, Posted
 from tidings.gateway.notifications.callbacks.store import secrets_of
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
-from tidings.kit.datetimes import written
+from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 
 KEPT_ATTEMPTS: Final = 20
 LEASE: Final = timedelta(seconds=10)

@@ -27,8 +27,8 @@ from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
-from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import Connection
 
 _STATES: Final = {status: EventType(f"notification.{status}") for status in Status if status.settled}
 _BY_PHONE: Final = channels_with(PHONE_NUMBER)

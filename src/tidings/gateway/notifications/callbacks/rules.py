@@ -8,10 +8,10 @@ from tidings.contracts.callbacks import CallbackEndpoint, NewCallbackEndpoint
 from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.notifications.callbacks.store import ENDPOINT, EndpointStore
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.http.resources import Resource
-from tidings.kit.outbound import ForbiddenAddress, checked_url
+from tidings.kit.security.auth import Principal
+from tidings.kit.security.outbound import ForbiddenAddress, checked_url
 
 DELIVERY = Resource("callback delivery", code="unknown_callback_delivery")
 JITTER = 0.2

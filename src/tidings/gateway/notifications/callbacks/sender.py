@@ -13,8 +13,8 @@ import structlog
 import tidings
 from tidings.contracts.callbacks import CallbackAttempt
 from tidings.kit.ids import now
-from tidings.kit.outbound import Fetched, ForbiddenAddress, Outbound, TooLarge, Unreachable
-from tidings.kit.standard_webhooks import signed_headers
+from tidings.kit.security.outbound import Fetched, ForbiddenAddress, Outbound, TooLarge, Unreachable
+from tidings.kit.security.standard_webhooks import signed_headers
 
 ANSWER_BYTES = 64 * 1024
 KEPT_CHARS = 500

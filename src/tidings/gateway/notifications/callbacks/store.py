@@ -22,8 +22,8 @@ from tidings.contracts.decoding import convert
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now
-from tidings.kit.standard_webhooks import new_secret
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.standard_webhooks import new_secret
 
 ENDPOINT = Resource("callback endpoint", code="unknown_callback_endpoint")
 MOST_ENDPOINTS = 50

@@ -15,9 +15,9 @@ from tidings.contracts.queues import FAILED_QUEUE, STATUS_QUEUE
 from tidings.contracts.worker_reports import REPORT_KEPT_SECONDS, HeldMessages, worker_reports_key
 from tidings.gateway.notifications.dispatch.overdue_store import EmptyQueue, Expected, OverdueStore
 from tidings.kit.broker.port import Broker
-from tidings.kit.cache import open_redis
-from tidings.kit.redis_servers import UNREACHABLE
-from tidings.kit.report_exchange import ReportExchange
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.report_exchange import ReportExchange
+from tidings.kit.redis.servers import UNREACHABLE
 
 CONFIRM_SECONDS: Final = REPORT_KEPT_SECONDS
 """The pause between two checks. The second one only reads reports that workers wrote after the first."""

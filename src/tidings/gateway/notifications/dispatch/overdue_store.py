@@ -9,9 +9,9 @@ import msgspec
 
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import work_queue
-from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
+from tidings.kit.postgres.stores import SqlStore
 
 GRACE: Final = timedelta(minutes=1)
 """A notification is overdue if no worker has reported it this long after it was due."""

@@ -15,9 +15,9 @@ from tidings.gateway.notifications.states import HELD, UNTOUCHED, mark_queued
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import DISPATCH_GRACE
-from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
+from tidings.kit.postgres.stores import SqlStore
 
 OLDEST, NEWEST = 200_000, 5_000
 """A sweeper only looks at both ends of what is due, so that no backlog makes its search too slow."""

@@ -11,11 +11,11 @@ from litestar.params import FromPath
 from litestar.response import Stream
 
 from tidings.contracts.messages import DeliveryMessage
-from tidings.kit.auth import only_services, requires
-from tidings.kit.database import Connection
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import only_services, requires
 
 READ_TIMEOUT = 5.0
 SLICE_BYTES = 512 * 1024

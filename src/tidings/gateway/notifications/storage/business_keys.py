@@ -13,8 +13,8 @@ from uuid import UUID
 import asyncpg
 
 from tidings.gateway.notifications.storage.id_spans import span_of
-from tidings.kit.database import Connection
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import Connection
 
 
 class BusinessKeyClaim(NamedTuple):

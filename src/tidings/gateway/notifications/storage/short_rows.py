@@ -17,7 +17,7 @@ from tidings.contracts.codes import Step
 from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.kit.database import Connection
+from tidings.kit.postgres.database import Connection
 
 WHOLE_MESSAGE: Final = "whole_message({row}.message, {row}.shared_part, {row}.id, {row}.user_id)"
 """SQL for the `DeliveryMessage` of the notification in a `row`."""

@@ -31,13 +31,13 @@ from tidings.gateway.sending.accept.resolver import RequestResolver, no_channel
 from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.sending.removals.worker import Removals
-from tidings.kit.auth import Principal
+from tidings.kit.concurrency.fair_queuing import URGENT, FairSemaphore, Flow, current_flow
+from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unavailable, Unprocessable, invalid_field
-from tidings.kit.fair_queuing import URGENT, FairSemaphore, Flow, current_flow
 from tidings.kit.ids import in_one_form
-from tidings.kit.telemetry import add_log_ids, log_ids
-from tidings.kit.timeouts import is_set_within
-from tidings.kit.tracing.spans import span
+from tidings.kit.security.auth import Principal
+from tidings.kit.telemetry.logs import add_log_ids, log_ids
+from tidings.kit.telemetry.tracing.spans import span
 
 ACCEPTED = Counter("tidings_accepted_total", "Notifications committed", ["channel"])
 _ACCEPTED_ON = {channel: ACCEPTED.labels(channel) for channel in Channel}
@@ -123,7 +123,7 @@ class Acceptance:
     Requests that take a step together share its round trips. Each has its own outcome, and a common key goes
     to the earliest. `removals` cancels committed events for followers who were removed meanwhile.
 
-    Wherever requests wait, higher priorities go first, and callers take turns (`kit/fair_queuing.py`).
+    Wherever requests wait, higher priorities go first, and callers take turns (`kit/concurrency/fair_queuing.py`).
     """
 
     def __init__(

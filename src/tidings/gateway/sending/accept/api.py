@@ -18,14 +18,14 @@ from tidings.gateway.sending.accept.acceptance import QUICK_BYTES, Acceptance, S
 from tidings.gateway.sending.accept.dry_runs import DryRuns
 from tidings.gateway.sending.accept.reading import decode_files, read_notification
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
-from tidings.kit.auth import Principal, requires
+from tidings.kit.concurrency.fair_queuing import current_flow
 from tidings.kit.errors import ContentTooLarge, Problem
-from tidings.kit.fair_queuing import current_flow
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.durability import CONFIRMS_ITSELF
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import Principal, requires
 
 PATH = "/v1/notifications"
 SCOPE = "notifications:write"

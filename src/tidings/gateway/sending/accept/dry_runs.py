@@ -29,7 +29,6 @@ from tidings.gateway.sending.accept.fingerprints import fingerprint_of
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
-from tidings.kit.auth import Principal
 from tidings.kit.errors import (
     ContentTooLarge,
     Forbidden,
@@ -40,6 +39,7 @@ from tidings.kit.errors import (
 )
 from tidings.kit.http.callers import check_caller
 from tidings.kit.ids import in_one_form, now
+from tidings.kit.security.auth import Principal
 
 MOST_TRIED = 100
 """For how many recipients of an event the channels are asked."""

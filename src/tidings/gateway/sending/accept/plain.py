@@ -23,13 +23,13 @@ from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
 from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, Submission
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
 from tidings.gateway.sending.accept.reading import PlainNotification
-from tidings.kit.auth import Authenticator, Principal
-from tidings.kit.batching import Batcher
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import ProblemError
+from tidings.kit.http.fast_path import PlainRequest, ShortResponse, fall_back, respond_to
 from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
-from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, fall_back, respond_to
-from tidings.kit.telemetry import continue_logging
+from tidings.kit.security.auth import Authenticator, Principal
+from tidings.kit.telemetry.logs import continue_logging
 
 MOST_BYTES: Final = 64 * 1024
 AT_ONCE: Final = 500

@@ -22,11 +22,11 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.outages import needing
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.time_zones import zone_in
-from tidings.kit.auth import Principal
-from tidings.kit.batching import Batcher
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import FieldFault, Forbidden, Unprocessable, invalid_field, invalid_fields
 from tidings.kit.ids import id_text, in_one_form, may_be_ours, uuid_of
+from tidings.kit.security.auth import Principal
 
 AT_ONCE = 100
 """How many entries of a list are looked up together, and how many actors."""

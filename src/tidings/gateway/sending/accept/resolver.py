@@ -38,12 +38,12 @@ from tidings.gateway.sending.accept.warnings import (
 )
 from tidings.gateway.sending.digests.holding import DigestHolds, Holding, has_only_sender
 from tidings.gateway.sending.time_zones import zone_in
-from tidings.kit.auth import Principal
+from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.errors import Unprocessable, invalid_field
-from tidings.kit.fair_queuing import FairSemaphore
 from tidings.kit.ids import new_id, now
-from tidings.kit.telemetry import trace_headers
-from tidings.rendering.secrets import all_paths
+from tidings.kit.security.auth import Principal
+from tidings.kit.telemetry.logs import trace_headers
+from tidings.rendering.schemas.secrets import all_paths
 
 DEDUPE_SECONDS = 3_600
 """How long a business key applies, unless the request says otherwise."""

@@ -4,8 +4,8 @@ import asyncio
 from typing import Final, Self
 
 from tidings.gateway.notifications.store import is_large
+from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.errors import ContentTooLarge, Overloaded, Unavailable
-from tidings.kit.fair_queuing import FairSemaphore
 
 MOST_NOTIFICATIONS: Final = 100_000
 MOST_BYTES: Final = 128 * 1024 * 1024

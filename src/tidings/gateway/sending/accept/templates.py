@@ -15,9 +15,9 @@ from tidings.contracts.secrets import HIDDEN, json_path, value_at
 from tidings.contracts.templates import CompiledTemplate
 from tidings.kit.errors import FieldFault, Unavailable, Unprocessable, invalid_field, invalid_fields
 from tidings.rendering.faults import advice_for_missing
-from tidings.rendering.secrets import all_paths, secret_paths
-from tidings.rendering.source import TemplateReader
-from tidings.rendering.variables import check_variables
+from tidings.rendering.lint.source import TemplateReader
+from tidings.rendering.schemas.secrets import all_paths, secret_paths
+from tidings.rendering.schemas.variables import check_variables
 
 log = structlog.get_logger(__name__)
 

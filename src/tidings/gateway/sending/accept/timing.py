@@ -4,10 +4,10 @@ from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime, timedelta, tzinfo
 
 from tidings.contracts.notifications import NewNotification
-from tidings.kit.datetimes import written
 from tidings.kit.errors import Unprocessable, invalid_field
+from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.wall_clock import coming_moment_of
 from tidings.kit.ids import now
-from tidings.kit.wall_clock import coming_moment_of
 
 LONGEST_AHEAD = timedelta(days=366)
 ANY_ZONE = timedelta(days=2)

@@ -19,8 +19,8 @@ from tidings.gateway.sending.accept.acceptance import KEY_REUSED, Acceptance, Ou
 from tidings.gateway.sending.accept.email_options import enclosed
 from tidings.gateway.sending.accept.fingerprints import with_digests
 from tidings.gateway.sending.batches.rules import Batch
-from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault, ProblemError, Unavailable
+from tidings.kit.security.auth import Principal
 
 WITHOUT_PAUSE = 25
 """How many notifications are started before other requests get a turn: 25 take about 2 ms."""

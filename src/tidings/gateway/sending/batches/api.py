@@ -17,13 +17,13 @@ from tidings.gateway.sending.batches import examples
 from tidings.gateway.sending.batches.acceptance import accept_all_or_nothing, accept_batch
 from tidings.gateway.sending.batches.dry_runs import DryBatches
 from tidings.gateway.sending.batches.rules import read_batch
-from tidings.kit.auth import Principal, requires
+from tidings.kit.concurrency.fair_queuing import current_flow
 from tidings.kit.errors import ContentTooLarge, Problem
-from tidings.kit.fair_queuing import current_flow
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.durability import CONFIRMS_ITSELF
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import Principal, requires
 
 BatchKey = Annotated[
     str | None,

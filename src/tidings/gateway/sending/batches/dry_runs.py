@@ -11,10 +11,10 @@ from tidings.contracts.explaining import DryRun, ExplainedStep, Would
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.sending.accept.dry_runs import DryRuns, refused
 from tidings.gateway.sending.batches.rules import Batch
-from tidings.kit.auth import Principal
+from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.errors import Unprocessable
-from tidings.kit.fair_queuing import FairSemaphore
 from tidings.kit.http.callers import check_caller
+from tidings.kit.security.auth import Principal
 
 AT_ONCE = 8
 """The limit for all batches together: the channels' services and the database have other work too."""

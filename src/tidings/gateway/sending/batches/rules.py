@@ -14,10 +14,10 @@ from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import CONTENT_OPTIONS, NewNotification
 from tidings.gateway.sending.accept.acceptance import RANKS
 from tidings.gateway.sending.accept.reading import decode_files, names_followers, read_notification, readable
-from tidings.kit.auth import Principal
+from tidings.kit.concurrency.fair_queuing import Flow
 from tidings.kit.errors import ContentTooLarge, invalid_field
-from tidings.kit.fair_queuing import Flow
 from tidings.kit.http.json_bodies import read_as
+from tidings.kit.security.auth import Principal
 
 MAX_DEFAULTS_BYTES = 64 * 1024
 MAX_TOGETHER_BYTES = 32 * 1024 * 1024

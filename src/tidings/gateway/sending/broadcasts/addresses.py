@@ -11,7 +11,7 @@ from uuid import UUID
 from tidings.contracts.broadcasts import SkipReason
 from tidings.gateway.sending.broadcasts.counts import change_counts
 from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, DueRecipient
-from tidings.kit.database import Connection
+from tidings.kit.postgres.database import Connection
 
 
 async def settle_addresses(

@@ -30,8 +30,8 @@ from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHIL
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.cancel.canceller import Canceller
-from tidings.kit.database import Database
 from tidings.kit.jobs import Job, Wakeup
+from tidings.kit.postgres.database import Database
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,7 +9,7 @@ from uuid import UUID
 
 from tidings.gateway.history.statistics.store import add_up_in_steps
 from tidings.gateway.sending.broadcasts.rules import Counts
-from tidings.kit.database import Connection, Database
+from tidings.kit.postgres.database import Connection, Database
 
 
 async def read_counts(connection: Connection, ids: Sequence[UUID]) -> Mapping[UUID, Counts]:

@@ -37,7 +37,6 @@ from tidings.gateway.sending.accept.warnings import in_notification
 from tidings.gateway.sending.broadcasts.running.checks import SECRET_PERSON, has_secret_person
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
 from tidings.gateway.sending.broadcasts.warnings import warnings_about
-from tidings.kit.auth import Principal
 from tidings.kit.errors import (
     ContentTooLarge,
     FieldFault,
@@ -47,8 +46,9 @@ from tidings.kit.errors import (
     invalid_field,
     invalid_fields,
 )
+from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.ids import new_id, now
-from tidings.kit.wall_clock import zone_named
+from tidings.kit.security.auth import Principal
 
 MAX_MESSAGE_BYTES: Final = 32 * 1024
 """The limit is low because each recipient's notification contains a copy."""

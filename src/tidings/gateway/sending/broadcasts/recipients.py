@@ -18,9 +18,9 @@ from tidings.contracts.broadcasts import (
 from tidings.contracts.codes import Status
 from tidings.gateway.sending.broadcasts.addresses import pass_on
 from tidings.gateway.sending.broadcasts.rules import DueRecipient
-from tidings.kit.database import Connection
-from tidings.kit.session_plans import BY_KEY
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.stores import SqlStore
 
 TIMEOUT: Final = 5.0
 

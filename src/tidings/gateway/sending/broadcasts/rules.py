@@ -24,8 +24,8 @@ from tidings.contracts.broadcasts import (
 )
 from tidings.contracts.codes import Reason, Status
 from tidings.gateway.sending.time_zones import DEFAULT_ZONE
+from tidings.kit.formats.wall_clock import coming_moment_of, zone_named
 from tidings.kit.ids import now
-from tidings.kit.wall_clock import coming_moment_of, zone_named
 
 PENDING: Final = "pending"
 """Recipients who have no notification yet."""

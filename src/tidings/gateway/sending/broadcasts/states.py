@@ -25,11 +25,11 @@ from tidings.gateway.sending.broadcasts.store import (
     stored_request,
 )
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.auth import Principal
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id, now
 from tidings.kit.jobs import Wakeup
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.security.auth import Principal
 
 SCHEDULED: Final = BroadcastStatus.SCHEDULED
 RUNNING: Final = BroadcastStatus.RUNNING

@@ -22,8 +22,8 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.broadcasts.counts import read_counts
 from tidings.gateway.sending.broadcasts.rules import Counts, progress_of
 from tidings.gateway.sending.broadcasts.warm_up import with_warm_up
-from tidings.kit.database import Connection
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,8 +16,8 @@ from tidings.contracts.broadcasts import OUTCOMES, Broadcast, BroadcastOutcome, 
 from tidings.contracts.warm_up import MAX_LIMIT, WarmUp, WarmUpPeriod
 from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING, Counts, held, untried
-from tidings.kit.database import Connection
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import Connection
 
 LENGTHS: Final = {WarmUpPeriod.HOUR: timedelta(hours=1), WarmUpPeriod.DAY: timedelta(days=1)}
 MOST_FORECAST: Final = 1_000

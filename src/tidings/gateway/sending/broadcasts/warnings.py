@@ -18,10 +18,10 @@ from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.accept.warnings import in_notification
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
-from tidings.rendering.expressions import ITEM, VALUE
-from tidings.rendering.merge_tags import merge_tags
-from tidings.rendering.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
-from tidings.rendering.usage import uses_in
+from tidings.rendering.lint.merge_tags import merge_tags
+from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
+from tidings.rendering.lint.usage import uses_in
+from tidings.rendering.syntax.expressions import ITEM, VALUE
 
 READ_ONLY: Final = RequestWarning(
     code="read_only", field="$", message="Only its creator and admins can change this broadcast"

@@ -13,13 +13,13 @@ from tidings.gateway.history.search.user_ids import UserIds
 from tidings.gateway.sending.cancel import examples
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.filters import refuse_null_filters
-from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Forbidden, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 
 _WAYS = ("group_id", "schedule_id", "request_ids", "filter")
 

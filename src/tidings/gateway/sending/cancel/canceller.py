@@ -17,9 +17,9 @@ from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.notifications.progress import LockedNotification
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.ids import time_of
+from tidings.kit.security.auth import Principal
 
 CANCELS = Counter("tidings_cancels_total", "Requests to cancel a notification, by result", ["answer"])
 

@@ -21,11 +21,11 @@ from tidings.contracts.ledger import (
     ledger_key,
     losses_key,
 )
-from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
-from tidings.kit.redis_cluster import Cluster
-from tidings.kit.redis_servers import UNREACHABLE, redis_reason
-from tidings.kit.redis_slots import ListScript, check_writes, tagged
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.cluster import Cluster
+from tidings.kit.redis.hash_slots import ListScript, check_writes, tagged
+from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 AT_ONCE: Final = 100
 """Number of notifications in one call, so that no call blocks Redis for long."""

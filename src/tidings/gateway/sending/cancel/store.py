@@ -17,9 +17,9 @@ from tidings.gateway.notifications.states import WAITING, Locked, NotificationSt
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.sending.claims.store import bar_retries, unclaimed
 from tidings.kit.audit.store import record as audit
-from tidings.kit.auth import Principal
-from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.security.auth import Principal
 
 
 @dataclass(frozen=True, slots=True)

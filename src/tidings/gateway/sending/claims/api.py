@@ -5,8 +5,8 @@ from litestar.params import JSONBody
 
 from tidings.contracts.claims import CLAIMS_PATH, HALTED_PATH, ClaimsRequest, ClaimsResponse
 from tidings.gateway.sending.claims.store import ClaimStore
-from tidings.kit.auth import only_services, requires
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import only_services, requires
 
 routes = Routes(CLAIMS_PATH, guards=[requires("sends:claim"), only_services], include_in_schema=False)
 

@@ -10,8 +10,8 @@ from tidings.contracts.ledger import CANCELLED_SECONDS, KEPT_SECONDS, STOPPED
 from tidings.gateway.notifications.states import lock
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.sending.claims.rules import NotificationSends, ReportedStep, StoredClaim
-from tidings.kit.database import BACKGROUND_TIMEOUT, Connection
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection
+from tidings.kit.postgres.stores import SqlStore
 
 CLAIM_SECONDS: Final = 15.0
 """How long other workers wait for the outcome of a claim. After that, they take it to be unknown."""

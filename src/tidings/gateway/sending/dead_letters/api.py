@@ -30,12 +30,12 @@ from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import ReplayTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.gateway.sending.resend.origins import OF_ORIGIN
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import Unprocessable
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 UNKNOWN = "`unknown_dead_letter`"
 CHANGED = "`dead_letter_changed`"

@@ -15,8 +15,8 @@ from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.gateway.sending.resend.origins import Origins
-from tidings.kit.database import Database
 from tidings.kit.jobs import Job
+from tidings.kit.postgres.database import Database
 
 
 def build_dead_letters(

@@ -21,9 +21,9 @@ from tidings.contracts.queues import WORK_QUEUES
 from tidings.contracts.secrets import without_secrets
 from tidings.gateway.notifications.secrets import kept_until
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, FailedMessage, cause_of
-from tidings.kit.batching import Batcher
 from tidings.kit.broker.deadletters import DETAIL, QUEUE, REASON
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Settlement
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
 

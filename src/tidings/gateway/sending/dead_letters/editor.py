@@ -24,10 +24,10 @@ from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.stored_messages import resolve_again
 from tidings.gateway.sending.broadcasts.corrections.repeating import Edited
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
-from tidings.kit.auth import Principal
-from tidings.kit.datetimes import storable_time
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
+from tidings.kit.formats.datetimes import storable_time
 from tidings.kit.http.resources import Resource
+from tidings.kit.security.auth import Principal
 
 DEAD_LETTER = Resource("dead letter", code="unknown_dead_letter")
 NO_EDITS = DeadLetterEdits()

@@ -11,7 +11,7 @@ from litestar.params import QueryParameter
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.gateway.history.search.user_ids import UserIds
-from tidings.kit.datetimes import storable_time
+from tidings.kit.formats.datetimes import storable_time
 from tidings.kit.ids import first_id_at, stored_forms
 
 _NAME = r"^[\w.-]{1,100}(?!\n)$"

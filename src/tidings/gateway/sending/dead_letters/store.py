@@ -20,7 +20,7 @@ from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.dead_letters.filters import GROUP, LAST_PROVIDER, LETTERS, conditions
 from tidings.kit.audit.store import record as audit
-from tidings.kit.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
 
 
 @dataclass(frozen=True, slots=True)

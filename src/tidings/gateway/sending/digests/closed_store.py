@@ -20,7 +20,7 @@ from tidings.gateway.sending.digests.store import (
     covers_sql,
     events_of,
 )
-from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 
 NEXT_CHANGE: Final = "select now() from digest_changes limit 1"
 _UNSENT: Final = [status for status in SETTLED if status not in {Status.SENT, Status.DELIVERED}]

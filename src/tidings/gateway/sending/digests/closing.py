@@ -23,8 +23,8 @@ from tidings.gateway.sending.digests.holding import DigestHolds, category_of
 from tidings.gateway.sending.digests.rescheduling import due_too_early
 from tidings.gateway.sending.digests.store import HeldNotification
 from tidings.gateway.sending.digests.timing import open_until
-from tidings.kit.database import Connection, Database
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import Connection, Database
 
 CLOSING_TIMEOUT = 60.0
 """No caller waits for it, and a digest that took too long would never be closed."""

@@ -18,8 +18,8 @@ from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.digests.holding import category_of
 from tidings.gateway.sending.digests.store import HeldNotification
-from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import Connection
 
 LISTED_BYTES: Final = 256 * 1024
 """The size of the variables of all listed events, as JSON. The newest event is listed whatever its size."""

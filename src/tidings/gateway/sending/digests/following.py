@@ -19,7 +19,7 @@ from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT, by_address
 from tidings.gateway.sending.digests.contents import Origin, add_digests, add_singles
 from tidings.gateway.sending.digests.holding import category_of
 from tidings.gateway.sending.digests.store import HeldNotification
-from tidings.kit.database import Connection, Database
+from tidings.kit.postgres.database import Connection, Database
 
 
 @dataclass(frozen=True, slots=True)

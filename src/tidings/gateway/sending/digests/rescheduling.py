@@ -13,8 +13,8 @@ from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.holding import category_of, key_prefix
 from tidings.gateway.sending.digests.store import HeldNotification
 from tidings.gateway.sending.digests.timing import due_time, open_until, period_of
-from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 
 PAGE: Final = 1_000
 SPREADING: Final = timedelta(seconds=10)

@@ -19,8 +19,8 @@ from tidings.gateway.notifications.states import HELD, UNTOUCHED
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
 from tidings.gateway.notifications.store import DISPATCH_GRACE
 from tidings.gateway.sending.digests.holding import Holding, category_of
-from tidings.kit.database import Connection
 from tidings.kit.ids import first_id_at, now, time_of
+from tidings.kit.postgres.database import Connection
 
 MOST_EVENTS: Final = 10_000
 """How many events one digest takes, and one transaction."""

@@ -8,7 +8,7 @@ from tidings.contracts.digests import Frequency
 from tidings.contracts.quiet_hours import end_of_quiet
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.sending.time_zones import DEFAULT_ZONE, zone_in
-from tidings.kit.wall_clock import moment_of
+from tidings.kit.formats.wall_clock import moment_of
 
 MORNING: Final = time(8)
 _QUARTER: Final = timedelta(minutes=15)

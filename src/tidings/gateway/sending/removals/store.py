@@ -10,7 +10,7 @@ from tidings.contracts.codes import Channel
 from tidings.gateway.sending.cancel.store import CANCEL_MANY_TIMEOUT
 from tidings.gateway.sending.digests.store import covers_sql, events_of
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 NEXT_REMOVAL: Final = "select min(look_again_at) from removals"
 REASON: Final = "The user was removed from the topic"

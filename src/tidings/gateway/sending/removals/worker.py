@@ -17,9 +17,9 @@ from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.store import CancelTerms
 from tidings.gateway.sending.digests.following import DigestFollower
 from tidings.gateway.sending.removals.store import REASON, FollowerRemoval, RemovalStore
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
+from tidings.kit.security.auth import Principal
 
 WATCHED: Final = timedelta(minutes=1)
 """Longer than an event can take from reading the followers to its commit."""

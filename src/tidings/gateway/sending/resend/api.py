@@ -14,10 +14,10 @@ from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.resend.origins import OF_ORIGIN
 from tidings.gateway.sending.resend.resender import Resender
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 _ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")
 

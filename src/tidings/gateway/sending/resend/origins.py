@@ -29,10 +29,10 @@ from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.digests import closed_store
 from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT
 from tidings.gateway.sending.digests.contents import digests_of
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.ids import new_id, now
-from tidings.kit.telemetry import trace_headers
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.telemetry.logs import trace_headers
 
 OF_ORIGIN = (
     "`broadcast_ended`, `redacted_broadcast`, `broadcast_paused`, `warm_up_used` or `broadcast_changed`: "

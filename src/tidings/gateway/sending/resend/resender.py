@@ -22,8 +22,8 @@ from tidings.gateway.sending.accept.inline_content import edited_content
 from tidings.gateway.sending.broadcasts.corrections.repeating import Repeat
 from tidings.gateway.sending.resend.origins import Original, Origins, new_row
 from tidings.gateway.sending.resend.store import ResendStore, StoredNotification
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Gone, invalid_field
+from tidings.kit.security.auth import Principal
 
 _LOCAL_PART = re.compile(r"[^\s<>@]{1,64}(?=@)")
 FAILED = {Status.FAILED, Status.DEAD_LETTERED}

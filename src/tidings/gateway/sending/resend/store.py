@@ -18,7 +18,7 @@ from tidings.gateway.sending.broadcasts.corrections.repeating import Repeat, loc
 from tidings.gateway.sending.resend.origins import add_repeats
 from tidings.kit.audit.store import record as audit
 from tidings.kit.errors import Conflict
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,12 +24,12 @@ from tidings.gateway.sending.schedules import examples
 from tidings.gateway.sending.schedules.planner import Planner
 from tidings.gateway.sending.schedules.rule import respelled_schedule
 from tidings.gateway.sending.schedules.store import MOST_SCHEDULES, ScheduleStore, StoredSchedule
-from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 
 SCHEDULE = Resource("schedule", code="unknown_schedule")
 UNKNOWN = "`unknown_schedule`: The schedule does not exist or belongs to another API key"

@@ -14,7 +14,7 @@ from itertools import product
 from typing import NamedTuple
 
 from tidings.gateway.sending.schedules.rule import Rule, RuleFrequency
-from tidings.kit.wall_clock import moment_of
+from tidings.kit.formats.wall_clock import moment_of
 
 HORIZON = timedelta(days=5 * 366)
 """How far to search. A rule without an occurrence in this time counts as ended."""

@@ -21,10 +21,10 @@ from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence
 from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.gateway.sending.schedules.store import StoredSchedule
 from tidings.gateway.sending.schedules.worker import as_request
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Unprocessable, invalid_field
+from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.ids import new_id, now
-from tidings.kit.wall_clock import zone_named
+from tidings.kit.security.auth import Principal
 
 SHOWN_MOMENTS = 5
 _BY_URL = "A schedule cannot store files. Give attachments by `url`; they are fetched again each time"

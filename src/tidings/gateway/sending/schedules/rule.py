@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from tidings.contracts.schedules import NewSchedule
-from tidings.kit.wall_clock import zone_named
+from tidings.kit.formats.wall_clock import zone_named
 
 MAX_INTERVAL = 1_000
 MAX_COUNT = 1_000

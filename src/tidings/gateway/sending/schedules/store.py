@@ -19,10 +19,10 @@ from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.audit.store import record_all
-from tidings.kit.auth import Principal
-from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now, spellings_of
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import Principal
 
 MOST_SCHEDULES = 10_000
 BY_REQUEST = "It was paused by request"

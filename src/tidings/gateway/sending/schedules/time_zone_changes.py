@@ -5,8 +5,8 @@ from uuid import UUID
 
 from tidings.client.internal.users import UsersClient
 from tidings.gateway.sending.digests.rescheduling import DigestRescheduler
-from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.ids import now, spellings_of
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 
 
 class TimeZoneFollower:

@@ -20,7 +20,6 @@ from tidings.gateway.sending.schedules.due import due_occurrence
 from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, beginning
 from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.gateway.sending.schedules.worker_store import DueSchedule, DueScheduleStore, ScheduleStep
-from tidings.kit.auth import Principal
 from tidings.kit.errors import (
     ContentTooLarge,
     Forbidden,
@@ -29,8 +28,9 @@ from tidings.kit.errors import (
     Unavailable,
     Unprocessable,
 )
+from tidings.kit.formats.wall_clock import moment_of, zone_named
 from tidings.kit.ids import now
-from tidings.kit.wall_clock import moment_of, zone_named
+from tidings.kit.security.auth import Principal
 
 
 class OccurrenceBuilder:

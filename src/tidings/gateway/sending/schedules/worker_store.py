@@ -16,9 +16,9 @@ from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.schedules.occurrences import Occurrence
 from tidings.gateway.sending.schedules.store import ordered_fields
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
+from tidings.kit.postgres.stores import SqlStore
 
 MOST_REFUSALS = 3
 """After so many refused occurrences in a row a schedule is paused, until its owner resumes it."""

@@ -15,10 +15,10 @@ from tidings.gateway.history.results.store import ResultQuery, ResultStore
 from tidings.gateway.history.statistics.periods import span_asked_for
 from tidings.gateway.upkeep.monitoring.store import MonitoringStore
 from tidings.kit.broker.port import Broker, BrokerTopology
-from tidings.kit.database import Database
-from tidings.kit.gauges import GaugeReading
 from tidings.kit.http.requests import REQUEST_SECONDS
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import Database
+from tidings.kit.telemetry.gauges import GaugeReading
 
 HEALTH_TIMEOUT = 1.0
 """Time limit for a service's health check, shorter than the time limit of a scrape."""

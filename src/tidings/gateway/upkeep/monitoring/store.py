@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import msgspec
 
 from tidings.contracts.codes import Channel, Priority, Reason
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 OLDEST = 100
 """Number of the oldest notifications to examine in each state.

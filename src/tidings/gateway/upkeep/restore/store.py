@@ -19,8 +19,8 @@ from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.sending.schedules.store import ScheduleStore, pause_overdue
 from tidings.kit.audit.store import ACTOR
-from tidings.kit.database import Database
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import Database
 
 BECAUSE: Final = "A backup was restored. Check what was sent or stopped after the backup before you resume it"
 CANCELLING: Final = CancelTerms(

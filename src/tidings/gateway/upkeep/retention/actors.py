@@ -5,7 +5,7 @@ from uuid import UUID
 
 from tidings.gateway.notifications.states import SETTLED, UNTOUCHED
 from tidings.gateway.notifications.storage.id_spans import span_of
-from tidings.kit.database import Connection
+from tidings.kit.postgres.database import Connection
 
 
 async def caused_by(connection: Connection, user_id: UUID, *, limit: int) -> list[UUID]:

@@ -24,9 +24,9 @@ from tidings.gateway.sending.schedules.store import end_for_erased
 from tidings.gateway.upkeep.retention.actors import caused_by, forget_actor
 from tidings.kit.audit.store import ACTOR
 from tidings.kit.audit.store import record as audit
-from tidings.kit.database import Connection, Database
 from tidings.kit.ids import now, spellings_of
 from tidings.kit.jobs import Wakeup
+from tidings.kit.postgres.database import Connection, Database
 
 NEXT_ERASURE: Final = "select min(look_again_at) from erasures"
 

@@ -13,10 +13,10 @@ import asyncpg
 from tidings.gateway.notifications.states import WAITING
 from tidings.kit.audit.store import ACTOR
 from tidings.kit.audit.store import record as audit
-from tidings.kit.database import Connection
 from tidings.kit.ids import first_id_at
-from tidings.kit.session_limits import LONGEST_USE, TABLE_WAIT, lock_wait
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.session_limits import LONGEST_USE, TABLE_WAIT, lock_wait
+from tidings.kit.postgres.stores import SqlStore
 
 WEEK: Final = timedelta(days=7)
 CREATE_TIMEOUT: Final = 10.0
@@ -242,7 +242,7 @@ async def _attach(
 
 
 _ALONE = "select pg_advisory_xact_lock(hashtext(current_schema || '.partitions'))"
-# The second lock is that of kit/indexes.py: an index stays unfinished if a partition goes during its build.
+# The second lock is that of kit/postgres/indexes.py: an index stays unfinished if a partition goes during its build.
 _TRY_ALONE = """
 select pg_try_advisory_xact_lock(hashtext(current_schema || '.partitions'))
     and pg_try_advisory_xact_lock(hashtext('tidings-indexes-' || current_schema))

@@ -7,7 +7,7 @@ from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.upkeep.retention.partitions import Partition
 from tidings.kit.ids import first_id_at
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 BATCH_TIMEOUT = 30.0
 

@@ -17,10 +17,10 @@ from tidings.gateway.settings import GatewaySettings
 from tidings.gateway.upkeep.retention import partitions
 from tidings.gateway.upkeep.retention.partitions import MOST_KEPT, WEEK, Busy, Partition, PartitionStore, Week
 from tidings.gateway.upkeep.retention.store import RetentionStore
-from tidings.kit.database import Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import first_id_at, now
 from tidings.kit.jobs import Wakeup
+from tidings.kit.postgres.database import Database
 
 WEEKS_AHEAD: Final = 4
 TRY_AGAIN_SECONDS: Final = 5.0

@@ -24,8 +24,8 @@ from tidings.kit.broker.postgres.consumer import PostgresConsumer
 from tidings.kit.broker.postgres.schema import Connection
 from tidings.kit.broker.postgres.session import TROUBLE, check_publishing, describe, prepare
 from tidings.kit.broker.postgres.watch import QueueWatch, Subscriber
-from tidings.kit.database_urls import CONNECT_SHARE, close_pool, create_pool
-from tidings.kit.session_limits import CANCEL_SECONDS
+from tidings.kit.postgres.session_limits import CANCEL_SECONDS
+from tidings.kit.postgres.urls import CONNECT_SHARE, close_pool, create_pool
 
 _POOL_SIZE = 4
 _CLOSE_LIMIT = 3.0

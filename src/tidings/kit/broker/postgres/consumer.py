@@ -8,11 +8,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from time import monotonic
 
-from tidings.kit.background import start_supervised, stop_supervised
-from tidings.kit.broker.handling import Handling
+from tidings.kit.broker.handler_runner import Handling
 from tidings.kit.broker.port import UNTOUCHED, ListHandler, Requeue
 from tidings.kit.broker.postgres.session import POLL, ConsumerSession, Reconnecting, open_session
 from tidings.kit.broker.postgres.watch import QueueWatch, Subscriber
+from tidings.kit.concurrency.background import start_supervised, stop_supervised
 
 _RENEW_INTERVAL = 10.0
 _KEEP_SESSION = 20.0  # seconds without work

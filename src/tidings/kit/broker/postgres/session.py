@@ -11,14 +11,14 @@ import asyncpg
 import structlog
 
 from tidings.kit.broker.deadletters import HANDOUT_LIMIT, dead_letter_headers, handed_out_too_often
-from tidings.kit.broker.handling import TellBroker
+from tidings.kit.broker.handler_runner import TellBroker
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Requeue, Settlement
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.schema import Connection, ensure_schema
-from tidings.kit.database_urls import connect
-from tidings.kit.pooler import is_from_pooler
-from tidings.kit.session_limits import for_broker
-from tidings.kit.waiting import Waiting
+from tidings.kit.postgres.pooler import is_from_pooler
+from tidings.kit.postgres.session_limits import for_broker
+from tidings.kit.postgres.urls import connect
+from tidings.kit.telemetry.outage_logger import Waiting
 
 TROUBLE = (
     OSError,

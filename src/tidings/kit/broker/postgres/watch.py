@@ -6,10 +6,10 @@ from dataclasses import dataclass, field
 
 import structlog
 
-from tidings.kit.background import start_supervised, stop_supervised
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.schema import Connection
 from tidings.kit.broker.postgres.session import IDLE_POLL, Reconnecting, check_publishing, open_connection
+from tidings.kit.concurrency.background import start_supervised, stop_supervised
 from tidings.kit.jobs import Wakeup
 
 _CLOSE_LIMIT = 1.0

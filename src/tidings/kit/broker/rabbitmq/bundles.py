@@ -13,7 +13,7 @@ from uuid import uuid4
 
 import msgspec
 
-from tidings.kit.broker.handling import Handling
+from tidings.kit.broker.handler_runner import Handling
 from tidings.kit.broker.port import Delivery, Message, QueueCounts, Settlement
 from tidings.kit.broker.rabbitmq.settling import MessageSettler, Original, Settled
 

@@ -22,10 +22,10 @@ from aiormq.exceptions import (
 from pamqp.commands import Basic
 from yarl import URL
 
-from tidings.kit.batching import Batcher
 from tidings.kit.broker.port import BrokerUnavailable, QueueCounts
+from tidings.kit.broker.rabbitmq.errors import trouble_as_unavailable
 from tidings.kit.broker.rabbitmq.topology import Layout, declare
-from tidings.kit.broker.rabbitmq.trouble import trouble_as_unavailable
+from tidings.kit.concurrency.batching import Batcher
 
 log = structlog.get_logger(__name__)
 

@@ -7,9 +7,9 @@ from aio_pika.exceptions import DeliveryError, PublishError
 from aiormq.channel import Channel
 
 from tidings.kit.broker.port import BrokerUnavailable, QueueCounts
+from tidings.kit.broker.rabbitmq.errors import trouble_as_unavailable
 from tidings.kit.broker.rabbitmq.link import Link, open_link
 from tidings.kit.broker.rabbitmq.topology import Destination, Layout
-from tidings.kit.broker.rabbitmq.trouble import trouble_as_unavailable
 from tidings.kit.broker.rabbitmq.wire import WireMessage
 
 _WINDOW = 1000  # messages that wait for their confirms at the same time

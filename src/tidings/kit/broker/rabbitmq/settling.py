@@ -25,7 +25,7 @@ from tidings.kit.broker.rabbitmq.link import Link
 from tidings.kit.broker.rabbitmq.publisher import Publisher
 from tidings.kit.broker.rabbitmq.topology import Destination, Layout
 from tidings.kit.broker.rabbitmq.wire import WireMessage, mark_redelivered, outgoing
-from tidings.kit.timeouts import is_set_within
+from tidings.kit.concurrency.timeouts import is_set_within
 
 _PAUSE = 1.0
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from tidings.kit.auth import RECIPIENT, SERVICE, SESSION
 from tidings.kit.http.api_page.shapes import Part, Schema, anchor_of, limits_of, shape_of, without_null
+from tidings.kit.security.auth import RECIPIENT, SERVICE, SESSION
 
 _PARAMETER = re.compile(r"\{(\w+)(?::\w+)?\}")
 

@@ -17,7 +17,7 @@ from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
 from tidings.kit.ids import now
-from tidings.kit.waiting import Waiting
+from tidings.kit.telemetry.outage_logger import Waiting
 from tidings.push.outbound_message import (
     OutboundPush,
     app_data,

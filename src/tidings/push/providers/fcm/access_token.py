@@ -16,8 +16,8 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from tidings.delivery.providers.http import ApiReply
 from tidings.kit.diagnosis.clocks import clock_in
+from tidings.kit.formats.text_files import decode_text
 from tidings.kit.ids import now
-from tidings.kit.text_files import decode_text
 
 SCOPE = "https://www.googleapis.com/auth/firebase.messaging"
 GRANT = "urn:ietf:params:oauth:grant-type:jwt-bearer"

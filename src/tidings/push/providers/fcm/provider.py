@@ -16,7 +16,7 @@ from tidings.delivery.outcome import Answer, Refused
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Url
 from tidings.kit.diagnosis.clocks import clock_in
-from tidings.kit.waiting import Waiting
+from tidings.kit.telemetry.outage_logger import Waiting
 from tidings.push.outbound_message import OutboundPush, fitted
 from tidings.push.providers.fcm.access_token import CredentialProblem, GoogleAccessTokens
 from tidings.push.providers.fcm.errors import REMEDY, rejection

@@ -11,7 +11,7 @@ from http import HTTPStatus
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Refused
 from tidings.delivery.providers.statuses import owner_of_status, wait_of
-from tidings.kit.outbound import Fetched
+from tidings.kit.security.outbound import Fetched
 
 _GONE = {HTTPStatus.NOT_FOUND, HTTPStatus.GONE}
 _ABOUT_OUR_KEY = (

@@ -11,9 +11,9 @@ from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 from yarl import URL
 
-from tidings.kit.base64url import decode_base64url
+from tidings.kit.formats.base64url import decode_base64url
 from tidings.kit.ids import now
-from tidings.kit.signed_links import as_text
+from tidings.kit.security.signed_links import as_text
 
 SCALAR_BYTES = 32
 

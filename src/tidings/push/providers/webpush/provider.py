@@ -19,10 +19,10 @@ from tidings.contracts.users import PushToken
 from tidings.delivery.channel import BeforeBody, Proven
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers_file import ProviderConfig, Secret
+from tidings.kit.formats.text_files import decode_text
 from tidings.kit.ids import now
-from tidings.kit.outbound import Fetched, ForbiddenAddress, NotConnected, TooLarge, Unreachable
+from tidings.kit.security.outbound import Fetched, ForbiddenAddress, NotConnected, TooLarge, Unreachable
 from tidings.kit.settings import SettingsError
-from tidings.kit.text_files import decode_text
 from tidings.push import outbound_message as push
 from tidings.push.outbound_message import OutboundPush, PushProvider, present, tag
 from tidings.push.providers.resources import PushResources, ReportUrl

@@ -14,8 +14,8 @@ from tidings.delivery.providers.aws import COMMON_ERRORS, AwsProvider, error_cod
 from tidings.delivery.providers.aws_credentials import CredentialSource, check_credentials
 from tidings.delivery.providers.http import AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import Secret, Url
+from tidings.kit.formats.phone_numbers import country_of
 from tidings.kit.ids import now
-from tidings.kit.phone_numbers import country_of
 from tidings.sms.composed_sms import ComposedSms, OutboundSms
 from tidings.sms.providers.aws.errors import rejection
 from tidings.sms.providers.config import SmsProviderFields, origin_of

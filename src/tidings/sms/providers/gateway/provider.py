@@ -16,9 +16,9 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import BeforeBody, Proven
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
-from tidings.kit.gsm import encoded, length_of
+from tidings.kit.formats.gsm import encoded, length_of
 from tidings.kit.ids import now
-from tidings.kit.outbound import exact_url
+from tidings.kit.security.outbound import exact_url
 from tidings.sms.composed_sms import OutboundSms
 from tidings.sms.providers.config import origin_of
 from tidings.sms.providers.gateway.conditions import SUCCESS, ResponseBody, as_text, listed

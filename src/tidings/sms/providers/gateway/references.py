@@ -7,8 +7,8 @@ from uuid import UUID
 from redis.asyncio import Redis
 
 from tidings.kit.errors import Unavailable
-from tidings.kit.redis_outages import unless_redis_fails
-from tidings.kit.redis_servers import UNREACHABLE
+from tidings.kit.redis.outages import unless_redis_fails
+from tidings.kit.redis.servers import UNREACHABLE
 
 KEPT_SECONDS: Final = 4 * 24 * 3600
 """Longer than networks try to deliver a text message."""

@@ -13,8 +13,8 @@ from uuid import UUID
 
 from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.delivery.receipts.webhook import Forged, WebhookEvent, WebhookRequest, WebhookResponse, words
+from tidings.kit.formats.phone_numbers import country_of, normal_phone
 from tidings.kit.ids import now, uuid_of
-from tidings.kit.phone_numbers import country_of, normal_phone
 from tidings.sms.answers import ReplyReader, confirmation_of, keyword_of
 from tidings.sms.providers.resources import SmsResources
 from tidings.sms.providers.twilio.errors import OPTED_OUT, WRONG_NUMBERS, explained

@@ -15,10 +15,10 @@ from tidings.contracts.base import is_slug
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import ExternalId
+from tidings.kit.formats.language_tags import same_tags
+from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.http.spellings import respelled
 from tidings.kit.ids import uuid_of
-from tidings.kit.language_tags import same_tags
-from tidings.kit.wall_clock import zone_named
 from tidings.users.audiences.filters.nodes import Field, Operator
 from tidings.users.validation import NO_NUL, normal_domain, normal_locale
 

@@ -11,7 +11,7 @@ from litestar import MediaType, Response
 from minijinja import Environment
 
 from tidings.contracts.codes import Channel
-from tidings.kit.colors import accents_of
+from tidings.kit.formats.colors import accents_of
 from tidings.kit.http.policies import image_source
 from tidings.users.unsubscribe.rules import PageSender
 from tidings.users.unsubscribe.words import Language

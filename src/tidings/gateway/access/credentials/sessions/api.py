@@ -15,11 +15,11 @@ from tidings.gateway.access.credentials.sessions.checks import SessionChecks
 from tidings.gateway.access.credentials.sessions.openid import IdTokens
 from tidings.gateway.access.credentials.sessions.store import SessionStore
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.auth import SESSION, AuthenticatedRequest, authenticated, credential_in, requires
 from tidings.kit.errors import NotFound
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import SESSION, AuthenticatedRequest, authenticated, credential_in, requires
 
 NO_SESSION = "`session_required`: The credential is not a session"
 INVALID = "`invalid_request`: `errors` lists each invalid field"

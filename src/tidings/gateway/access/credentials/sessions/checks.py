@@ -17,10 +17,10 @@ from tidings.gateway.access.credentials.sessions.people import PeopleStore
 from tidings.gateway.access.credentials.sessions.store import SessionStore, SignedIn
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.credentials.verification import REMEMBERED_SECONDS, KeyChecks
-from tidings.kit.auth import Principal
 from tidings.kit.errors import Forbidden
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now
+from tidings.kit.security.auth import Principal
 
 SESSION = Resource("session", code="unknown_session")
 

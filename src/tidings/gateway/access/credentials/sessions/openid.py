@@ -13,9 +13,9 @@ import jwt
 import structlog
 
 from tidings.contracts.scopes import Role
-from tidings.kit.access_tokens import KeyRing
 from tidings.kit.errors import Unauthenticated
-from tidings.kit.openid import OpenIdProvider, VerificationKeyOfProvider, nonce_of
+from tidings.kit.security.access_tokens import KeyRing
+from tidings.kit.security.openid import OpenIdProvider, VerificationKeyOfProvider, nonce_of
 
 LEEWAY_SECONDS: Final = 60
 """Maximum difference between the provider's clock and ours."""

@@ -7,7 +7,7 @@ from typing import Final
 
 from tidings.gateway.access.credentials.sessions.openid import NAME_CHARS, Identity
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 MOST_SUBJECT_CHARS: Final = 40
 

@@ -12,7 +12,7 @@ from tidings.contracts.sessions import Session
 from tidings.gateway.access.credentials.store import scopes_of
 from tidings.kit.audit.store import record
 from tidings.kit.ids import now
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 
 @dataclass(frozen=True, slots=True)

@@ -40,7 +40,6 @@ from tidings.gateway.sending.broadcasts.recipients import RecipientStore
 from tidings.gateway.sending.broadcasts.states import ONGOING, PAUSE, RESUME, STOP, BroadcastStates, has_ended
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.broadcasts.warnings import READ_ONLY
-from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.durability import skip_barrier
@@ -49,6 +48,7 @@ from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 
 BROADCAST = Resource("broadcast", code="unknown_broadcast")
 UNKNOWN = "`unknown_broadcast`: The broadcast does not exist or belongs to another API key"

@@ -22,12 +22,12 @@ from tidings.gateway.sending.broadcasts.corrections.editing import BroadcastEdit
 from tidings.gateway.sending.broadcasts.corrections.retrying import BroadcastRetrier
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 routes = Routes(
     "/v1/broadcasts",

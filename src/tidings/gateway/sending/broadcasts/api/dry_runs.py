@@ -12,10 +12,10 @@ from tidings.gateway.sending.broadcasts.api import examples
 from tidings.gateway.sending.broadcasts.api.broadcasts import AWAY, CONTENT, DOWN, TOO_LARGE
 from tidings.gateway.sending.broadcasts.dry_runs.complete import CompleteDryRuns
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
-from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 DRY_RUN = Resource("dry run", code="unknown_dry_run")
 INVALID = (

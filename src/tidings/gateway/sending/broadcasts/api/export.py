@@ -15,9 +15,9 @@ from tidings.contracts.scopes import Scope
 from tidings.gateway.access.outages import needing
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.broadcasts.recipients import TIMEOUT
-from tidings.kit.auth import Principal
-from tidings.kit.database import Database
 from tidings.kit.errors import Forbidden
+from tidings.kit.postgres.database import Database
+from tidings.kit.security.auth import Principal
 
 _UNKNOWN: Final = RecordedRecipient()
 

@@ -16,10 +16,10 @@ from tidings.gateway.sending.broadcasts.corrections.retrying import read_sendabl
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, check_warm_up
 from tidings.gateway.sending.broadcasts.store import ordered_like, stored_request
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.auth import Principal
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.security.auth import Principal
 
 _NOT_IN_REQUEST: Final = {"revision", "template_version"}
 

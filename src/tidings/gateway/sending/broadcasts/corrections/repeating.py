@@ -23,8 +23,8 @@ from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.broadcasts.states import reopen
 from tidings.gateway.sending.broadcasts.warm_up import SKIPPED_STATES, keep_used, read_room
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
+from tidings.kit.postgres.database import Connection, Database
 
 OTHER: Final = f"""coalesce(
     (select format('the notification %s (%s)', id, status) from notifications n where user_id = {{user}}

@@ -8,8 +8,8 @@ from typing import Final
 from tidings.gateway.notifications.states import WAITING
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, ROUND, WAITING_COPIES
 from tidings.gateway.sending.cancel.canceller import Canceller
-from tidings.kit.database import BACKGROUND_TIMEOUT, Database
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
+from tidings.kit.postgres.session_plans import BY_KEY
 
 NEXT_REPLACING: Final = "select min(replacing_at) from broadcasts where replacing_at is not null"
 AGAIN_SECONDS: Final = 3.0

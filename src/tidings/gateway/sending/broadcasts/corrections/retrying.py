@@ -30,10 +30,10 @@ from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING
 from tidings.gateway.sending.broadcasts.states import REOPEN, BroadcastStates, has_ended
 from tidings.gateway.sending.broadcasts.warm_up import keep_used
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.session_plans import BY_KEY
 
 NEXT_RETRY: Final = "select now() from broadcasts where retry_up_to is not null limit 1"
 BATCH_TIMEOUT: Final = 20.0

@@ -10,10 +10,10 @@ from tidings.contracts.base import given
 from tidings.contracts.broadcast_dry_runs import BroadcastDryRun, DryRunStatus
 from tidings.gateway.sending.broadcasts.dry_runs.counting import AudienceCounter, Tally
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, Unprocessable
 from tidings.kit.ids import new_id
 from tidings.kit.jobs import Wakeup
+from tidings.kit.postgres.database import Connection, Database
 
 MOST_RUNNING: Final = 5
 """For each owner."""

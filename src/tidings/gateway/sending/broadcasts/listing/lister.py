@@ -21,7 +21,7 @@ from tidings.gateway.sending.broadcasts.counts import change_counts
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, ListedRecipient, recipient_lister
 from tidings.gateway.sending.broadcasts.states import CAN_LIST, STARTING, BroadcastStates
-from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 
 NEXT_LISTING: Final = f"select min(listing_at) from broadcasts where {CAN_LIST}"  # noqa: S608 - a constant of ours
 LEASE_SECONDS: Final = 10.0

@@ -2,7 +2,7 @@
 
 from tidings.gateway.sending.broadcasts.states import IS_ONGOING
 from tidings.kit.errors import Conflict
-from tidings.kit.stores import SqlStore
+from tidings.kit.postgres.stores import SqlStore
 
 
 class BroadcastNeeds(SqlStore):

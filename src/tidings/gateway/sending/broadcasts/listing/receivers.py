@@ -22,10 +22,10 @@ from tidings.gateway.access.outages import needing
 from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, MAY_REACH, WAS_REPEATED
 from tidings.gateway.sending.broadcasts.states import IS_HALTED
-from tidings.kit.auth import Principal
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import invalid_field
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.security.auth import Principal
 
 NEXT_COPY: Final = "select min(due_at) from receiver_copies"
 BATCH_TIMEOUT: Final = 20.0

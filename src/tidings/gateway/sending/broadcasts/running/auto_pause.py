@@ -10,8 +10,8 @@ from tidings.contracts.codes import Reason, Status
 from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.rules import unfinished
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
-from tidings.kit.database import BACKGROUND_TIMEOUT, Database
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
+from tidings.kit.postgres.session_plans import BY_KEY
 
 WATCHED: Final = 1_000
 """The number of the first notifications that are watched, and that of the latest."""

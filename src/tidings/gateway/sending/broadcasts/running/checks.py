@@ -14,9 +14,9 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.gateway.sending.accept.templates import TemplateChecks
 from tidings.gateway.sending.broadcasts.rules import digest_of
-from tidings.kit.batching import Batcher
+from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Unavailable
-from tidings.rendering.secrets import may_be_secret
+from tidings.rendering.schemas.secrets import may_be_secret
 
 SECRET_PERSON: Final = (
     "The schema of the template marks details in `person` as secret, which a broadcast cannot keep hidden"  # noqa: S105 - a message

@@ -20,8 +20,8 @@ from tidings.gateway.sending.broadcasts.addresses import move_holders
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED
 from tidings.gateway.sending.broadcasts.rules import CREATED, SKIPPED, Counts, digest_of
 from tidings.gateway.sending.broadcasts.states import FINISH, BroadcastStates
-from tidings.kit.database import Connection
-from tidings.kit.session_plans import BY_KEY
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.session_plans import BY_KEY
 
 OF_THE_USER: Final = frozenset(
     {

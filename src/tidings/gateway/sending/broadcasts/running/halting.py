@@ -16,7 +16,7 @@ from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
 from tidings.gateway.sending.broadcasts.running.ending import DUE_IN, BroadcastEnding
 from tidings.gateway.sending.broadcasts.states import IS_HALTED, SETTLE, BroadcastStates
 from tidings.gateway.sending.cancel.canceller import Canceller
-from tidings.kit.database import BACKGROUND_TIMEOUT, Database
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 
 NEXT_HALTING: Final = f"select min(due_at) from broadcasts where {IS_HALTED}"  # noqa: S608 - a constant of ours
 LEASE_SECONDS: Final = 10.0

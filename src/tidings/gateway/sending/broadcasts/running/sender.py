@@ -41,10 +41,10 @@ from tidings.gateway.sending.broadcasts.running.checks import RunningChecks, Unf
 from tidings.gateway.sending.broadcasts.running.ending import UNCHECKED_SECONDS, BroadcastEnding
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.warm_up import read_room
-from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
-from tidings.kit.telemetry import trace_headers
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.telemetry.logs import trace_headers
 
 LATELY_SECONDS: Final = 4.0
 SHORTEST_WAIT: Final = 0.2

@@ -16,7 +16,6 @@ from tidings.gateway.sending.dead_letters import examples
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
 from tidings.gateway.sending.filters import refuse_null_filters
-from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.durability import skip_barrier
@@ -24,6 +23,7 @@ from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 
 Replays = NamedDependency[ReplayStore]
 REPLAY = Resource("replay job", code="unknown_replay")

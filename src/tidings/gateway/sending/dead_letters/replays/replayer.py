@@ -16,10 +16,10 @@ from tidings.gateway.sending.dead_letters.editor import changed_meanwhile, edite
 from tidings.gateway.sending.dead_letters.replays.store import Replay, ReplayStore, ReplayTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
 from tidings.gateway.sending.resend.origins import Original, Origins, new_row
-from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
 
 DISCARDED = "unknown_dead_letter"
 BROKEN = "internal_error"

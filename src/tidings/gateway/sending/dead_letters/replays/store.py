@@ -26,9 +26,9 @@ from tidings.gateway.sending.broadcasts.recipients import SENT_OR_WAITING
 from tidings.gateway.sending.dead_letters.filters import LETTERS, conditions
 from tidings.gateway.sending.resend.origins import add_repeats
 from tidings.kit.audit.store import record as audit
-from tidings.kit.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
 
 START_TIMEOUT = 25.0
 """Time limit for selecting a million dead letters."""

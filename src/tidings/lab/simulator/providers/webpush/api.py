@@ -21,7 +21,7 @@ from litestar import Request, Response, post
 from litestar.di import NamedDependency
 from litestar.params import FromPath
 
-from tidings.kit.base64url import decode_base64url
+from tidings.kit.formats.base64url import decode_base64url
 from tidings.kit.ids import now
 from tidings.lab.simulator.faults import ApiFault
 from tidings.lab.simulator.providers.http import (

@@ -14,7 +14,7 @@ from litestar.params import FromPath, JSONBody
 from msgspec import Meta
 
 from tidings.kit.http.routes import Routes
-from tidings.kit.signed_links import as_text
+from tidings.kit.security.signed_links import as_text
 
 MAX_SUBSCRIPTIONS = 100_000
 SECRET_BYTES = 16

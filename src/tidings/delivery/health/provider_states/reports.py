@@ -1,0 +1,93 @@
+"""One worker's report on its providers. Workers of the previous and the next release also read it."""
+
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import Any
+
+import msgspec
+
+from tidings.contracts.allowances import RANKED
+from tidings.contracts.codes import Priority, Reason
+from tidings.contracts.providers import BreakerState, LanePlace, ProviderRefusal
+from tidings.contracts.worker_reports import HeldMessages
+from tidings.delivery.providers_file import Lane, Providers
+from tidings.delivery.routing.calls import CallCounts
+from tidings.delivery.routing.routes import Route, Routes, rejected_senders
+from tidings.kit.ids import now
+from tidings.kit.telemetry.logs import mask_address
+
+DETAIL_CHARS = 500
+
+
+class ProviderReport(msgspec.Struct, frozen=True, kw_only=True):
+    """The state of one provider in one worker."""
+
+    name: str
+    kind: str
+    address: str | None = None
+    state: BreakerState
+    reason: Reason | None = None
+    detail: str | None = None
+    since: datetime
+    until: datetime | None = None
+    reserved_for: list[Priority] = []
+    lanes: list[LanePlace] = []
+    calls: CallCounts
+    last_refusal: ProviderRefusal | None = None
+    status_page: str | None = None
+
+    @property
+    def rests(self) -> bool:
+        """Whether the worker has paused the provider."""
+        return self.until is not None
+
+
+class WorkerReport(HeldMessages, frozen=True, kw_only=True):
+    """All providers of a channel, in the order of the worker's providers file."""
+
+    worker: str
+    providers: list[ProviderReport]
+
+
+def report_on(worker: str, routes: Routes[Any, Any], file: Providers) -> WorkerReport:
+    return WorkerReport(worker=worker, providers=[_report(route, file) for route in routes.by_name.values()])
+
+
+def _report(route: Route[Any, Any], file: Providers) -> ProviderReport:
+    name, wait, at = route.provider.name, route.wait(), now()
+    config = file.configs[name]
+    rests = wait > 0 or route.breaker.state is not BreakerState.CLOSED
+    rejected = next(iter(rejected_senders(route)), None)
+    if rejected is not None and not rests:
+        route, rests, wait = rejected, True, rejected.wait()
+    lanes = places_of(name, file.lanes)
+    if not rests and (held := route.held_lane()).wait():
+        route, rests, wait = held, True, held.wait()
+    higher = RANKED[: RANKED.index(route.lane)]
+    return ProviderReport(
+        name=name,
+        kind=str(config.__struct_config__.tag),
+        address=config.address,
+        state=route.breaker.state,
+        reason=route.reason if rests else None,
+        detail=mask_address(route.words)[:DETAIL_CHARS] if rests else None,
+        since=at - timedelta(seconds=route.breaker.age()),
+        until=at + timedelta(seconds=wait) if wait else None,
+        reserved_for=[one.lane for one in lanes if one.lane in higher],
+        lanes=lanes,
+        calls=route.calls.counts(),
+        last_refusal=route.calls.last_refusal,
+        status_page=config.status_page,
+    )
+
+
+def places_of(name: str, lanes: Mapping[Priority, Lane]) -> list[LanePlace]:
+    """The provider's place in each lane that uses it."""
+    places = []
+    for lane, steps in lanes.items():
+        for position, step in enumerate(steps, 1):
+            if weights := sum(weight for one, weight in step if one == name):
+                share = weights / sum(weight for _, weight in step)
+                places.append(LanePlace(lane=lane, position=position, share=round(share, 3)))
+                break
+    return places

@@ -1,0 +1,111 @@
+"""Merges the reports of many workers into one state for each provider, with advice."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from tidings.contracts.codes import Channel, Reason
+from tidings.contracts.providers import BreakerState, BudgetLeft, ProviderState, RecentCalls
+from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport
+from tidings.delivery.routing.calls import RECENT_SECONDS, CallCounts, added_up, milliseconds
+
+_WORST_FIRST: Final = (
+    Reason.CREDENTIAL_REFUSED,
+    Reason.PROVIDER_UNAVAILABLE,
+    Reason.PROVIDER_THROTTLED,
+    Reason.BUDGET_SPENT,
+)
+_REMEDIES: Final = {
+    Reason.CREDENTIAL_REFUSED: (
+        "Correct its credentials in the settings or the providers file, and restart the {channel} service. "
+        "If it rejects the sender, verify the sender's address or domain there. If it rejects an IP address, "
+        "allow this machine's address there"
+    ),
+    Reason.PROVIDER_UNAVAILABLE: (
+        "See whether it has an outage, and whether this machine may connect to it. It is tried again soon"
+    ),
+    Reason.PROVIDER_THROTTLED: (
+        "Wait: it is used again automatically. If it often asks for a pause, set `per_second` or `per_day` "
+        "in the providers file to what its plan allows"
+    ),
+    Reason.BUDGET_SPENT: (
+        "Wait until there is a new one, or raise it in the providers file if the provider's plan allows more"
+    ),
+}
+_INSECURE: Final = ("cannot be trusted", "does not offer STARTTLS")
+"""A mail server without a secure connection counts as rejecting the credentials, which it never received."""
+
+
+def remedy_for(reason: Reason | None, response: str) -> str | None:
+    """The advice for a paused provider, with the placeholder `{channel}`."""
+    if reason is Reason.CREDENTIAL_REFUSED and any(words in response for words in _INSECURE):
+        return (
+            "Correct the server's certificate, or `host`, `tls` and `ca_file` of the provider. Then "
+            "restart the {channel} service"
+        )
+    return _REMEDIES.get(reason) if reason else None
+
+
+def merged(
+    channel: Channel, reports: Sequence[WorkerReport], budgets: Mapping[str, BudgetLeft]
+) -> list[ProviderState]:
+    """Each provider once, in the order of the providers file."""
+    by_name: dict[str, dict[str, ProviderReport]] = {}
+    for report in reports:
+        for one in report.providers:
+            by_name.setdefault(one.name, {})[report.worker] = one
+    calls = {name: added_up([one.calls for one in each.values()]) for name, each in by_name.items()}
+    every = sum(one.calls for one in calls.values())
+    return [
+        _state(channel, each, budgets.get(name), _recent(calls[name], every))
+        for name, each in by_name.items()
+    ]
+
+
+def _state(
+    channel: Channel, by_worker: Mapping[str, ProviderReport], budget: BudgetLeft | None, recent: RecentCalls
+) -> ProviderState:
+    reports = list(by_worker.values())
+    worst = min(reports, key=_rank)
+    alike = [one for one in reports if _rank(one) == _rank(worst)]
+    refusals = [one.last_refusal for one in reports if one.last_refusal]
+    remedy = remedy_for(worst.reason, worst.detail or "")
+    return ProviderState(
+        channel=channel,
+        name=worst.name,
+        kind=worst.kind,
+        address=worst.address,
+        state=worst.state,
+        reason=worst.reason,
+        detail=worst.detail,
+        remedy=remedy and remedy.format(channel=channel),
+        since=min(one.since for one in alike),
+        until=max((one.until for one in alike if one.until), default=None),
+        workers=len(reports),
+        resting=sorted(worker for worker, one in by_worker.items() if one.rests),
+        reserved_for=worst.reserved_for,
+        lanes=worst.lanes,
+        budget=budget,
+        recent=recent,
+        last_refusal=max(refusals, key=lambda one: one.at, default=None),
+        status_page=worst.status_page,
+    )
+
+
+def _rank(report: ProviderReport) -> tuple[int, bool, int]:
+    """Sorts the worst state first.
+
+    If the reasons are equal, a paused provider comes before one that is probed.
+    """
+    reason = _WORST_FIRST.index(report.reason) if report.reason in _WORST_FIRST else len(_WORST_FIRST)
+    return reason, report.state is BreakerState.HALF_OPEN, len(report.reserved_for)
+
+
+def _recent(counts: CallCounts, every: int) -> RecentCalls:
+    return RecentCalls(
+        seconds=RECENT_SECONDS,
+        calls=counts.calls,
+        failures=counts.failures,
+        share=round(counts.calls / every, 3) if every else None,
+        median_latency=milliseconds(counts.latencies, 0.5),
+        p95_latency=milliseconds(counts.latencies, 0.95),
+    )

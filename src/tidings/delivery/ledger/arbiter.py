@@ -1,0 +1,164 @@
+"""Decides whether a send may begin. Redis decides, and PostgreSQL does when Redis cannot.
+
+A first delivery is claimed in one of the two, and a doubtful one in both (docs/design/delivery.md).
+A cancel needs both, so it meets every claim. For the same reason, two claims of a `give_up` message meet.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from uuid import UUID
+
+import structlog
+
+from tidings.client.http import RemoteUnavailable, ServiceHttp
+from tidings.contracts.claims import NewClaim
+from tidings.contracts.codes import Priority
+from tidings.contracts.ledger import CANCELLED
+from tidings.contracts.messages import DeliveryMessage
+from tidings.delivery.ledger.entries import Claim, ClaimResponse, UnconfirmedSend, doubt_in, is_granted
+from tidings.delivery.ledger.gateway_claims import GatewayClaims
+from tidings.delivery.ledger.halted_broadcasts import HaltedBroadcasts
+from tidings.delivery.ledger.store import Change, Ledger, LedgerUnavailable, Place, WantedClaim, history_in
+from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
+from tidings.delivery.reporting.messages import DeliveryKind
+from tidings.kit.jobs import Jobs
+
+log = structlog.get_logger(__name__)
+
+
+class WantedSend(WantedClaim, frozen=True, kw_only=True):
+    """A claim, with the facts that say where it has to be made."""
+
+    message: DeliveryMessage
+    kind: DeliveryKind
+    at_most_once: bool
+
+    @property
+    def may_go_without_redis(self) -> bool:
+        return self.kind is DeliveryKind.FIRST if self.at_most_once else self.kind.is_first
+
+    @property
+    def may_have_begun(self) -> bool:
+        """Whether an earlier delivery may have made this send. A retry can be due to another recipient."""
+        if self.kind is DeliveryKind.RETRY:
+            _, target = self.place
+            return target != self.message.channel or bool(self.message.email and self.message.email.copies)
+        return self.kind is DeliveryKind.REDELIVERY
+
+
+class ClaimArbiter:
+    """The delivery ledger, together with the claims in PostgreSQL."""
+
+    def __init__(self, ledger: Ledger, gateway: GatewayClaims, halted: HaltedBroadcasts) -> None:
+        self.ledger = ledger
+        self.halted = halted
+        self._gateway = gateway
+
+    async def history(
+        self, notification_id: UUID
+    ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
+        """Like `Ledger.history`, with the sends that only PostgreSQL knows, if the gateway responds."""
+        entries = await self.ledger.entries(notification_id)
+        try:
+            stored = await self._gateway.entries(notification_id)
+        except RemoteUnavailable as error:
+            if CANCELLED in entries:  # a claim in PostgreSQL may have been first
+                raise LedgerUnavailable(str(error)) from error
+            stored = {}
+        for target, entry in stored.items():
+            if target not in entries or entry.startswith(b"sent "):
+                entries[target] = entry
+        return history_in(entries)
+
+    async def exchange(
+        self, changes: Sequence[Change], wanted: Sequence[WantedSend] = ()
+    ) -> Sequence[ClaimResponse | LedgerUnavailable]:
+        """Change entries and claim sends. Returns the response to each claim."""
+        has_ended = self._gateway.note_ends(changes)
+        responses = list(await self.ledger.exchange(changes, wanted))
+        if any(send.message.priority is Priority.BULK for send in wanted):
+            await self.halted.refresh()
+        confirming = {}
+        for index, (send, response) in enumerate(zip(wanted, responses, strict=True)):
+            if isinstance(response, LedgerUnavailable):
+                if send.may_go_without_redis:
+                    granted = self.ledger.claim_later(send.place, send.provider)
+                    confirming[index] = self._confirm(send, granted, outage=response)
+            elif (send.before or self._needs_database(send)) and is_granted(response):
+                confirming[index] = self._confirm(send, response, outage=None)
+        if confirming:
+            for index, response in zip(confirming, await asyncio.gather(*confirming.values()), strict=True):
+                responses[index] = response
+        elif has_ended:
+            await self._gateway.try_saving()
+        return responses
+
+    def abandon(self, place: Place, unsure: UnconfirmedSend) -> None:
+        """See `Ledger.abandon`."""
+        self.ledger.abandon(place, unsure)
+        self._gateway.note_ends([Change(place, unsure)])
+
+    def _needs_database(self, send: WantedSend) -> bool:
+        if send.kind is DeliveryKind.REPEAT:
+            return False
+        if send.at_most_once and send.kind is not DeliveryKind.FIRST:
+            return True
+        if send.message.request_id in self.halted.request_ids:
+            return True
+        return send.message.begins_at < self.ledger.losses.suspected_at
+
+    async def _confirm(
+        self, send: WantedSend, granted: ClaimResponse, *, outage: LedgerUnavailable | None
+    ) -> ClaimResponse | LedgerUnavailable:
+        """Claim a send in PostgreSQL, too. If that fails, release the claim that the ledger has `granted`."""
+        response: ClaimResponse | LedgerUnavailable
+        try:
+            may_be_forgotten = await self._may_be_forgotten(send)
+            in_doubt = may_be_forgotten or send.before is not None or granted is not Claim.GRANTED
+            response = await self._claim_in_database(send, granted, outage, in_doubt=in_doubt)
+            if response is Claim.GRANTED and may_be_forgotten:
+                response = Claim.FORGOTTEN
+        except LedgerUnavailable as error:
+            response = error
+        if isinstance(response, LedgerUnavailable) or not is_granted(response):
+            entry = response if isinstance(response, ProviderAccepted) else doubt_in(granted)
+            await self.exchange([Change(send.place, entry)])
+        return response
+
+    async def _claim_in_database(
+        self, send: WantedSend, granted: ClaimResponse, outage: LedgerUnavailable | None, *, in_doubt: bool
+    ) -> ClaimResponse:
+        notification_id = send.message.notification_id
+        _, target = send.place
+        try:
+            stored = await self._gateway.claim(NewClaim(notification_id, target, send.provider, in_doubt))
+        except RemoteUnavailable as error:
+            if outage or self._needs_database(send):
+                raise LedgerUnavailable(f"Redis cannot decide alone, and {error}") from error
+            stored = send.before
+        if stored is None and outage:
+            if send.at_most_once:
+                raise LedgerUnavailable(f"{outage}. TIDINGS_GATEWAY_URL names no gateway that can decide")
+            log.warning("sending_unclaimed", notification_id=str(notification_id), error=str(outage))
+        # If both know of an earlier send, Redis has more details.
+        if stored is None or (is_granted(stored) and granted is not Claim.GRANTED):
+            return granted
+        return stored
+
+    async def _may_be_forgotten(self, send: WantedSend) -> bool:
+        """Whether the only trace of an earlier send may be lost."""
+        if not send.at_most_once or not send.may_have_begun:
+            return False
+        return send.message.begins_at < await self.ledger.last_lost_at()
+
+
+@asynccontextmanager
+async def open_arbiter(
+    channel: str, ledger: Ledger, gateway: ServiceHttp | None
+) -> AsyncIterator[ClaimArbiter]:
+    """The arbiter of a worker. Without a `gateway`, only Redis decides."""
+    claims = GatewayClaims(gateway)
+    halted = HaltedBroadcasts(gateway)
+    async with Jobs(channel, [claims.job(), halted.job()]).running():
+        yield ClaimArbiter(ledger, claims, halted)

@@ -1,0 +1,144 @@
+"""Finds out for which messages Redis may have lost entries of the delivery ledger.
+
+Workers keep a hash on each primary. It names the server process that they last met there, and for each worker
+the one to which it has written its entries. After a restart or a failover, a worker that does not come back
+may have taken the only copy of a claim with it.
+"""
+
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final
+
+from redis.asyncio import Redis
+from redis.exceptions import ResponseError
+
+from tidings.contracts.ledger import WORKERS_HERE, losses_key
+from tidings.kit.ids import now
+from tidings.kit.redis.cluster import Cluster
+from tidings.kit.redis.hash_slots import tagged
+
+INTERVAL: Final = timedelta(minutes=1)
+WATCHED_INTERVAL: Final = timedelta(seconds=1)
+RETURN_TIME: Final = timedelta(seconds=5)
+"""How long a living worker may need to find a new server."""
+SAVING_TIME: Final = timedelta(hours=1)
+"""After this time, even Redis's default snapshots contain the entries of a worker that has died."""
+_NEVER: Final = datetime.fromtimestamp(0, UTC)
+_ALWAYS: Final = datetime.max.replace(tzinfo=UTC)
+
+_COMPARE = """
+local key, worker, server, evicted, now, inherited, long_ago = KEYS[1], unpack(ARGV)
+local function read(field) return redis.call('HGET', key, field) end
+local function write(...) redis.call('HSET', key, ...) end
+local function workers(is_wanted)
+  local found = {}
+  for _, field in ipairs(redis.call('HKEYS', key)) do
+    if string.sub(field, 1, 7) == 'worker:' and is_wanted(string.match(read(field), '(%S+) (%S+)')) then
+      table.insert(found, field)
+    end
+  end
+  return found
+end
+local function is_absent(its_server) return its_server ~= read('server') end
+local function is_long_dead(its_server, seen_at) return its_server == server and seen_at < long_ago end
+if not read('server') then
+  local began = redis.call('EXISTS', KEYS[2]) == 1 and inherited or now
+  write('server', server, 'evicted', evicted, 'began_at', began, 'changed_at', began, 'lost_at', began)
+elseif read('server') ~= server then
+  for _, field in ipairs(workers(is_absent)) do
+    redis.call('HDEL', key, field)
+    write('lost_at', read('changed_at'))
+  end
+  write('server', server, 'evicted', '0', 'changed_at', now)
+end
+if tonumber(evicted) > tonumber(read('evicted')) then write('changed_at', now, 'lost_at', now) end
+write('evicted', evicted, worker, server .. ' ' .. now)
+for _, field in ipairs(workers(is_long_dead)) do redis.call('HDEL', key, field) end
+local absent_since = #workers(is_absent) > 0 and read('changed_at') or '1970-01-01T00:00:00+00:00'
+return {read('began_at'), read('changed_at'), read('lost_at'), absent_since}
+"""
+
+
+class LedgerLosses:
+    """The last losses of one Redis, as the worker `owner` sees them. They concern the messages due before."""
+
+    def __init__(self, redis: Redis, owner: str) -> None:
+        self._redis = redis
+        self._field = f"worker:{owner}"
+        self._began_at: datetime | None = None
+        self.suspected_at = _ALWAYS
+        """When Redis last may have lost a cancel."""
+        self.seen_empty_at = _NEVER
+        """When this process last noticed that Redis had lost all its data."""
+        self._read_again_at = _NEVER
+
+    @property
+    def needs_reading(self) -> bool:
+        return self._read_again_at <= now()
+
+    def suspect(self) -> None:
+        """Note that Redis may have lost writes just now."""
+        self.suspected_at = max(self.suspected_at, now())
+        self._read_again_at = _NEVER
+
+    async def read(self) -> datetime | None:
+        """Ask each primary. Returns when one of them last may have lost a claim that no worker remembers.
+
+        Returns None while other workers may still be writing their entries again.
+        """
+        primaries = await primaries_by_mark(self._redis)
+        servers = {mark: await _describe(server) for mark, server in primaries.items()}
+        times = [await self._compare(mark, server) for mark, server in servers.items()]
+        began_at, changed_at, lost_at, absent_since = (max(one[place] for one in times) for place in range(4))
+        if self._began_at is None:
+            self.suspected_at = changed_at
+        elif began_at > self._began_at:
+            self.seen_empty_at = now()
+        self._began_at = began_at
+        self.suspected_at = max(self.suspected_at, changed_at)
+        is_watched = any(map(_can_lose_unnoticed, servers.values()))
+        self._read_again_at = now() + (WATCHED_INTERVAL if is_watched else INTERVAL)
+        return max(lost_at, absent_since) if absent_since + RETURN_TIME < now() else None
+
+    async def sign_off(self) -> None:
+        """Note that this worker stops, and that Redis has all its entries."""
+        for mark in await primaries_by_mark(self._redis):
+            await self._redis.hdel(losses_key(mark), self._field)
+
+    async def _compare(self, mark: str, server: dict[str, Any]) -> list[datetime]:
+        # Workers of release 1.0 write the mark but no hash. So at a start, a mark alone means no lost data.
+        may_inherit = self._began_at is None
+        moment = now().isoformat()
+        times = await self._redis.eval(
+            _COMPARE,
+            2,
+            losses_key(mark),
+            mark,
+            self._field,
+            str(server.get("run_id")),
+            server.get("evicted_keys", 0),
+            moment,
+            _NEVER.isoformat() if may_inherit else moment,
+            (now() - SAVING_TIME).isoformat(),
+        )
+        return [datetime.fromisoformat(one.decode()) for one in times]
+
+
+async def primaries_by_mark(redis: Redis) -> dict[str, Redis]:
+    """Each primary, by the key with which workers show their presence there."""
+    if type(redis) is not Cluster:
+        return {WORKERS_HERE: redis}
+    primaries = await redis.primaries()
+    return {f"{WORKERS_HERE}:{tagged(redis, key)}": server for key, server in primaries.items()}
+
+
+async def _describe(server: Redis) -> dict[str, Any]:
+    with suppress(ResponseError):  # the user may not run INFO
+        return dict(await server.info())
+    return {}
+
+
+def _can_lose_unnoticed(server: dict[str, Any]) -> bool:
+    """Whether the server may evict keys, or fail over between two calls of a worker."""
+    can_evict = server.get("maxmemory_policy", "noeviction") != "noeviction"
+    return bool(can_evict or server.get("connected_slaves"))

@@ -1,0 +1,457 @@
+"""The delivery ledger: current and past sends. It makes sure that a repeated message is sent only once.
+
+Each notification has a Redis hash with a field for each address or device. The field is `sending <owner>
+<provider>` from just before the body is sent, then `sent <record>`, or `unsure <attempt> <provider>` if there
+was no response. A claim is valid as long as its owner's lease, a key that each process renews. If the lease
+has expired, the owner has died, and it is unknown whether the body arrived. Before there is such a field, the
+gateway may write `cancelled`, which prevents all further claims. A worker writes `replaced` in the same way.
+If the outcome of every send is unknown, the gateway may write `stopped`, which also prevents further claims.
+
+Redis may lose its last writes, if it is killed while its disk is slow, or if a replica takes over. So each
+process remembers its own entries. The lease contains the number of calls that the process has made. If that
+number goes back, or a node of a cluster is replaced or emptied, the process writes its entries again.
+"""
+
+import asyncio
+import secrets
+from collections import OrderedDict
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from datetime import datetime, timedelta
+from functools import partial
+from itertools import chain, islice
+from math import inf
+from time import monotonic
+from typing import Final, TypeVar, cast
+from uuid import UUID
+
+import msgspec
+import structlog
+from redis.asyncio import Redis
+from redis.exceptions import ConnectionError as RedisConnectionError
+from redis.exceptions import ResponseError
+from redis.exceptions import TimeoutError as RedisTimeoutError
+
+from tidings.contracts.ledger import CANCELLED, LEASES, LEDGER_TAG, REPLACED, WORKERS_HERE, ledger_key
+from tidings.delivery.ledger.entries import (
+    REPLACED_BEFORE,
+    Claim,
+    ClaimResponse,
+    Entry,
+    UnconfirmedSend,
+    doubt_in,
+    is_granted,
+    response_in,
+    send_in,
+    text_of,
+)
+from tidings.delivery.ledger.losses import LedgerLosses, primaries_by_mark
+from tidings.delivery.ledger.script import LEASE_SECONDS, LedgerScript, Step
+from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
+from tidings.kit.concurrency.background import background
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.ids import now
+from tidings.kit.redis.cache import fails_over, own_connection
+from tidings.kit.redis.cluster import Cluster
+from tidings.kit.redis.hash_slots import ListScript, check_writes, tagged
+from tidings.kit.redis.servers import UNREACHABLE, redis_reason
+
+RENEW_SECONDS = 1.5
+TIME_TO_RESTORE = timedelta(seconds=2)
+"""How long cancels wait after Redis was emptied, so that the other workers can write their entries too."""
+LOOK_CLOSELY_SECONDS = 0.1
+"""The interval while Redis lacks entries or may lose some, because this process has the only safe copy."""
+AT_RISK_SECONDS = 4.0
+"""How long Redis can still lose an entry. Redis may write to the disk 2 s later, and replicas lag."""
+REDIS_TIMEOUT = 3.0
+"""How long Redis may block, for example for a snapshot, or be down, before sends continue without it."""
+FAILOVER_SECONDS = 40.0
+"""How long sends wait for a replica to take over. By default, that takes Sentinel 30 s and a cluster 15 s."""
+LOOK_SECONDS = 0.1
+"""How often a send that waits for its claim checks whether Redis is back."""
+REMEMBERED = 10_000
+"""Entries that a process remembers, which takes 5 MB. While Redis is down, sends exist only there."""
+MOST_STEPS = 100
+"""Steps in one call. More would block Redis for too long."""
+COPIES_FOLLOW: Final = "to"
+"""The field of a second record of an email, for workers that know no `apart` and would drop those copies.
+
+It lists them as deferred. Such a worker finds no address for this field, so it retries and sends nothing.
+"""
+_SILENT = (RedisTimeoutError, TimeoutError)
+_AWAY = (RedisConnectionError, OSError)
+_VISIT = f"return {{redis.call('SET', KEYS[1], '1', 'EX', '{LEASE_SECONDS}', 'GET') and 1 or 0}}"
+
+T = TypeVar("T")
+
+log = structlog.get_logger(__name__)
+
+
+class LedgerUnavailable(ConnectionError):
+    """Redis or the gateway is not responding, so the history of this message is unknown."""
+
+
+Place = tuple[str, str]
+"""The key of a notification's hash, and the field of an address or device."""
+
+
+def place_of(notification_id: UUID, target: str) -> Place:
+    """The place of a send in the ledger."""
+    return ledger_key(notification_id), target
+
+
+def history_in(
+    entries: Mapping[str, bytes],
+) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
+    """The sends among the entries of a notification; without any, what bars them."""
+    marks = {COPIES_FOLLOW, CANCELLED, REPLACED}
+    # A send that was not claimed in Redis can stand beside a cancel. In that case, the cancel came too late.
+    if sends := {target: send_in(entry) for target, entry in entries.items() if target not in marks}:
+        return sends
+    if CANCELLED in entries:
+        return Cancelled()
+    return REPLACED_BEFORE if REPLACED in entries else {}
+
+
+class Change(msgspec.Struct, frozen=True):
+    """A new entry for a send that this process has claimed: its outcome, another provider, or None."""
+
+    place: Place
+    entry: Entry
+
+
+class WantedClaim(msgspec.Struct, frozen=True):
+    """A send whose body is about to leave. `before` is the entry in its `history`."""
+
+    place: Place
+    provider: str
+    before: UnconfirmedSend | None = None
+
+
+class Ledger:
+    """The ledger, as one worker process uses it. Simultaneous steps share a call and keep their order.
+
+    After a timeout, Redis is not called again until the lease could be renewed. With Sentinel or a cluster,
+    that also applies if a server is down, and claims wait for the failover in both cases.
+    """
+
+    def __init__(
+        self, redis: Redis, *, steps_redis: Redis | None = None, patience: float | None = None
+    ) -> None:
+        self._redis = redis
+        self._fails_over = fails_over(redis)
+        self._patience = patience or (FAILOVER_SECONDS if self._fails_over else REDIS_TIMEOUT)
+        self._owner: Final = secrets.token_hex(8)
+        self._script = LedgerScript(steps_redis or redis, self._owner)
+        self._steps: Batcher[Sequence[Step], Sequence[bytes]] = Batcher(self._apply, max_size=MOST_STEPS)
+        self._histories: Batcher[UUID, dict[bytes, bytes]] = Batcher(self._read, max_size=MOST_STEPS)
+        self._sending: set[Place] = set()
+        self._own: OrderedDict[Place, Entry] = OrderedDict()
+        self._calls = self._new_servers = 0
+        self._changed_at = self._present_at = -inf
+        self._is_behind = False
+        self._is_silent = False
+        self._away_since: float | None = None
+        self.losses = LedgerLosses(redis, self._owner)
+        self.waited_at = -inf
+        """When a claim last waited for Redis. Checks before that time may have had to do without it."""
+
+    async def history(
+        self, notification_id: UUID
+    ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
+        """All confirmed and unconfirmed sends, by the key of the address or device; or what bars them."""
+        return history_in(await self.entries(notification_id))
+
+    async def entries(self, notification_id: UUID) -> dict[str, bytes]:
+        """The fields of a notification's hash."""
+        answer = await self._ask(lambda: self._histories.add(notification_id))
+        return {field.decode(): entry for field, entry in answer.items()}
+
+    async def last_lost_at(self) -> datetime:
+        """When Redis last may have lost a claim that no worker remembers."""
+        if (lost_at := await self._ask(self.losses.read)) is None:
+            raise LedgerUnavailable("Redis has restarted, and some workers have not found it yet")
+        return lost_at
+
+    async def bar_replaced(self, digest_id: UUID) -> bool:
+        """Bar a digest that is to be replaced. Returns False if a send or a cancel was first.
+
+        Raises:
+            LedgerUnavailable: Redis is not responding.
+        """
+        place, entry = place_of(digest_id, REPLACED), UnconfirmedSend(REPLACED)
+        (is_late,) = await self._ask_for((), [Step("bar", *place, text_of(entry, self._owner))])
+        if not is_late:
+            self._remember(place, entry)
+        return not is_late
+
+    async def _read(self, notification_ids: list[UUID]) -> Sequence[dict[bytes, bytes]]:
+        async with self._redis.pipeline(transaction=False) as pipe:
+            for one in notification_ids:
+                pipe.hgetall(tagged(self._redis, ledger_key(one), LEDGER_TAG))
+            return cast("list[dict[bytes, bytes]]", await pipe.execute())
+
+    async def exchange(
+        self, changes: Sequence[Change], wanted: Sequence[WantedClaim] = ()
+    ) -> Sequence[ClaimResponse | LedgerUnavailable]:
+        """Change entries and claim sends, in one call. Returns the response to each claim.
+
+        While Redis is not responding, the changes are only remembered.
+        """
+        steps = list(map(self._changed, changes))
+        responses: list[ClaimResponse | LedgerUnavailable] = []
+        asked: list[tuple[int, Step, UnconfirmedSend | None]] = []
+        for one in wanted:
+            place = one.place
+            known = self._own.get(place, one.before)
+            if not isinstance(known, ProviderAccepted) and place not in self._sending:
+                self._sending.add(place)
+                doubt = known if isinstance(known, UnconfirmedSend) else None
+                asked.append((len(responses), Step("claim", *place, one.provider), doubt))
+            responses.append(known if isinstance(known, ProviderAccepted) else Claim.BUSY)
+        try:
+            answers = await self._ask_for(steps, [claim for _, claim, _ in asked]) if steps or asked else ()
+        except BaseException as error:
+            # Perhaps only the response was lost. Other workers would wait for these claims.
+            for _, claim, doubt in asked:
+                self._end((claim.key, claim.target), doubt_in(response_in(claim.met)) or doubt)
+                self._is_behind = True
+            if not isinstance(error, LedgerUnavailable):
+                raise
+            for index, _, _ in asked:
+                responses[index] = error
+        else:
+            for (index, claim, doubt), answer in zip(asked, answers, strict=True):
+                responses[index] = self._response(claim, answer, doubt)
+        return responses
+
+    async def claim(self, notification_id: UUID, target: str, provider: str) -> ClaimResponse:
+        """Claim one send.
+
+        Raises:
+            LedgerUnavailable: Redis is not responding.
+        """
+        (response,) = await self.exchange((), [WantedClaim(place_of(notification_id, target), provider)])
+        if isinstance(response, LedgerUnavailable):
+            raise response
+        return response
+
+    async def record(self, notification_id: UUID, target: str, taken: ProviderAccepted) -> None:
+        """Record that a provider accepted one message."""
+        await self.exchange([Change(place_of(notification_id, target), taken)])
+
+    async def release(
+        self, notification_id: UUID, target: str, unsure: UnconfirmedSend | None = None
+    ) -> None:
+        """Release one claim. The body has not arrived, except perhaps by the send `unsure`."""
+        await self.exchange([Change(place_of(notification_id, target), unsure)])
+
+    def _changed(self, change: Change) -> Step:
+        place, entry = change.place, change.entry
+        self._remember(place, entry)
+        if isinstance(entry, ProviderAccepted):
+            # Unlike an entry that is written again, a new record is the latest.
+            step = Step("finish" if place in self._sending else "record", *place, text_of(entry, self._owner))
+        else:
+            step = self._step(place, entry)
+        if not isinstance(entry, str):
+            self._sending.discard(place)
+        return step
+
+    def _response(self, claim: Step, answer: bytes, doubt: UnconfirmedSend | None) -> ClaimResponse:
+        answer = claim.met if claim.met and answer in {b"", b"kept"} else answer
+        place, response = (claim.key, claim.target), response_in(answer)
+        if response is Claim.GRANTED and doubt and (answer == b"kept" or place in self._own):
+            response = doubt
+        if is_granted(response):
+            self._remember(place, claim.text)
+        else:
+            self._sending.discard(place)
+        return response
+
+    async def _ask_for(self, changes: Sequence[Step], claims: Sequence[Step]) -> Sequence[bytes]:
+        """The answers to the claims. Only claims wait for Redis to come back."""
+        while True:
+            try:
+                answers = await self._ask(partial(self._steps.add, [*changes, *claims]))
+            except LedgerUnavailable as error:
+                for step in changes:
+                    about = step.key.rpartition(":")[2]
+                    log.warning("ledger_unavailable", step=step.verb, notification_id=about, error=str(error))
+                if not claims or not self._may_be_back_soon:
+                    raise
+                changes, self.waited_at = (), monotonic()
+                await asyncio.sleep(LOOK_SECONDS)
+            else:
+                return answers[len(changes) :]
+
+    @property
+    def _may_be_back_soon(self) -> bool:
+        """Whether Redis has been down only for a moment, for example because it restarts."""
+        return self._away_since is not None and monotonic() - self._away_since < self._patience
+
+    def claim_later(self, place: Place, provider: str) -> ClaimResponse:
+        """Grant a claim that Redis could not decide, in this process. Redis gets it when it is back."""
+        known = self._own.get(place)
+        self._sending.add(place)
+        self._remember(place, provider)
+        return known if isinstance(known, UnconfirmedSend) else Claim.GRANTED
+
+    def abandon(self, place: Place, unsure: UnconfirmedSend) -> None:
+        """Leave a claim as a dead process would: the send was interrupted, and the body may have arrived."""
+        self._end(place, unsure)
+        # Redis still has the claim, which would make other workers wait.
+        self._is_behind = True
+
+    def _end(self, place: Place, entry: Entry) -> None:
+        self._sending.discard(place)
+        self._remember(place, entry)
+
+    def _remember(self, place: Place, entry: Entry) -> None:
+        self._own[place] = entry
+        self._own.move_to_end(place)
+        if len(self._own) > REMEMBERED:
+            self._own.popitem(last=False)
+
+    async def _ask(self, call: Callable[[], Awaitable[T]]) -> T:
+        if self._is_silent:
+            self._is_behind = True
+            raise LedgerUnavailable("Redis did not respond, and has not since")
+        try:
+            answer = await call()
+        except UNREACHABLE as error:
+            self._is_behind = True
+            is_silent = isinstance(error, _SILENT)
+            # A full Redis rejects writes for a long time, but still responds to reads. Do not wait for it.
+            is_away = self._fails_over if is_silent else isinstance(error, _AWAY)
+            self._is_silent = is_silent or (is_away and self._fails_over)
+            self._away_since = (self._away_since or monotonic()) if is_away else None
+            raise LedgerUnavailable(redis_reason(error)) from error
+        if not self._is_silent:  # another node of a cluster may have failed meanwhile
+            self._away_since = None
+        return answer
+
+    async def _apply(self, changes: list[Sequence[Step]]) -> Sequence[Sequence[bytes]]:
+        answers = iter(await self._call(list(chain.from_iterable(changes))))
+        self._changed_at = monotonic() if any(changes) else self._changed_at
+        if self._is_behind:
+            self.losses.suspect()
+            with suppress(*UNREACHABLE):
+                await self._restore()
+        return [list(islice(answers, len(steps))) for steps in changes]
+
+    async def _call(self, steps: Sequence[Step]) -> list[bytes]:
+        try:
+            answers, calls = await self._script(steps)
+        except _AWAY:
+            # The idle connections of the pool are lost, too, but would fail at their next use.
+            with suppress(*UNREACHABLE):
+                await self._redis.connection_pool.disconnect(inuse_connections=False)
+            raise
+        self._is_behind = self._is_behind or calls <= self._calls
+        self._calls = calls
+        if type(self._redis) is Cluster and self._redis.new_servers != self._new_servers:
+            self._is_behind, self._new_servers = True, self._redis.new_servers
+        return answers
+
+    async def _restore(self) -> None:
+        """Write the entries of this process again, the newest first, because Redis may lack them.
+
+        This happens during a call, so no other step of this process can change an entry before it is written.
+        """
+        self._is_behind, self._present_at = False, -inf
+        places = list(reversed(self._own))
+        try:
+            for start in range(0, len(places), MOST_STEPS):
+                some = places[start : start + MOST_STEPS]
+                await self._call([self._step(one, self._own[one]) for one in some if self._is_known(one)])
+        except BaseException:
+            self._is_behind = True
+            raise
+        log.info("ledger_restored", entries=len(places))
+
+    def _is_known(self, place: Place) -> bool:
+        """Whether the entry is known. While a claim waits for its response, only the one before it is."""
+        return place in self._own and (place not in self._sending or isinstance(self._own[place], str))
+
+    def _step(self, place: Place, entry: Entry) -> Step:
+        if entry is None:
+            return Step("forget", *place)
+        return Step("write", *place, text_of(entry, self._owner))
+
+    async def ping(self) -> None:
+        """Raise unless Redis accepts writes."""
+        await check_writes(self._redis)
+
+    async def renew_lease(self) -> None:
+        """Renew the lease of this process, and write entries again that Redis lacks."""
+        with suppress(*UNREACHABLE):
+            marks = None
+            with suppress(ResponseError):  # a full Redis responds, so nothing waits for it
+                await self._steps.submit([])
+                marks = await self._visit(self._redis) if type(self._redis) is Cluster else []
+            self._is_silent, self._away_since = False, None
+            # If Redis has lost all data, no notification can be cancelled before the entries are back.
+            if marks is not None and not self._is_behind:
+                await self._show_presence(marks)
+
+    async def _show_presence(self, marks: Sequence[str]) -> None:
+        """Let gateways decide cancels in this Redis. A missing key only returns after its loss is noted."""
+        values = {**dict.fromkeys(marks, "1"), WORKERS_HERE: " ".join(marks) or "1"}
+        missing = [key for key, value in values.items() if not await self._redis.set(key, value, xx=True)]
+        if missing or self.losses.needs_reading:
+            await self.losses.read()
+        if now() - self.losses.seen_empty_at > TIME_TO_RESTORE:
+            for key in missing:
+                await self._redis.set(key, values[key])
+        self._present_at = monotonic()
+
+    async def _visit(self, cluster: Cluster) -> list[str]:
+        """Renew a key on each primary, since the lease only shows losses of one. Returns a mark for each."""
+        marks = list(await primaries_by_mark(cluster))
+        found: list[int | None] = [None] * len(marks)
+        try:
+            await ListScript(cluster, _VISIT)([f"{one}:{self._owner}" for one in marks], (), (), found)
+        finally:
+            self._is_behind = self._is_behind or 0 in found
+        if self._is_behind:
+            await self._steps.submit([])
+        return marks
+
+    async def keep_lease(self) -> None:
+        """Renew the lease until this is cancelled."""
+        while True:
+            looks_closely = self._is_behind or monotonic() - self._changed_at < AT_RISK_SECONDS
+            await asyncio.sleep(LOOK_CLOSELY_SECONDS if looks_closely or self._is_silent else RENEW_SECONDS)
+            # Each call renews the lease and compares the count, so a busy worker needs few further ones.
+            while not self._is_behind and (seconds := self._until_renewal()) > 0:  # noqa: ASYNC110 - no event
+                await asyncio.sleep(seconds)
+            await self.renew_lease()
+
+    def _until_renewal(self) -> float:
+        return min(self._changed_at + LOOK_CLOSELY_SECONDS, self._present_at + RENEW_SECONDS) - monotonic()
+
+    async def end_lease(self) -> None:
+        """End the lease of this process, so that its claims are free immediately."""
+        with suppress(*UNREACHABLE):
+            await self._steps.join()  # each call renews the lease
+            await self._redis.delete(LEASES + self._owner)
+            if not self._is_behind:
+                await self.losses.sign_off()
+
+
+@asynccontextmanager
+async def open_ledger(redis: Redis, *, patience: float | None = None) -> AsyncIterator[Ledger]:
+    """A ledger whose lease is renewed for as long as the block runs.
+
+    If Redis cannot be reached, a send waits for at most `patience` seconds; by default, as long as a
+    restart or a failover takes.
+    """
+    async with own_connection(redis) as steps_redis:
+        ledger = Ledger(redis, steps_redis=steps_redis, patience=patience)
+        await ledger.renew_lease()
+        try:
+            async with background(ledger.keep_lease()):
+                yield ledger
+        finally:
+            await ledger.end_lease()

@@ -1,0 +1,1 @@
+"""Consumes messages, runs the steps of their delivery, and settles them with the broker."""

@@ -1,0 +1,242 @@
+"""Delivers the lists of messages that the broker hands to a worker. One message is a list of one.
+
+    gate, places          `_let_in`               as many messages as can be sent soon
+    contacts              `_start`                one look-up
+    history, prepare      `Pipeline.deliver`      each message
+    admit                 `FailoverRouter.send`   each send: share, sender, breaker, budget
+    hand over             `Dispatcher`            one list for each provider; failover is the next list
+    claim, body, record   `Provider.send_all`     with `Turns`, its only way to the ledger
+    finish                `Pipeline.deliver`      each message: release its frequency caps
+    report, settle        `_report`               one report, confirmed before its messages are settled
+
+Each message is a task, so one that has to wait falls behind its list and continues at the same step.
+"""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
+from contextvars import copy_context
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from functools import partial
+from itertools import chain
+from time import monotonic
+from typing import Any, Final
+
+import structlog
+
+from tidings.contracts.codes import Priority, Reason, Step, Verdict
+from tidings.contracts.messages import SOURCE, DeliveryMessage
+from tidings.contracts.secrets import without_secrets
+from tidings.contracts.users import Contact
+from tidings.delivery.concurrency import ConcurrencyLimit, in_small_groups
+from tidings.delivery.outcome import Attempt, Expired, Failed, Retry
+from tidings.delivery.pipeline.jobs import DeliveryJob, Finish, FinishedJobs
+from tidings.delivery.pipeline.provider_outcomes import parked
+from tidings.delivery.pipeline.settlement import RetrySchedule
+from tidings.delivery.pipeline.steps import Pipeline
+from tidings.delivery.preparation.lookups import Directory
+from tidings.delivery.reporting.messages import read_message
+from tidings.delivery.reporting.reporter import Reporter
+from tidings.delivery.routing.backpressure import Backpressure, Entry
+from tidings.delivery.routing.bulkhead import current_source
+from tidings.delivery.routing.dispatch import Dispatcher
+from tidings.delivery.routing.routes import Routes
+from tidings.kit.broker.port import UNTOUCHED, BrokerUnavailable, Delay, Delivery, Reject, Requeue, Settle
+from tidings.kit.ids import id_text, now
+from tidings.kit.telemetry.logs import add_log_ids, span_under_way
+
+BROKER_DOWN_SECONDS = 1.0
+UNREPORTED = Delay(BROKER_DOWN_SECONDS, counted=False, redelivered=True)
+"""The settlement of a message whose events could not be reported."""
+BACKPRESSURE_TIMEOUT = 300.0
+"""How long a message waits for a provider in its worker, before it waits in the broker."""
+PLACE_SECONDS: Final = 0.004
+"""How long a list waits for each place that it lacks, before a part of it starts."""
+YIELD_SECONDS: Final = 0.001
+"""How long a list waits for each message in work, unless providers are slow."""
+
+log = structlog.get_logger(__name__)
+
+
+@dataclass(eq=False, repr=False)
+class DeliveryConsumer:
+    """The handler of a channel's work queues. For each priority, at most `places` messages are in work."""
+
+    pipeline: Pipeline[Any, Any]
+    directory: Directory
+    dispatcher: Dispatcher
+    routes: Routes[Any, Any]
+    backpressure: Backpressure
+    reporter: Reporter
+    schedule: RetrySchedule
+    places: Mapping[Priority, int]
+
+    def __post_init__(self) -> None:
+        self._limits = {
+            lane: ConcurrencyLimit(most, partial(self._patience, most)) for lane, most in self.places.items()
+        }
+
+    def _patience(self, most: int, wanted: int, free: int) -> float:
+        """Seconds that a list waits for more places.
+
+        The sends to a quick provider end before the next list is prepared, which would delay their records. A
+        slow provider gets further messages while it works on half of them. Smaller parts cost more CPU time.
+        """
+        if self.dispatcher.turns.are_slow:
+            return max(0, min(wanted, most // 2) - free) * 2 * PLACE_SECONDS
+        return max((wanted - free) * PLACE_SECONDS, (most - free) * YIELD_SECONDS)
+
+    async def __call__(self, deliveries: Sequence[Delivery], settle: Settle) -> None:
+        """Deliver a list. Each message is settled after its report, without waiting long for the others."""
+        alike: dict[tuple[Priority, bool], list[DeliveryJob]] = defaultdict(list)
+        for delivery in deliveries:
+            # The calls for a list of one are logged with the ids of its message.
+            job = _read(delivery) if len(deliveries) == 1 else copy_context().run(_read, delivery)
+            if isinstance(job, Reject):
+                settle(delivery, job)
+            else:
+                alike[job.message.priority, job.message.sandbox].append(job)
+        finished = FinishedJobs(sum(map(len, alike.values())))
+        try:
+            async with asyncio.TaskGroup() as tasks:
+                for jobs in alike.values():
+                    tasks.create_task(self._let_in(jobs, tasks, finished.add))
+                bugs = await self._report_all(finished, settle)
+        except asyncio.CancelledError:
+            if self.backpressure.is_stopping:
+                for job in chain(*alike.values()):
+                    self._hand_back(job, settle)
+            raise
+        finally:
+            for job in chain(*alike.values()):
+                job.release_place()
+        if bugs:
+            raise bugs[0]
+
+    async def _let_in(self, jobs: list[DeliveryJob], tasks: asyncio.TaskGroup, finish: Finish) -> None:
+        """Start jobs of one priority, as soon as they have places and a provider can be tried."""
+        gives_up_at = now() + timedelta(seconds=BACKPRESSURE_TIMEOUT)
+        lane, gate, count = jobs[0].message.priority, self.backpressure, len(jobs)
+        places, sandbox = self._limits[lane], jobs[0].message.sandbox
+
+        def is_open() -> bool:
+            return not gate.is_stopping and (sandbox or gate.is_open(lane))  # the sandbox needs no provider
+
+        while jobs and not gate.is_stopping:
+            if is_open():
+                taken = await places.enter(len(jobs), ahead=len(jobs) < count)
+                if not is_open():
+                    places.leave(taken)
+                    continue
+                await self._start(jobs[:taken], tasks, finish, places.leave)
+                jobs = jobs[taken:]
+                continue
+            ends_at = min(gives_up_at, *(job.message.expires_at or gives_up_at for job in jobs))
+            entry = await gate.enter(lane, (ends_at - now()).total_seconds(), len(jobs))
+            if entry is Entry.IN_TURN:
+                await self._start([jobs.pop(0)], tasks, finish, gate.leave)
+            elif entry is Entry.HELD:
+                jobs = self._still_waiting(jobs, finish, ends_at, gives_up=ends_at == gives_up_at)
+        for job in jobs:
+            finish(job, None)
+
+    def _still_waiting(
+        self, jobs: list[DeliveryJob], finish: Finish, at: datetime, *, gives_up: bool
+    ) -> list[DeliveryJob]:
+        """End the jobs that have expired `at` the gate, or park all. Returns the others."""
+        routes, waiting = self.routes.by_lane[jobs[0].message.priority].values(), []
+        for job in jobs:
+            if gives_up or (job.message.expires_at is not None and job.message.expires_at <= at):
+                for route in routes:
+                    job.trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skipped())
+                finish(job, Attempt(parked(self.routes.held(routes)) if gives_up else Expired()))
+            else:
+                waiting.append(job)
+        return waiting
+
+    async def _start(
+        self, jobs: Sequence[DeliveryJob], tasks: asyncio.TaskGroup, finish: Finish, leave: Callable[[], None]
+    ) -> None:
+        """Look up the contacts and start the attempts. Each job calls `leave` when it needs no place."""
+        for job in jobs:
+            job.leave, job.trace.read_at = leave, monotonic()
+        try:
+            contacts = await self.directory.contacts([job.message for job in jobs])
+        except Exception as error:  # noqa: BLE001 - see `_after_bug`
+            for job in jobs:
+                finish(job, job.context.run(_after_bug, job.message, error))
+            return
+        with self.dispatcher.collecting(jobs[0].message.priority):
+            async for some in in_small_groups(list(zip(jobs, contacts, strict=True))):
+                for job, contact in some:
+                    tasks.create_task(self._attempt(job, contact, finish), context=job.context)
+
+    async def _attempt(self, job: DeliveryJob, contact: Contact | Failed | Retry, finish: Finish) -> None:
+        try:
+            attempt = await self.pipeline.deliver(
+                job.message, contact, job.trace, attempt=job.delivery.attempt, kind=job.begin()
+            )
+        except (Exception, asyncio.CancelledError) as error:
+            # If only a future inside the attempt was cancelled, the list would wait for this job without end.
+            if (task := asyncio.current_task()) is not None and task.cancelling():
+                raise
+            attempt = _after_bug(job.message, error)
+        finish(job, attempt)
+
+    async def _report_all(self, finished: FinishedJobs, settle: Settle) -> list[Exception]:
+        """Report the jobs of a list as they finish. Returns the errors of reports that failed."""
+        bugs = []
+        while results := await finished.take():
+            try:
+                await self._report(results, settle)
+            except Exception as error:  # noqa: BLE001 - to cancel the other sends would cause duplicates
+                bugs.append(error)
+        return bugs
+
+    async def _report(self, results: Sequence[tuple[DeliveryJob, Attempt | None]], settle: Settle) -> None:
+        events, settlements = [], []
+        for job, attempt in results:
+            if attempt is None:
+                self._hand_back(job, settle)
+            else:
+                own, settlement = job.context.run(job.conclude, attempt, self.schedule)
+                events += own
+                settlements.append((job.delivery, settlement))
+        # While enough messages wait here, the broker does not have to send more yet.
+        can_wait = self._limits[results[0][0].message.priority].is_crowded
+        try:
+            await self.reporter.report(*events, can_wait=can_wait)
+        except BrokerUnavailable:
+            settlements = [(delivery, UNREPORTED) for delivery, _ in settlements]
+        for delivery, settlement in settlements:
+            settle(delivery, settlement)
+
+    def _hand_back(self, job: DeliveryJob, settle: Settle) -> None:
+        """Return a message to the broker, unless it is settled, because this worker stops.
+
+        A requeued message keeps its order, which paced destinations need, but looks as if its worker had
+        died. If Redis then loses its data, as in a reboot, nobody could tell that it was never sent.
+        """
+        delivery = job.delivery
+        if job.trace.has_claimed or delivery.redelivered or self.pipeline.channel.pacer is not None:
+            settle(delivery, Requeue())
+        else:
+            settle(delivery, UNTOUCHED)
+
+
+def _read(delivery: Delivery) -> DeliveryJob | Reject:
+    span_under_way.set(delivery.span)
+    current_source.set(delivery.message.headers.get(SOURCE))
+    message = read_message(delivery, DeliveryMessage)
+    if isinstance(message, Reject):
+        return message
+    add_log_ids(notification_id=id_text(message.notification_id), attempt=delivery.attempt)
+    return DeliveryJob(delivery, message)
+
+
+def _after_bug(message: DeliveryMessage, error: BaseException) -> Attempt:
+    """The result after a bug in our code. The notification still has to end in a recorded state."""
+    log.error("delivery_raised", exc_info=error)
+    text = without_secrets(f"An unexpected error: {error!r}", message)
+    return Attempt(Retry(Reason.OUTCOME_UNKNOWN, text))

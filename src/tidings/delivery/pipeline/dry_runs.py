@@ -1,0 +1,62 @@
+"""Dry runs: the pipeline up to the claim. Nothing is sent or counted."""
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Generic
+
+from tidings.contracts.codes import Reason, WhenAmbiguous
+from tidings.contracts.explaining import ChannelDryRun, Would
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.tracing import Trace
+from tidings.contracts.users import Contact
+from tidings.delivery.channel import Content, Target
+from tidings.delivery.outcome import Expired, Held, Outcome, Retry
+from tidings.delivery.pipeline.provider_outcomes import combine, outcome_of, parked
+from tidings.delivery.preparation.preparer import Preparation, Prepared
+from tidings.delivery.routing.failover import FailoverRouter
+
+
+@dataclass(eq=False, repr=False)
+class ChannelDryRuns(Generic[Content, Target]):
+    """Runs messages through the pipeline up to the first provider."""
+
+    preparation: Preparation[Content, Target]
+    router: FailoverRouter[Content, Target]
+
+    async def predict(
+        self, message: DeliveryMessage, at: datetime, contact: Contact | None = None
+    ) -> ChannelDryRun:
+        """Predict the message's first attempt `at` that time.
+
+        If `contact` is given, no contact is looked up.
+        """
+        trace = Trace()
+        prepared = await self.preparation.prepare(message, trace, at=at, counts=False, contact=contact)
+        if isinstance(prepared, Prepared):
+            ending = await self._before_providers(prepared, trace)
+        else:
+            ending = prepared
+        return _prediction(ending, trace, at)
+
+    async def _before_providers(self, prepared: Prepared[Content, Target], trace: Trace) -> Outcome | None:
+        """The outcome before any provider is called; None if one would be called for at least one device."""
+        endings: list[Outcome] = []
+        for outbound in prepared.outbound_messages.values():
+            own = Trace()
+            answer = await self.router.dry_run(outbound, own)
+            if isinstance(answer, Held):
+                endings.append(parked(answer))
+            elif answer:
+                endings.append(outcome_of(answer, WhenAmbiguous.RETRY))
+            trace.take_in(own)
+        return combine(endings) if len(endings) == len(prepared.outbound_messages) else None
+
+
+def _prediction(ending: Outcome | None, trace: Trace, at: datetime) -> ChannelDryRun:
+    reason, detail = getattr(ending, "reason", None), getattr(ending, "detail", None)
+    if isinstance(ending, Expired):
+        reason = Reason.EXPIRED
+    would, until = Would.SEND if ending is None else Would.NOT_SEND, None
+    if isinstance(ending, Retry):
+        would, until = Would.WAIT, at + timedelta(seconds=ending.after or 0)
+    return ChannelDryRun(would=would, reason=reason, detail=detail, until=until, decisions=trace.decisions)

@@ -1,0 +1,150 @@
+"""A message while a worker handles it, and the messages of one list that wait for their report."""
+
+import asyncio
+from collections.abc import Callable
+from contextvars import Context, copy_context
+from dataclasses import dataclass, field, replace
+from functools import cache
+from typing import Final
+
+import msgspec
+import structlog
+from prometheus_client import Counter, Histogram
+
+from tidings.contracts.codes import Status
+from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, StatusEvent
+from tidings.contracts.tracing import Trace
+from tidings.delivery.outcome import Attempt, Outcome, Retry, Sent
+from tidings.delivery.pipeline.settlement import RetrySchedule, conclude
+from tidings.delivery.reporting.messages import DeliveryKind
+from tidings.kit.broker.port import Delay, Delivery, Settlement
+from tidings.kit.ids import now
+
+REPORT_SECONDS: Final = 0.2
+"""How long a finished message waits for the others of its list, so that they share a report."""
+_UNTROUBLED = frozenset({Status.SENT, Status.SUPPRESSED, Status.EXPIRED, Status.CANCELLED})
+_AGES = (0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 7200, 86400)
+
+OUTCOMES = Counter(
+    "tidings_delivery_outcomes_total", "Attempts by outcome", ["channel", "provider", "status", "reason"]
+)
+QUEUE_WAIT = Histogram(
+    "tidings_queue_wait_seconds",
+    "From acceptance, or the time it was for, until the first attempt",
+    ["channel"],
+    buckets=_AGES,
+)
+ACCEPTED_TO_SENT = Histogram(
+    "tidings_accepted_to_sent_seconds",
+    "From acceptance, or the time it was for, until a provider took it",
+    ["channel", "provider"],
+    buckets=_AGES,
+)
+
+# Looking up a metric by its labels costs more than counting.
+_outcomes = cache(OUTCOMES.labels)
+_queue_wait = cache(QUEUE_WAIT.labels)
+_accepted_to_sent = cache(ACCEPTED_TO_SENT.labels)
+
+log = structlog.get_logger(__name__)
+
+
+@dataclass(slots=True, eq=False)
+class DeliveryJob:
+    """A message in work. `context` contains its span and the ids for its log lines."""
+
+    delivery: Delivery
+    message: DeliveryMessage
+    context: Context = field(default_factory=copy_context)
+    trace: Trace = field(default_factory=Trace)
+    leave: Callable[[], None] | None = None
+    """Releases its place, while it has one."""
+
+    def release_place(self) -> None:
+        """Let another job start."""
+        leave, self.leave = self.leave, None
+        if leave is not None:
+            leave()
+
+    def begin(self) -> DeliveryKind:
+        """Start the attempt."""
+        kind = DeliveryKind.of(self.delivery)
+        if kind.is_first:
+            _queue_wait(self.message.channel).observe((now() - self.message.begins_at).total_seconds())
+        return kind
+
+    def conclude(self, attempt: Attempt, schedule: RetrySchedule) -> tuple[list[StatusEvent], Settlement]:
+        """The events to report, and the settlement after that. The events are also logged and counted."""
+        message, trace = self.message, self.trace
+        events, settlement = conclude(message, self.delivery, attempt, schedule)
+        is_unchecked = self.delivery.redelivered and not trace.has_claimed
+        if is_unchecked and isinstance(attempt.outcome, Retry) and isinstance(settlement, Delay):
+            settlement = replace(settlement, redelivered=True)  # only a claim rules out a dead worker's send
+        if events:  # the first event is the notification's own, unless that was reported before
+            recipient = None if events[0].target else _recipient(message, attempt.outcome, trace)
+            events[0] = msgspec.structs.replace(
+                events[0], trace=trace.decisions, recipient=recipient, labels=trace.labels
+            )
+        for event in events:
+            _note(message, event, attempt.outcome)
+        return events, settlement
+
+
+Finish = Callable[[DeliveryJob, Attempt | None], None]
+"""Ends a job with the result of its attempt; None if the worker stops before the attempt."""
+
+
+class FinishedJobs:
+    """Collects the results of a list with `count` jobs."""
+
+    def __init__(self, count: int) -> None:
+        self._open = count
+        self._results: list[tuple[DeliveryJob, Attempt | None]] = []
+        self._is_due = asyncio.Event()
+        self._timer: asyncio.TimerHandle | None = None
+
+    def add(self, job: DeliveryJob, attempt: Attempt | None) -> None:
+        """The `Finish` of the list."""
+        job.release_place()
+        self._results.append((job, attempt))
+        self._open -= 1
+        if not self._open:
+            self._is_due.set()
+        elif self._timer is None:
+            self._timer = asyncio.get_running_loop().call_later(REPORT_SECONDS, self._is_due.set)
+
+    async def take(self) -> list[tuple[DeliveryJob, Attempt | None]]:
+        """The results that are due for a report. Empty when all have been taken."""
+        if self._open:
+            await self._is_due.wait()
+        if self._timer is not None:
+            self._timer.cancel()
+        self._is_due.clear()
+        results, self._results, self._timer = self._results, [], None
+        return results
+
+
+def _recipient(message: DeliveryMessage, outcome: Outcome, trace: Trace) -> RecordedRecipient | None:
+    """The recipient to report. If another worker made the send, the user's address may have changed since."""
+    if isinstance(outcome, Sent) and outcome.repeated:
+        return msgspec.structs.replace(trace.recipient or RecordedRecipient(), address=message.address)
+    return trace.recipient
+
+
+def _note(message: DeliveryMessage, event: StatusEvent, outcome: Outcome) -> None:
+    provider = event.provider or ""
+    level = log.info if event.status in _UNTROUBLED else log.warning
+    level(
+        "delivery",
+        status=event.status,
+        reason=event.reason,
+        provider=provider,
+        target=event.target,
+        detail=event.detail,
+    )
+    if event.target is not None:
+        return
+    _outcomes(message.channel, provider, event.status, event.reason or "").inc()
+    if isinstance(outcome, Sent) and not outcome.repeated:
+        waited = (event.at - message.begins_at).total_seconds()
+        _accepted_to_sent(message.channel, provider).observe(waited)

@@ -1,0 +1,93 @@
+"""Turns the responses of providers into one outcome."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from msgspec import structs
+
+from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
+from tidings.delivery.ledger.claims import unknown_outcome
+from tidings.delivery.outcome import (
+    Cancelled,
+    Expired,
+    Failed,
+    Held,
+    Outcome,
+    Refused,
+    Retry,
+    Sent,
+    Suppressed,
+)
+
+CREDENTIAL_SECONDS = 60.0
+THROTTLED_SECONDS = 5.0
+"""The shortest wait after a throttle, unless the provider asks for another one."""
+LONGEST_THROTTLED_SECONDS = 900.0
+WAITED_SHARE = 0.1
+"""After a throttle, a message waits at least this share of the time that it has already waited."""
+
+REASONS = {
+    ErrorOwner.RECIPIENT: Reason.RECIPIENT_REFUSED,
+    ErrorOwner.CONTENT: Reason.CONTENT_REFUSED,
+    ErrorOwner.CREDENTIAL: Reason.CREDENTIAL_REFUSED,
+    ErrorOwner.THROTTLE: Reason.PROVIDER_THROTTLED,
+    ErrorOwner.OUTAGE: Reason.PROVIDER_UNAVAILABLE,
+    ErrorOwner.AMBIGUOUS: Reason.OUTCOME_UNKNOWN,
+}
+"""The reason that timelines show for each owner of an error."""
+
+
+def outcome_of(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float = 0.0) -> Outcome:
+    """The outcome of a message after a rejection. `waited` is the age of the message in seconds."""
+    reason, provider, detail = REASONS[refused.owner], refused.provider, refused.detail
+    match refused.owner:
+        case ErrorOwner.RECIPIENT | ErrorOwner.CONTENT:
+            return Failed(reason, detail, provider, refused.accepted_copies)
+        case ErrorOwner.THROTTLE if refused.provider_wide or refused.is_locked:
+            # The message is not the cause. A large broadcast causes more throttles than there are attempts.
+            longer = min(waited * WAITED_SHARE, LONGEST_THROTTLED_SECONDS)
+            after = max(refused.retry_after or THROTTLED_SECONDS, longer)
+            return Retry(reason, detail, provider, after=after, counted=False)
+        case ErrorOwner.CREDENTIAL:
+            after = refused.retry_after or CREDENTIAL_SECONDS
+            # This uses up no attempt, because an operator has to act. A problem with a single device does use
+            # one up, because it may never be solved.
+            return Retry(reason, detail, provider, after=after, counted=not refused.provider_wide)
+        case ErrorOwner.AMBIGUOUS if when_ambiguous in {WhenAmbiguous.WAIT, WhenAmbiguous.GIVE_UP}:
+            return unknown_outcome(when_ambiguous, detail, provider)
+        case ErrorOwner.THROTTLE | ErrorOwner.OUTAGE | ErrorOwner.AMBIGUOUS:
+            return Retry(reason, detail, provider, after=refused.retry_after)
+
+
+def parked(held: Held) -> Retry:
+    """Wait for a provider without using up an attempt."""
+    return Retry(held.reason, held.detail, held.provider, held.after, counted=False, is_turn=held.is_turn)
+
+
+def combine(outcomes: Sequence[Outcome]) -> Outcome:
+    """Combine the outcomes of several devices. The best one wins, and `Sent.again` contains the rest."""
+    best = min(outcomes, key=_rank)
+    waits = [one for one in outcomes if isinstance(one, Retry)]
+    if isinstance(best, Sent):
+        return structs.replace(best, again=_shared_wait(waits)) if waits else best
+    # The other devices would also find that it is cancelled.
+    return _shared_wait(waits) if waits and not isinstance(best, Cancelled) else best
+
+
+def _rank(outcome: Outcome) -> tuple[int, float]:
+    """The best outcome has the lowest rank. The first of several sends is best, so repeated reports agree."""
+    ranked = (Sent, Cancelled, Retry, Suppressed, Expired, Failed)
+    return ranked.index(type(outcome)), outcome.taken.at.timestamp() if isinstance(outcome, Sent) else 0.0
+
+
+def _shared_wait(waits: Sequence[Retry]) -> Retry:
+    """The wait of the whole message.
+
+    If each target has a turn of its own, the earliest one counts, and the message is at the attempt of the
+    target that has used the fewest. Copies of an email are retried together, so their longest wait counts.
+    """
+    if all(wait.is_turn for wait in waits):
+        earliest, attempt = min(waits, key=lambda wait: wait.after or 0), min(wait.attempt for wait in waits)
+        return replace(earliest, counted=all(wait.counted for wait in waits), attempt=attempt)
+    longest = max(waits, key=lambda wait: wait.after or 0)
+    return replace(longest, counted=any(wait.counted for wait in waits))

@@ -1,0 +1,1 @@
+"""Prepares a message for its provider: look-ups, consent, rendering and frequency caps."""

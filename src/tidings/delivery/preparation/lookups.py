@@ -1,0 +1,101 @@
+"""Looks up the contact and the template of a message at the users and templates services."""
+
+from collections.abc import Sequence
+
+from msgspec import structs
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.templates import TemplatesClient
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Reason
+from tidings.contracts.contents import INLINE_VERSION
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.templates import CompiledTemplate
+from tidings.contracts.users import AddressedContactQuery, Category, Contact
+from tidings.delivery.outcome import Failed, Retry
+from tidings.delivery.preparation.consent import UnknownCategory
+
+SERVICE_DOWN_SECONDS = 5.0
+
+
+class Directory:
+    """Looks up contacts and templates. Failures are outcomes. A service that is down uses up no attempt."""
+
+    def __init__(self, users: UsersClient, templates: TemplatesClient) -> None:
+        self._users = users
+        self._templates = templates
+
+    async def contact(self, message: DeliveryMessage) -> Contact | Failed | Retry:
+        try:
+            contact = await self._users.contact(message.user_id)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            return service_down("users", error)
+        return contact or _unknown(message)
+
+    async def contacts(self, messages: Sequence[DeliveryMessage]) -> Sequence[Contact | Failed | Retry]:
+        """What `contact` returns for each message, from one look-up."""
+        try:
+            contacts = await self._users.contacts([message.user_id for message in messages])
+        except (RemoteUnavailable, RemoteProblem) as error:
+            return [service_down("users", error)] * len(messages)
+        return [contact or _unknown(message) for contact, message in zip(contacts, messages, strict=True)]
+
+    async def addressed(self, message: DeliveryMessage, contact: Contact) -> Contact | Failed | Retry:
+        """The contact with the address that the request named, even if the user has another one now."""
+        kind, named = CHANNELS[message.channel].single_kind, message.address
+        if not (named and kind) or kind.key(named) == kind.key(getattr(contact, kind.name) or ""):
+            return contact
+        query = AddressedContactQuery(user_id=contact.user_id, **{kind.name: named})
+        try:
+            return await self._users.addressed(query) or _unknown(message)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            return service_down("users", error)
+
+    async def template(self, message: DeliveryMessage) -> CompiledTemplate | Failed | Retry:
+        """The template in the version that the notification names, or the newest.
+
+        If the content came with the request, the template contains only the category. A digest has the
+        category of its events, because one template can serve several categories.
+        """
+        if message.content is not None:
+            return CompiledTemplate(
+                id=message.template_id,
+                version=INLINE_VERSION,
+                default_locale="en",
+                category=message.content.category,
+                variables={},
+                forms={},
+            )
+        try:
+            if message.template_version is None:
+                template = await self._templates.newest(message.template_id)
+            else:
+                template = await self._templates.version(message.template_id, message.template_version)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            return service_down("templates", error)
+        if template is None:
+            return Failed(Reason.UNKNOWN_TEMPLATE, f"There is no template {message.template_id}")
+        if message.is_digest and isinstance(category := message.variables.get("category"), str):
+            return structs.replace(template, category=category)
+        return template
+
+    async def category(self, category_id: str) -> Category | Retry:
+        """A category. If there is no such category, the defaults."""
+        # Each look-up of a contact also updates the categories, so only new ones are requested.
+        known = self._users.categories.get(category_id)
+        try:
+            known = known or await self._users.category(category_id)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            return service_down("users", error)
+        return known or UnknownCategory(id=category_id, name=category_id)
+
+
+def _unknown(message: DeliveryMessage) -> Failed:
+    return Failed(Reason.UNKNOWN_USER, f"There is no user {message.user_id}")
+
+
+def service_down(service: str, error: Exception) -> Retry:
+    """Wait for one of our own services without using up an attempt."""
+    detail = f"The {service} service is not responding: {error}"
+    return Retry(Reason.SERVICE_UNAVAILABLE, detail, after=SERVICE_DOWN_SECONDS, counted=False)

@@ -1,0 +1,114 @@
+"""The variables that workers add when they render: `person`, `actor`, `actors`, `sender` and `mute_url`.
+
+Messages only contain ids, so an erased user is missing from everything that is rendered afterwards.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.readings import READINGS
+from tidings.contracts.senders import DEFAULT_SENDER, TEMPLATE_FIELDS
+from tidings.contracts.templates import CompiledTemplate
+from tidings.contracts.users import Contact
+from tidings.delivery.outcome import Retry
+from tidings.delivery.preparation.lookups import service_down
+from tidings.kit.mail.addresses import NamedAddress
+
+Variables = Mapping[str, Any]
+
+_PEOPLE: Final = frozenset({"person", "actor", "actors", "events"})
+_SOMEONE: Final = {
+    "de": "Jemand",
+    "es": "Alguien",
+    "fr": "Quelqu’un",  # noqa: RUF001 - the French apostrophe
+    "it": "Qualcuno",
+    "nl": "Iemand",
+    "pt": "Alguém",
+}
+
+
+class ProvidedVariables:
+    """Looks up the people and the sender of a message. `own` is the installation's sender, if it is known."""
+
+    def __init__(self, users: UsersClient, own: NamedAddress | None) -> None:
+        self._users = users
+        self._default = dict.fromkeys(TEMPLATE_FIELDS) | {"id": DEFAULT_SENDER}
+        if own is not None:
+            self._default |= {"name": own.name or None, "address": own.address}
+
+    async def of(
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, sender_id: str
+    ) -> dict[str, Any] | Retry:
+        """The people and the sender that the template uses, unless the request has such a variable."""
+        wanted = {name for name in template.provided if name not in message.variables}
+        if message.is_digest:
+            wanted |= {"actors", "events"}
+        try:
+            added = await self._people(wanted, message, contact) if wanted & _PEOPLE else {}
+            if message.is_digest and message.variables.get("count") == len(added["events"]):
+                added["actor_count"] = len(added["actors"])  # the stored count may include erased users
+            if "sender" in wanted:
+                added["sender"] = await self._sender(sender_id)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            return service_down("users", error)
+        return added
+
+    async def _sender(self, sender_id: str) -> Variables:
+        sender = None if sender_id == DEFAULT_SENDER else await self._users.sender(sender_id)
+        return self._default if sender is None else {name: getattr(sender, name) for name in TEMPLATE_FIELDS}
+
+    async def _people(self, wanted: set[str], message: DeliveryMessage, contact: Contact) -> dict[str, Any]:
+        events = message.listed_events
+        named = [event.get("actor_id") for event in reversed(events)] or [message.actor_id]
+        actor_ids = list(dict.fromkeys(one for one in named if isinstance(one, str)))
+        user_id = str(contact.user_id)
+        asked = [user_id] * ("person" in wanted) + actor_ids * bool(wanted & {"actor", "actors"})
+        found = await self._users.people(asked) if asked else {}
+        actors = {
+            one: {name: value for name, value in found[one].items() if name != READINGS}
+            for one in actor_ids
+            if one in found
+        }
+        # The contact of a dry run has details that are not stored.
+        own = {"name": contact.name, "locale": contact.locale, "external_id": contact.external_id}
+        addresses = {kind.name: address for kind, address in contact.addresses.items()}
+        people = {
+            "person": {**found.get(user_id, addresses), **own},
+            "actor": next(iter(actors.values()), None),
+            "actors": list(actors.values()),
+            "events": [{**event, "actor": actors.get(str(event.get("actor_id")))} for event in events],
+        }
+        return {name: value for name, value in people.items() if name in wanted}
+
+
+def with_stand_ins(added: Variables, locale: str) -> Iterator[Variables]:
+    """The variables with stand-ins for their nulls, for a template that has no `default` for them.
+
+    A caller cannot prevent these nulls, so they must not cause a dead letter. The fewest stand-ins come
+    first, because the template may have defaults for the other nulls.
+    """
+    someone = _SOMEONE.get(locale.partition("-")[0].lower(), "Someone")
+
+    def named(actor: Variables | None) -> Variables:
+        known = {name: value for name, value in (actor or {}).items() if value is not None}
+        return {"name": someone, "locale": "", "external_id": "", **known}
+
+    people, others = dict[str, Any](), dict[str, Any]()
+    for name, value in added.items():
+        match name:
+            case "actor":
+                people[name] = named(value)
+            case "actors":
+                people[name] = [named(one) for one in value or [None]]
+            case "events":
+                people[name] = [{**event, "actor": named(event["actor"])} for event in value]
+            case "sender":
+                others[name] = {field: one or "" for field, one in value.items()}
+            case "mute_url":
+                others[name] = value or ""
+    for changes in (others, people, others | people) if others and people else (others or people,):
+        if changes:
+            yield {**added, **changes}

@@ -1,0 +1,1 @@
+"""Reads messages from the broker, and reports their status to the gateway."""

@@ -1,0 +1,61 @@
+"""Sends status events to the gateway. Events of many messages share one publish."""
+
+import asyncio
+from collections.abc import Sequence
+
+from tidings.contracts.messages import StatusEvent, StatusReport
+from tidings.contracts.queues import STATUS_QUEUE
+from tidings.delivery.reporting.messages import new_message
+from tidings.kit.broker.port import Broker
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.concurrency.deadline_timer import Alarm
+
+EVENTS_PER_REPORT = 100
+GATHER_SECONDS = 0.03
+"""How long a busy worker waits for more events. This makes fewer and larger reports."""
+CROWDED_SECONDS = 0.1
+"""How much longer events may wait while the worker has other messages to go on with."""
+
+
+class Reporter:
+    """Publishes status events; `report` returns when they are durable."""
+
+    def __init__(self, broker: Broker) -> None:
+        self._broker = broker
+        self._batches: Batcher[Sequence[StatusEvent], None] = Batcher(
+            self._publish, max_size=EVENTS_PER_REPORT, pause=GATHER_SECONDS, size=len
+        )
+        self._held = 0
+        self._released = asyncio.Event()
+        self._alarm = Alarm(self._release)
+
+    async def report(self, *events: StatusEvent, can_wait: bool = False) -> None:
+        """Report events. If they `can_wait`, they are held until the report is nearly full.
+
+        Raises:
+            BrokerUnavailable: the events are not durable, so their messages must not be settled.
+        """
+        if not events:
+            return
+        if can_wait and self._held + 2 * len(events) <= EVENTS_PER_REPORT:  # another such list would fit
+            if not self._held:
+                self._alarm.set(CROWDED_SECONDS)
+            self._held += len(events)
+            await self._released.wait()
+        elif self._held:
+            self._release()
+        await self._batches.submit(events)
+
+    def _release(self) -> None:
+        self._alarm.close()
+        self._released.set()
+        self._held, self._released = 0, asyncio.Event()
+
+    async def _publish(self, lists: Sequence[Sequence[StatusEvent]]) -> Sequence[None]:
+        events = [event for some in lists for event in some]
+        reports = [
+            StatusReport(events=events[start : start + EVENTS_PER_REPORT])
+            for start in range(0, len(events), EVENTS_PER_REPORT)
+        ]
+        await self._broker.publish(STATUS_QUEUE, [new_message(one) for one in reports])
+        return [None] * len(lists)

@@ -1,0 +1,154 @@
+"""Natural batching: while one batch is processed, the next one collects items."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from time import monotonic
+from typing import Generic, TypeVar
+
+from tidings.kit.concurrency.fair_queuing import URGENT, FairQueue, Flow, current_flow
+from tidings.kit.concurrency.timeouts import is_set_within
+from tidings.kit.telemetry.logs import span_under_way
+from tidings.kit.telemetry.tracing.spans import tracing
+
+I = TypeVar("I")  # noqa: E741 - the item
+O = TypeVar("O")  # noqa: E741 - its result
+_Entry = tuple[I, asyncio.Future[O], str | None]
+"""An item, the future of its result, and the span of its caller."""
+_Lines = dict[Flow, list[_Entry[I, O]]]
+APART_SECONDS = 10
+"""How long a flow keeps its own line after a failure. One success does not show that the cause is gone."""
+
+
+class Batcher(Generic[I, O]):
+    """Combines many concurrent calls into a few batched ones.
+
+    If no batch is running, a call starts one immediately, so there is no extra delay. Under load, a batch
+    contains all items that arrived during the last one, up to `max_size`. `flush` returns one result per
+    item, in order. An exception among the results is raised only to that item's caller; an exception raised
+    by `flush`, to all callers. With a `pause`, in seconds, a batch of several items is followed by a pause,
+    so that the next one is larger. Use it only for work that no caller waits for. `size` returns how many
+    things an item contains, which count as several items.
+
+    Items wait in a `FairQueue`. With `isolating`, `flush` must be safe to repeat: if it fails for the items
+    of several flows, each flow is flushed again alone, so that only the one with the cause fails. That flow
+    continues in a line of its own, which no other flow waits for.
+    """
+
+    def __init__(
+        self,
+        flush: Callable[[list[I]], Awaitable[Sequence[O | BaseException]]],
+        *,
+        max_size: int = 500,
+        pause: float = 0.0,
+        size: Callable[[I], int] = lambda _: 1,
+        isolating: bool = False,
+    ) -> None:
+        self._isolating = isolating
+        self._flush = flush
+        self._pause = pause
+        self._size = size
+        self._max_size = max_size
+        self._waiting: FairQueue[_Entry[I, O]] = FairQueue()
+        self._running: asyncio.Task[None] | None = None
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._apart: dict[Flow, Batcher[I, O]] = {}
+        self._suspect_until = 0.0
+        self._missing, self._gathered = 0, asyncio.Event()
+
+    async def submit(self, item: I) -> O:
+        """Add an item to the next batch and wait for its result."""
+        return await self.add(item)
+
+    def add(self, item: I, flow: Flow | None = None) -> asyncio.Future[O]:
+        """Add an item to the next batch, by default for the current flow. The future gets its result."""
+        self._loop = self._loop or asyncio.get_running_loop()  # a system call each time, before Python 3.12
+        future: asyncio.Future[O] = self._loop.create_future()
+        self._enter((item, future, span_under_way.get()), flow)
+        return future
+
+    def _is_apart(self, flow: Flow) -> bool:
+        """Whether a flow has a line of its own."""
+        line = self._apart.get(flow)
+        return line is not None and (line._running is not None or monotonic() < line._suspect_until)  # noqa: SLF001 - the same class
+
+    async def gather(self, count: int, seconds: float) -> None:
+        """At the end of `flush`, wait until so many more items have been added, at most `seconds`."""
+        self._missing = count
+        self._gathered.clear()
+        await is_set_within(self._gathered, seconds)
+
+    async def join(self) -> None:
+        """Wait until all items so far are processed."""
+        while self._running is not None:
+            await asyncio.wait([self._running])
+        for line in list(self._apart.values()):
+            await line.join()
+
+    def _enter(self, entry: _Entry[I, O], flow: Flow | None) -> None:
+        self._waiting.add(entry, flow)
+        self._missing -= 1
+        if not self._missing:
+            self._gathered.set()
+        if self._running is None:
+            self._running = asyncio.create_task(self._drain())
+
+    def _set_apart(self, flow: Flow, entries: list[_Entry[I, O]], until: float = 0.0) -> None:
+        line = self._apart.setdefault(flow, Batcher(self._flush, max_size=self._max_size))
+        line._suspect_until = until or line._suspect_until  # noqa: SLF001 - the same class
+        for entry in entries:
+            line._enter(entry, flow)  # noqa: SLF001 - the same class
+
+    async def _drain(self) -> None:
+        try:
+            while self._waiting:
+                await asyncio.sleep(0)  # what has arrived meanwhile can share this batch
+                lines = self._waiting.take(self._max_size)
+                if self._apart:
+                    self._apart = {flow: line for flow, line in self._apart.items() if self._is_apart(flow)}
+                    for flow in lines.keys() & self._apart:
+                        self._set_apart(flow, lines.pop(flow))
+                if batch := [entry for line in lines.values() for entry in line]:
+                    await self._flush_batch(batch, lines)
+                is_full = len(batch) == self._max_size
+                if self._pause and not is_full and sum(self._size(item) for item, *_ in batch) > 1:
+                    await asyncio.sleep(self._pause)
+        finally:
+            self._running = None
+
+    async def _flush_batch(self, batch: list[_Entry[I, O]], lines: _Lines[I, O]) -> None:
+        # An urgent item may arrive and wait for this batch. Work without a source stays in its one flow.
+        first = min(lines)
+        source = first.source if len(lines) == 1 else "shared"  # a breaker must not blame one of several
+        current_flow.set(Flow(URGENT, source) if first.source else first)
+        if tracing.begin is not None:
+            # Otherwise, all later batches would be recorded below the span of the first caller.
+            span_under_way.set(",".join({around for *_, around in batch if around}) or None)
+        results: Sequence[O | BaseException]
+        try:
+            results = await self._flush([item for item, *_ in batch])
+            if len(results) != len(batch):
+                raise ValueError(f"The flush answered {len(results)} results for {len(batch)} items")  # noqa: TRY301 - for the callers too
+        except Exception as error:  # noqa: BLE001 - it belongs to every waiting caller
+            results = [error] * len(batch)
+        errors: dict[asyncio.Future[O], BaseException] = {}
+        for (_, future, _), result in zip(batch, results, strict=True):
+            if future.done():  # its caller was cancelled
+                continue
+            if isinstance(result, BaseException):
+                errors[future] = result
+            else:
+                future.set_result(result)
+        if errors:
+            self._fail(errors, lines)
+
+    def _fail(self, errors: dict[asyncio.Future[O], BaseException], lines: _Lines[I, O]) -> None:
+        self._suspect_until = monotonic() + APART_SECONDS
+        for flow, line in lines.items():
+            failed = [entry for entry in line if entry[1] in errors]
+            if self._isolating and len(lines) > 1:
+                self._set_apart(flow, failed)
+                continue
+            if self._isolating:
+                self._set_apart(flow, [], self._suspect_until)
+            for _, future, _ in failed:
+                future.set_exception(errors[future])

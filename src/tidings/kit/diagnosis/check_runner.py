@@ -1,0 +1,85 @@
+"""Runs many checks at the same time, so that none delays the others."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from dataclasses import dataclass
+
+import msgspec
+import structlog
+
+from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.errors import Unavailable
+from tidings.kit.telemetry.failures import CallKind, failures_at_work, still_failing
+from tidings.kit.telemetry.logs import mask_address
+
+CHECK_TIMEOUT = 5.0
+"""The time limit for one check."""
+
+log = structlog.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class DiagnosticCheck:
+    """One check of a subject. It returns every problem as a finding; only bugs raise.
+
+    A `quick` check costs nothing outside the service, so every process can repeat it regularly.
+    """
+
+    subject: Subject
+    examine: Callable[[], Awaitable[Iterable[Finding]]]
+    quick: bool = False
+
+
+def known_finding(finding: Finding) -> DiagnosticCheck:
+    """A check whose result is known when the service starts."""
+
+    async def examine() -> Iterable[Finding]:
+        return [finding]
+
+    return DiagnosticCheck(Subject(finding.area, finding.subject), examine)
+
+
+class Examination:
+    """All checks of one service, and its calls that keep failing. Each call runs the checks again."""
+
+    def __init__(self, service: str, looks: Sequence[DiagnosticCheck]) -> None:
+        self._service = service
+        self._looks = looks
+        self._failures = failures_at_work.get()
+        self.process: str | None = None
+        """The host and pid of this process, while it leaves reports for the doctor."""
+
+    async def findings(self) -> list[Finding]:
+        """Run all checks. This takes little more than `CHECK_TIMEOUT`."""
+        return await self._take(self._looks)
+
+    async def glance(self) -> list[Finding]:
+        """Run only the quick checks."""
+        return await self._take([look for look in self._looks if look.quick])
+
+    async def _take(self, looks: Sequence[DiagnosticCheck]) -> list[Finding]:
+        found = await asyncio.gather(*map(_within_limit, looks))
+        found.append([_keeps_failing(*one) for one in still_failing(self._failures or {}).items()])
+        return [msgspec.structs.replace(one, services=[self._service]) for each in found for one in each]
+
+
+def _keeps_failing(kind: CallKind, reason: str) -> Finding:
+    # It contains no numbers, so that the findings of several services are merged.
+    detail = f"{kind.effect}. It keeps happening, most recently with: {mask_address(reason)}"
+    return Subject(Area(kind.area), kind.subject).warning(detail, kind.remedy)
+
+
+async def _within_limit(look: DiagnosticCheck) -> Iterable[Finding]:
+    failures_at_work.set(None)  # for this task: a check reports its own failures, and expects some
+    try:
+        async with asyncio.timeout(CHECK_TIMEOUT):
+            return await look.examine()
+    except TimeoutError:
+        return [look.subject.unknown(f"The check did not finish within {CHECK_TIMEOUT:g} s")]
+    except Unavailable as error:
+        cause, _, _advice_for_callers = error.detail.partition(". ")
+        return [look.subject.unknown(f"The check could not run: {cause}")]
+    except Exception as error:
+        # The error's text stays in the log, because it may contain secrets.
+        log.exception("look_failed", subject=look.subject.name)
+        return [look.subject.unknown(f"The check failed ({type(error).__name__})", "Read the service's log")]

@@ -1,0 +1,1 @@
+"""Reads and writes common formats, such as dates, phone numbers, colours and CSV."""

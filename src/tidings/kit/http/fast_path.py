@@ -1,0 +1,217 @@
+"""Responds to frequent, plain requests on their connection, without the layers of ASGI.
+
+Requests that arrive together form a batch, so they share the work of the shortcut. If the shortcut leaves a
+request to the application, the request is still complete, because only the application takes the body from
+the connection.
+"""
+
+import asyncio
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from time import perf_counter
+from typing import Any, NamedTuple, Protocol, cast
+
+import structlog
+from litestar import Litestar
+from litestar.types import HTTPScope
+from uvicorn.protocols.http.httptools_impl import STATUS_LINE, RequestResponseCycle
+
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.http.callers import connection_end
+from tidings.kit.http.connection import BoundedConnection
+from tidings.kit.http.requests import CORRELATION_ID, begin_request, note_request
+from tidings.kit.telemetry.logs import continue_logging, log_ids
+from tidings.kit.telemetry.tracing.spans import tracing
+
+BODY_SECONDS = 0.2
+"""How long a body may take after its head. Slower requests are left to the application, which has limits."""
+
+Application = Callable[..., Any]
+
+log = structlog.get_logger(__name__)
+
+
+class ShortResponse(NamedTuple):
+    """A complete response."""
+
+    status: int
+    headers: Sequence[tuple[bytes, bytes]]
+    body: bytes
+
+
+class PlainRequest:
+    """A complete request. It gets one response: from the shortcut, or from the application."""
+
+    def __init__(
+        self, connection: "ShortcutConnection", cycle: RequestResponseCycle, app: Application
+    ) -> None:
+        self.scope = cast("HTTPScope", cycle.scope)
+        self.log_ids: dict[str, Any] = {}
+        """Added to the log lines about this request."""
+        self._connection = connection
+        self._cycle = cycle
+        self._app = app
+        self._started = perf_counter()
+        self._is_open = True
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether the body has arrived."""
+        return not self._cycle.more_body
+
+    @property
+    def body(self) -> bytes:
+        return bytes(self._cycle.body)
+
+    def begin(self) -> None:
+        """Give the request its ids."""
+        begin_request(self.scope)
+        self.log_ids = log_ids()
+
+    def send(self, response: ShortResponse) -> float | None:
+        """Send a response; returns the seconds since the request, or None if there was a response already."""
+        if not self._is_open:
+            return None
+        self._is_open = False
+        self._connection.write_response(self._cycle, response, self.log_ids["correlation_id"])
+        return perf_counter() - self._started
+
+    def leave_to_application(self) -> None:
+        """Let the application respond, unless there was a response."""
+        if self._is_open:
+            self._is_open = False
+            self._connection.start_application(self._cycle, self._app)
+
+    async def wait_for_body(self) -> None:
+        """Wait until the body has arrived, the client disconnects or the time is over."""
+        cycle = self._cycle
+        with suppress(TimeoutError):
+            async with asyncio.timeout(BODY_SECONDS):
+                while cycle.more_body and not cycle.disconnected:
+                    cycle.message_event.clear()
+                    await cycle.message_event.wait()
+        cycle.message_event.set()  # the application waits for the same event
+
+
+class Shortcut(Protocol):
+    """Responds to the plain requests of a service."""
+
+    def accepts(self, scope: HTTPScope) -> bool:
+        """Whether it may respond to a request with this head."""
+
+    def respond(self, requests: Sequence[PlainRequest]) -> None:
+        """Respond to each request now or later, or leave it to the application.
+
+        It is not async, because all callers pass through it, and would share any wait.
+        """
+
+
+def respond_to(responses: Mapping[PlainRequest, ShortResponse]) -> None:
+    """Send responses, and then log and measure them, so that no caller waits for the log line of another."""
+    durations = [request.send(response) for request, response in responses.items()]
+    for (request, response), seconds in zip(responses.items(), durations, strict=True):
+        if seconds is not None:
+            continue_logging(request.log_ids)
+            note_request(request.scope, request.scope["method"], response.status, seconds)
+
+
+def fall_back(requests: Collection[PlainRequest], error: Exception) -> None:
+    """After a bug, let the application respond to the requests that have no response yet."""
+    log.error("shortcut_failed", requests=len(requests), exc_info=error)
+    for one in requests:
+        one.leave_to_application()
+
+
+class ShortcutBatcher:
+    """Passes requests to a shortcut in batches."""
+
+    def __init__(self, shortcut: Shortcut) -> None:
+        self.accepts = shortcut.accepts
+        self._shortcut = shortcut
+        self._batcher: Batcher[PlainRequest, None] = Batcher(self._respond)
+        self._waiting: set[asyncio.Task[None]] = set()
+
+    def add(self, request: PlainRequest) -> None:
+        """Respond to a request whose head has arrived."""
+        self._batcher.add(request)
+
+    async def _respond(self, requests: list[PlainRequest]) -> Sequence[None]:
+        whole = [one for one in requests if one.is_whole]
+        for one in requests:
+            if not one.is_whole:
+                task = asyncio.create_task(self._wait_for_body(one))
+                self._waiting.add(task)
+                task.add_done_callback(self._waiting.discard)
+        for one in whole:
+            one.begin()
+        try:
+            self._shortcut.respond(whole)
+        except Exception as error:  # noqa: BLE001 - each request gets a response
+            fall_back(whole, error)
+        return [None] * len(requests)
+
+    async def _wait_for_body(self, request: PlainRequest) -> None:
+        await request.wait_for_body()
+        if request.is_whole:
+            self.add(request)
+        else:
+            request.leave_to_application()
+
+
+class ShortcutConnection(BoundedConnection):
+    """A connection on which a service may have a shortcut.
+
+    Uvicorn treats all requests in the same way, so pipelined requests, keep-alive and the shutdown also work
+    with a shortcut. It has no public hook before the task of a request, so pyproject.toml limits its version.
+    """
+
+    def __init__(self, *arguments: Any, shortcut: ShortcutBatcher | None, **named: Any) -> None:  # noqa: ANN401 - uvicorn's own
+        super().__init__(*arguments, **named)
+        self._shortcut = shortcut
+        self._end: asyncio.Future[None] = self.loop.create_future()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        super().connection_lost(exc)
+        self._end.set_result(None)
+
+    def _start_asgi_task(self, cycle: RequestResponseCycle, app: Application) -> None:
+        if (
+            self._shortcut is not None
+            and self._shortcut.accepts(cast("HTTPScope", cycle.scope))
+            and not self.flow.write_paused  # otherwise, the client does not read its responses
+        ):
+            self._shortcut.add(PlainRequest(self, cycle, app))
+        else:
+            self.start_application(cycle, app)
+
+    def start_application(self, cycle: RequestResponseCycle, app: Application) -> None:
+        """Let the application respond to a request."""
+        connection_end.set(self._end)  # the task inherits it
+        super()._start_asgi_task(cycle, app)
+
+    def write_response(
+        self, cycle: RequestResponseCycle, response: ShortResponse, correlation_id: str
+    ) -> None:
+        """Send a response in one piece, which saves a system call."""
+        # After several requests at once, uvicorn only marks the last one as disconnected.
+        if cycle.disconnected or self.transport.is_closing():
+            return
+        headers = [
+            *cycle.default_headers,
+            *response.headers,
+            (CORRELATION_ID, correlation_id.encode()),
+            *([] if cycle.keep_alive else [(b"connection", b"close")]),
+        ]
+        lines = b"\r\n".join(map(b": ".join, headers))
+        self.transport.write(b"".join([STATUS_LINE[response.status], lines, b"\r\n\r\n", response.body]))
+        cycle.response_started = cycle.response_complete = True
+        if not cycle.keep_alive:
+            self.transport.close()
+        self.on_response_complete()
+
+
+def connections_of(app: Litestar) -> Callable[..., BoundedConnection]:
+    """Creates the connections of a service, with its shortcut unless traces are recorded."""
+    shortcut = None if tracing.begin else app.state.get("shortcut")
+    return partial(ShortcutConnection, shortcut=shortcut and ShortcutBatcher(shortcut))

@@ -1,0 +1,1 @@
+"""Access to PostgreSQL: connections, pools, time limits and migrations."""

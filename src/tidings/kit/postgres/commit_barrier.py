@@ -1,0 +1,70 @@
+"""Makes sure that the commits that a caller has seen survive a failover.
+
+If a commit's wait for the synchronous standby is interrupted, its rows become visible on the primary alone.
+A retry then finds its work done, writes nothing, and would wait for nothing. The barrier is an empty commit.
+A standby receives commits in order, so it then has all earlier ones (docs/design/operation.md).
+"""
+
+from collections.abc import Awaitable, Callable, Sequence
+from time import monotonic
+from typing import Final
+
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.concurrency.fair_queuing import URGENT, Flow
+from tidings.kit.errors import Unavailable
+from tidings.kit.postgres.connection import PRIMARY_ID
+
+# PostgreSQL only waits for a transaction that has written to its log, as a row lock does. This kind of lock
+# blocks no other barrier, leaves no dead row, and needs no privilege outside of the service's schema.
+EMPTY_COMMIT: Final = f"""
+select ({PRIMARY_ID}), (
+    select number from migrations where current_setting('synchronous_standby_names') <> ''
+    limit 1 for key share
+)
+"""  # noqa: S608 - our own query
+_FLOW: Final = Flow(URGENT, "commit barrier")
+"""All callers share the barrier, so it must not wait for a connection behind the statements of one."""
+
+
+class CommitBarrier:
+    """The barrier of one pool. `commit` runs `EMPTY_COMMIT`, and returns the id of the primary."""
+
+    def __init__(self, commit: Callable[[], Awaitable[str]]) -> None:
+        self._commit = commit
+        self._batches: Batcher[None, str] = Batcher(self._commit_for_all)
+        self._used_at: dict[str, float] = {}
+        self._interrupted_at = 0.0
+        self._confirmed_until = 0.0
+
+    @property
+    def has_commits_in_doubt(self) -> bool:
+        """Whether a statement of this pool was interrupted after the last barrier began."""
+        return self._interrupted_at > self._confirmed_until
+
+    def note_use(self, primary_id: str) -> None:
+        self._used_at[primary_id] = monotonic()
+
+    def note_interruption(self) -> None:
+        self._interrupted_at = monotonic()
+
+    async def confirm_reads(self, *, since: float) -> None:
+        """Return once all that was read since this `monotonic` time is as durable as a commit.
+
+        Raises:
+            Unavailable: the standby does not confirm it, or it may have been read from a former primary.
+        """
+        await self._wait_for_standby(since)
+
+    async def _wait_for_standby(self, since: float) -> None:
+        primary_id = await self._batches.add(None, _FLOW)
+        if any(used_at >= since for other, used_at in self._used_at.items() if other != primary_id):
+            raise Unavailable(
+                "PostgreSQL has restarted or failed over. Send the same request again",
+                code="database_unavailable",
+            )
+
+    async def _commit_for_all(self, callers: list[None]) -> Sequence[str]:
+        began = monotonic()
+        primary_id = await self._commit()
+        self._confirmed_until = began
+        return [primary_id] * len(callers)

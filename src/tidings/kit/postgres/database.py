@@ -1,0 +1,286 @@
+"""PostgreSQL for one service: its connection pool."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from functools import partial
+from typing import Any
+
+import asyncpg
+import msgspec
+import structlog
+from asyncpg.pool import PoolConnectionProxy
+
+from tidings.kit.concurrency.background import background
+from tidings.kit.concurrency.fair_queuing import current_flow
+from tidings.kit.concurrency.timeouts import SteadyTimer
+from tidings.kit.errors import Unavailable
+from tidings.kit.postgres.commit_barrier import EMPTY_COMMIT, CommitBarrier
+from tidings.kit.postgres.indexes import build_beside
+from tidings.kit.postgres.migrations import CONNECT_TIMEOUT, Migrator, when_there
+from tidings.kit.postgres.pool_slots import PoolPlaces
+from tidings.kit.postgres.pooler import PoolerConnection, check_search_path, keep_settings
+from tidings.kit.postgres.session_limits import for_pool
+from tidings.kit.postgres.urls import CONNECT_SHARE, close_pool, create_pool
+from tidings.kit.settings import StorageSettings
+from tidings.kit.telemetry.failures import CallKind
+
+DATABASE_TIMEOUT = 1.0
+"""If the database hangs, callers get an error within this time, unless the service sets a longer one."""
+BACKGROUND_TIMEOUT = 10.0
+"""The usual limit for a step of background work, which no caller waits for."""
+ACQUIRE_SHARE = 0.8
+"""The part of that time in which a connection must be available."""
+PLAN_SECONDS = 3_600
+"""How long a connection keeps the plan of a statement. Planning for many partitions takes up to 50 ms."""
+_PASSING = (
+    OSError,
+    asyncpg.PostgresConnectionError,
+    asyncpg.InterfaceError,
+    asyncpg.InternalClientError,  # the connection ended in the middle of a response
+    asyncpg.OperatorInterventionError,  # the server is starting or shutting down
+    asyncpg.TransactionRollbackError,  # two transactions block each other: this one may be retried
+    asyncpg.InsufficientResourcesError,  # a full disk, or no free connection
+    asyncpg.ReadOnlySQLTransactionError,  # the server is a standby now
+    asyncpg.InvalidAuthorizationSpecificationError,  # the password was replaced after the service started
+    asyncpg.InvalidCatalogNameError,  # the database is being restored
+    asyncpg.InvalidCachedStatementError,  # a newer release has added a column
+)
+"""Errors that the statement did not cause. A later attempt may succeed."""
+NO_WRITES = "accepts no writes: it is a standby, or `default_transaction_read_only` is on"
+_CAUSES: dict[type, str] = {
+    asyncpg.ReadOnlySQLTransactionError: NO_WRITES,
+    asyncpg.TargetServerAttributeNotMatched: NO_WRITES,
+    asyncpg.DiskFullError: "has no disk space left",
+    asyncpg.TooManyConnectionsError: "has no connection left",
+}
+_CALLS = CallKind(
+    "database",
+    "postgresql calls",
+    "Statements fail, so requests get a 503 and background work waits",
+    "Check the log of PostgreSQL, its free disk space, its connections and its locks",
+)
+
+Connection = PoolConnectionProxy
+
+log = structlog.get_logger(__name__)
+
+
+class Database:
+    """A pool of connections. If the server is lost, callers get a 503 and never wait endlessly.
+
+    Behind a pooler, no connection `keeps_plans`, and a setting would stay in the session of another client.
+    """
+
+    def __init__(
+        self, pool: asyncpg.Pool, *, patience: float = DATABASE_TIMEOUT, keeps_plans: bool = True
+    ) -> None:
+        self._keeps_plans = keeps_plans
+        self._pool = pool
+        self._places = PoolPlaces(pool.get_max_size())
+        self._patience = patience
+        self.barrier = CommitBarrier(self._commit_nothing)
+
+    @asynccontextmanager
+    async def connection(
+        self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
+    ) -> AsyncIterator[Connection]:
+        """A connection for at most `limit` seconds, or `patience` if longer.
+
+        `limit` is at most `LONGEST_USE`. Each statement is committed separately. `by_key` is for frequent
+        statements that find each row by a key (`kit/postgres/session_plans.py`).
+
+        Raises:
+            Unavailable: PostgreSQL cannot be reached, hangs or cannot do it now (a deadlock, a full disk), or
+                the current flow gets no connection for four fifths of the patience.
+        """
+        seconds, abandoning = max(limit, self._patience), list[asyncio.Task[None]]()
+        holder, wait = (current_flow.get(), limit > DATABASE_TIMEOUT), self._patience * ACQUIRE_SHARE
+        try:
+            async with (
+                self._places.taken(holder, wait),
+                self._pool.acquire(timeout=self._patience) as connection,
+            ):
+                self.barrier.note_use(connection.primary_id)  # type: ignore[attr-defined] # the proxy passes it on
+                abandon, plans = connection.abandon, connection.plans  # type: ignore[attr-defined] # the proxy passes them on
+                timer = SteadyTimer(seconds, lambda: abandoning.append(asyncio.create_task(abandon())))
+                try:
+                    await plans.choose(connection.execute, by_key=by_key and self._keeps_plans)
+                    with plans.in_use():
+                        yield connection
+                except (*_PASSING, asyncio.CancelledError):
+                    self.barrier.note_interruption()
+                    raise
+                finally:
+                    timer.cancel()
+                    if abandoning:
+                        await abandoning[0]  # the connection keeps its place in the pool until then
+        except (*_PASSING, TimeoutError, AttributeError) as error:
+            # If a statement is abandoned between two of its steps, asyncpg raises an `AttributeError`.
+            if isinstance(error, AttributeError) and not abandoning:
+                raise
+            if isinstance(error, asyncpg.ReadOnlySQLTransactionError):
+                # The other connections lead to the same server. New ones may find the primary.
+                await self._pool.expire_connections()
+            reason = f"no response within {seconds:g} s" if abandoning else repr(error)
+            log.warning("database_unavailable", error=reason)
+            _CALLS.failed(reason, outage=not isinstance(error, asyncpg.InsufficientResourcesError))
+            # Behind a pooler, a read-only connection is closed, so its rollback raises a second error.
+            cause = _CAUSES.get(type(error)) or _CAUSES.get(type(error.__context__), "is not responding")
+            raise Unavailable(
+                f"PostgreSQL {cause}. Send the same request again", code="database_unavailable"
+            ) from error
+
+    @asynccontextmanager
+    async def transaction(
+        self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
+    ) -> AsyncIterator[Connection]:
+        """A connection as above, in one transaction: everything is committed, or nothing.
+
+        Raises:
+            Unavailable: as for `connection`. If the connection was lost during the commit, it may have
+                succeeded.
+        """
+        async with self.connection(limit=limit, by_key=by_key) as connection, connection.transaction():
+            yield connection
+
+    async def fetch(
+        self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
+    ) -> list[asyncpg.Record]:
+        """Run one statement on a `connection`, and return its rows."""
+        async with self.connection(limit=limit) as connection:
+            return await connection.fetch(statement, *values)
+
+    async def fetchrow(
+        self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
+    ) -> asyncpg.Record | None:
+        """Run one statement, and return its first row."""
+        async with self.connection(limit=limit) as connection:
+            return await connection.fetchrow(statement, *values)
+
+    async def fetchval(self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT) -> Any:  # noqa: ANN401 - as asyncpg has it
+        """Run one statement, and return the first column of its first row."""
+        async with self.connection(limit=limit) as connection:
+            return await connection.fetchval(statement, *values)
+
+    async def execute(self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT) -> str:
+        """Run one statement, and return the server's status message."""
+        async with self.connection(limit=limit) as connection:
+            return await connection.execute(statement, *values)
+
+    async def ping(self) -> None:
+        """Raise unless PostgreSQL can commit: it responds, accepts writes and reaches its standby."""
+        await self._commit_nothing()
+
+    async def _commit_nothing(self) -> str:
+        async with self.connection() as connection:
+            primary_id: str = await connection.fetchval(EMPTY_COMMIT)
+            if primary_id != connection.primary_id:  # type: ignore[attr-defined] # the proxy passes it on
+                await self._pool.expire_connections()  # connections to a pooler outlast their server
+            return primary_id
+
+
+def sparse(column: list[Any]) -> list[Any]:
+    """An array for `unnest` beside others, which is empty if it has only nulls: `unnest` adds those."""
+    return column if column != [None] * len(column) else []
+
+
+def open_storage(
+    service: str, settings: StorageSettings, *, pool_size: int = 10
+) -> AbstractAsyncContextManager[Database]:
+    """Open the database of a service. The schema has the service's name; the rest is in its settings."""
+    return open_database(
+        settings.database_url,
+        direct_url=settings.database_direct_url,
+        schema=service,
+        package=f"tidings.{service}",
+        pool_size=pool_size,
+        patience=settings.database_seconds,
+        migrating=settings.migrate,
+    )
+
+
+@asynccontextmanager
+async def open_database(
+    url: str,
+    *,
+    direct_url: str | None = None,
+    schema: str,
+    package: str,
+    pool_size: int = 10,
+    patience: float = DATABASE_TIMEOUT,
+    migrating: bool = True,
+) -> AsyncIterator[Database]:
+    """Migrate the service's `schema` and open a connection pool for it.
+
+    `package` contains `migrations/NNNN_*.sql`. Without `migrating`, wait until another process has run them.
+    One connection is opened now, and others when they are needed. `patience` is the minimum time limit, in
+    seconds, for each use of a connection. With a `direct_url`, which must lead directly to PostgreSQL, `url`
+    may lead to a pooler that gives each transaction another session.
+
+    Raises:
+        SettingsError: PostgreSQL rejects the login, or lacks something. If it is down, this waits for it.
+    """
+    migrator = Migrator(url, schema, package, direct_url, patience)
+    large = await (migrator.migrate() if migrating else migrator.wait())
+    options = _options(schema, patience) if direct_url is None else _options_behind_pooler(schema, patience)
+    pool = await create_pool(
+        url,
+        min_size=0,
+        max_size=pool_size,
+        timeout=patience * CONNECT_SHARE,
+        max_cached_statement_lifetime=PLAN_SECONDS,
+        **options,
+    )
+    building = [build_beside(direct_url or url, schema=schema, indexes=large)] if large else []
+    try:
+        if direct_url is not None:
+            await migrator.run(partial(keep_settings, schema=schema, timeout=max(CONNECT_TIMEOUT, patience)))
+        await when_there(partial(_open_first_connection, pool, max(CONNECT_TIMEOUT, patience)), url, schema)
+        async with background(*building):
+            yield Database(pool, patience=patience, keeps_plans=direct_url is None)
+    finally:
+        await close_pool(pool)
+
+
+async def _open_first_connection(pool: asyncpg.Pool, seconds: float) -> None:
+    await pool.release(await pool.acquire(timeout=seconds))
+
+
+def _options(schema: str, patience: float) -> dict[str, Any]:
+    async def prepare(connection: asyncpg.Connection) -> None:
+        await _prepare(connection)
+        # Supabase's pooler keeps a session for each client, but may ignore its `server_settings`.
+        await connection.execute(f'set search_path = "{schema}"; set jit = off; {for_pool(patience)}')
+
+    # By default, PostgreSQL compiles statements that seem expensive, such as searches that may use only one
+    # index. This takes seconds, and running them a millisecond.
+    return {
+        "server_settings": {"search_path": schema, "jit": "off", "application_name": f"tidings-{schema}"},
+        "init": prepare,
+    }
+
+
+def _options_behind_pooler(schema: str, patience: float) -> dict[str, Any]:
+    async def prepare(connection: PoolerConnection) -> None:
+        connection.limits = for_pool(patience, local=True)
+        await _prepare(connection)
+        await check_search_path(connection, schema)
+
+    return {
+        "server_settings": {"application_name": f"tidings-{schema}"},
+        "connection_class": PoolerConnection,
+        "statement_cache_size": 0,
+        "init": prepare,
+    }
+
+
+async def _prepare(connection: asyncpg.Connection) -> None:
+    for name in ("json", "jsonb"):
+        await connection.set_type_codec(
+            name, schema="pg_catalog", encoder=_encode, decoder=msgspec.json.decode, format="text"
+        )
+
+
+def _encode(value: Any) -> str:  # noqa: ANN401 - JSON takes many types
+    return msgspec.json.encode(value).decode()

@@ -1,0 +1,247 @@
+"""Migrations: SQL files that update a service's schema. Each runs once, in the order of its number."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from importlib.resources import files
+from pathlib import Path
+from typing import NamedTuple, TypeVar
+from urllib.parse import urlsplit
+
+import asyncpg
+import structlog
+
+from tidings.kit.postgres.indexes import Index, build_small, missing_indexes
+from tidings.kit.postgres.pooler import OTHER_SESSION, is_from_pooler
+from tidings.kit.postgres.session_limits import KEEPALIVES, TABLE_WAIT, for_schema_changes, lock_wait
+from tidings.kit.postgres.urls import connected
+from tidings.kit.settings import SettingsError
+from tidings.kit.telemetry.outage_logger import Waiting
+
+CONNECT_TIMEOUT = 5.0
+"""How long a starting service waits for its first connection, unless its setting is longer."""
+URL_SETTING = "DATABASE_URL"
+DIRECT_URL_SETTING = "DATABASE_DIRECT_URL"
+
+PAUSE = 1.0
+LONGEST_TABLE_WAIT = 3.2
+_AWAY = (
+    OSError,
+    asyncpg.PostgresConnectionError,
+    asyncpg.OperatorInterventionError,  # the server is starting or shutting down
+    asyncpg.InsufficientResourcesError,  # no free connection
+    asyncpg.ReadOnlySQLTransactionError,  # a standby that will take over
+    asyncpg.DeadlockDetectedError,  # an index build and a migration wait for each other
+    asyncpg.InternalClientError,  # the connection ended in the middle of a response
+)
+"""Temporary errors. (`TimeoutError` is an `OSError`.)"""
+_REFUSED = (
+    ValueError,  # not a URL for PostgreSQL
+    asyncpg.InvalidAuthorizationSpecificationError,
+    asyncpg.InvalidCatalogNameError,  # the database does not exist
+)
+_FORBIDDEN = (
+    asyncpg.InsufficientPrivilegeError,
+    asyncpg.InvalidSchemaNameError,  # PostgreSQL also raises this if the role may not use the schema
+)
+
+_TAKE_TURN = "select pg_advisory_xact_lock(hashtext($1))"
+"""One process migrates. The others wait, and then find that nothing is missing."""
+_HOLDERS = """
+select distinct virtualtransaction,
+    concat_ws(', ', 'pid ' || pid, 'role ' || usename, nullif(application_name, '')) as who
+from pg_locks join pg_class on pg_class.oid = relation left join pg_stat_activity using (pid)
+where relnamespace = to_regnamespace($1) and granted
+    and database = (select oid from pg_database where datname = current_database())
+"""
+"""Transactions with a lock in a schema. Every role can see these columns of other sessions."""
+# Autovacuum only stops for a session that has waited for `deadlock_timeout`, which is longer than requests
+# can wait. This kind of lock stops it too, but delays no request.
+_STOP_AUTOVACUUM = """
+do $$ declare one regclass; begin
+    perform set_config('lock_timeout', (setting::int * 2)::text, true)
+    from pg_settings where name = 'deadlock_timeout';
+    for one in select oid from pg_class where relnamespace = to_regnamespace(current_schema) and relkind = 'r'
+    loop
+        begin
+            execute format('lock table %s in share update exclusive mode', one);
+        exception when others then null;  -- the migrations may not need this table
+        end;
+    end loop;
+end $$
+"""
+# With `wal_level = minimal`, as in `tidings up`, a sequence that is used by the transaction that creates it
+# does not log its next 32 values, and repeats them after a crash. After `setval`, it logs them.
+_LOG_NEW_SEQUENCES = """
+select setval(oid, pg_sequence_last_value(oid)) from pg_class
+where relkind = 'S' and relnamespace = to_regnamespace(current_schema) and xmin = pg_current_xact_id()::xid
+"""
+
+T = TypeVar("T")
+log = structlog.get_logger(__name__)
+
+
+class Missing(NamedTuple):
+    """The names of the migrations that a schema lacks. Its indexes are only listed once it has them all."""
+
+    migrations: list[str]
+    indexes: list[str]
+
+
+class Migrator(NamedTuple):
+    """The migrations of `package` for a schema. Each method waits for PostgreSQL, as `when_there` does."""
+
+    url: str
+    schema: str
+    package: str
+    direct_url: str | None = None
+    patience: float = CONNECT_TIMEOUT
+
+    async def run(self, work: Callable[[str], Awaitable[T]]) -> T:
+        """Call `work` with the URL that leads directly to PostgreSQL."""
+        url, setting = (self.direct_url, DIRECT_URL_SETTING) if self.direct_url else (self.url, URL_SETTING)
+        return await when_there(partial(work, url), url, self.schema, setting)
+
+    async def migrate(self) -> list[Index]:
+        """Run the missing migrations. Returns the indexes that have to be built in the background."""
+        return await self.run(lambda url: migrate(url, self.schema, self.package, self.patience))
+
+    async def missing(self) -> Missing:
+        return await self.run(lambda url: _missing(url, self.schema, self.package, self.patience))
+
+    async def wait(self) -> None:
+        """Return once another process has run all migrations."""
+        waiting = Waiting("waiting_for_migrations")
+        while lacking := (await self.missing()).migrations:
+            waiting.say(schema=self.schema, missing=lacking, hint="run `tidings migrate`")
+            await asyncio.sleep(PAUSE)
+
+
+async def when_there(
+    work: Callable[[], Awaitable[T]], url: str, schema: str, setting: str = URL_SETTING
+) -> T:
+    """Do `work` as soon as PostgreSQL at `url` responds, without a time limit. `setting` names the URL.
+
+    Raises:
+        SettingsError: waiting would not help, because the login is rejected, or a permission is missing.
+    """
+    waiting, place = Waiting("waiting_for_postgresql"), _place(url)
+    while True:
+        try:
+            return await work()
+        except (*_AWAY, *OTHER_SESSION) as error:
+            if is_from_pooler(error):
+                direct = f"TIDINGS_{schema.upper()}_{DIRECT_URL_SETTING}"
+                why = f"it leads to a pooler such as PgBouncer. Set {direct} to PostgreSQL itself"
+                raise _refused(schema, setting, place, f"{why}, with the same role") from error
+            waiting.say(at=place, error=str(error) or type(error).__name__)
+        except _REFUSED as error:
+            raise _refused(schema, setting, place, f"{error}. Correct it") from error
+        except asyncpg.InterfaceError as error:  # the connection ended within a transaction
+            waiting.say(at=place, error=str(error))
+        except _FORBIDDEN as error:
+            owner = urlsplit(url).username
+            remedy = (
+                f"Its role has to own the schema {schema}. Where there is none yet, an administrator makes "
+                f'it: CREATE SCHEMA {schema} AUTHORIZATION "{owner}";'
+            )
+            raise _refused(schema, setting, place, f"{error}. {remedy}") from error
+        await asyncio.sleep(PAUSE)
+
+
+def _refused(schema: str, setting: str, place: str, why: str) -> SettingsError:
+    return SettingsError(
+        f"The {schema} service cannot start.\n"
+        f"  TIDINGS_{schema.upper()}_{setting} is not usable at {place}: {why}"
+    )
+
+
+def _place(url: str) -> str:
+    """The address in the URL, without the login."""
+    parts = urlsplit(url)
+    return f"{parts.netloc.rpartition('@')[2]}{parts.path}"
+
+
+async def migrate(url: str, schema: str, package: str, patience: float = CONNECT_TIMEOUT) -> list[Index]:
+    """Run the missing `migrations/NNNN_*.sql` of `package` in one transaction.
+
+    Many processes may call this at the same time. If there is no `schema`, it is created. Returns the indexes
+    on large tables, which have to be built in the background. If a table is in use for long, as during a
+    backup, this gives way to the requests behind it, and tries again until it succeeds.
+    """
+    waiting, wait, before = Waiting("migration_waits_for_lock"), TABLE_WAIT, None
+    async with connected(url, timeout=max(CONNECT_TIMEOUT, patience)) as connection:
+        await connection.execute(KEEPALIVES)
+        while True:
+            with suppress(asyncpg.LockNotAvailableError, asyncpg.DeadlockDetectedError):
+                # No savepoint: a migration asks whether its own transaction has created the schema.
+                async with connection.transaction():
+                    await connection.execute(for_schema_changes(local=True))
+                    await connection.execute(_TAKE_TURN, f"tidings-migrate-{schema}")
+                    if before is not None:
+                        # The pause is within the turn, so that many processes delay requests as one does.
+                        await asyncio.sleep(PAUSE)
+                        holders = await connection.fetch(_HOLDERS, schema)
+                        lasting = [one["who"] for one in holders if one in before]
+                        waiting.say(schema=schema, blocked_by=lasting or ["short transactions"])
+                        # Requests that keep overlapping, or lock in another order, would otherwise win.
+                        wait = TABLE_WAIT if lasting else min(wait * 2, LONGEST_TABLE_WAIT)
+                    before = await connection.fetch(_HOLDERS, schema)
+                    return await _run_missing(connection, schema, package, wait)
+
+
+async def _run_missing(connection: asyncpg.Connection, schema: str, package: str, wait: float) -> list[Index]:
+    done = await _done(connection, schema)
+    scripts = {number: script for number, script in _scripts(package).items() if number not in done}
+    if scripts:
+        await connection.execute(_STOP_AUTOVACUUM)
+    await connection.execute(lock_wait(wait))
+    for number, script in scripts.items():
+        await connection.execute(script.read_text())
+        await connection.execute("insert into migrations (number) values ($1)", number)
+    if scripts:
+        await connection.execute(_LOG_NEW_SEQUENCES)
+    large = await build_small(connection, package)
+    for script in scripts.values():
+        log.info("migrated", schema=schema, migration=script.stem)
+    return large
+
+
+async def _missing(url: str, schema: str, package: str, patience: float) -> Missing:
+    # The doctor may come through a pooler, so nothing outlasts the transaction.
+    timeout = max(CONNECT_TIMEOUT, patience)
+    async with connected(url, timeout=timeout, writable=False, statement_cache_size=0) as connection:
+        await connection.execute(f'begin; set local search_path to "{schema}"')
+        for table, column in (("migrations", "number"), ("alembic_version", "version_num")):
+            if await connection.fetchval("select to_regclass($1) is not null", table):
+                done = {row[column] for row in await connection.fetch(f"select {column} from {table}")}  # noqa: S608 - our names
+                break
+        else:
+            done = set()
+        lacking = [script.stem for number, script in _scripts(package).items() if number not in done]
+        indexes = [] if lacking else await missing_indexes(connection, package)
+        await connection.execute("commit")
+    return Missing(lacking, [index.name for index in indexes])
+
+
+def _scripts(package: str) -> dict[str, Path]:
+    """The migrations of a package by number, in order."""
+    scripts = sorted((Path(str(files(package))) / "migrations").glob("[0-9]*.sql"))
+    return {script.name.partition("_")[0]: script for script in scripts}
+
+
+async def _done(connection: asyncpg.Connection, schema: str) -> set[str]:
+    """The numbers of the migrations that have run. Afterwards, `schema` is the search path."""
+    # `if not exists` alone would need the permission to create schemas, even if the schema exists.
+    if await connection.fetchval("select to_regnamespace($1) is null", schema):
+        await connection.execute(f'create schema "{schema}"')
+    await connection.execute(f'set local search_path to "{schema}"')
+    if await connection.fetchval("select to_regclass('migrations') is null"):
+        await connection.execute(
+            "create table migrations (number text primary key, run_at timestamptz not null default now())"
+        )
+        # The first release has its own table for this.
+        if await connection.fetchval("select to_regclass('alembic_version') is not null"):
+            await connection.execute("insert into migrations select version_num from alembic_version")
+    return {row["number"] for row in await connection.fetch("select number from migrations")}

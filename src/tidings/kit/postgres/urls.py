@@ -1,0 +1,249 @@
+"""Connects to PostgreSQL with URLs for libpq, the format of most tools and providers.
+
+https://www.postgresql.org/docs/current/libpq-connect.html#LIBPQ-PARAMKEYWORDS lists the parameters. asyncpg
+knows some of them. It treats all others as settings of the server, which then rejects the connection.
+"""
+
+import asyncio
+import os
+import ssl
+from collections import defaultdict
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, asynccontextmanager, suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Final, cast
+from urllib.parse import parse_qsl, urlsplit
+from weakref import WeakSet
+
+import asyncpg
+
+from tidings.kit.postgres.connection import Connection
+from tidings.kit.postgres.hosts import connect_to_any, split_hosts
+
+CONNECT_SECONDS: Final = 30.0
+CONNECT_SHARE: Final = 0.8
+"""The part of a caller's time limit for connecting. With all of it, the hosts' errors would come too late."""
+FAILOVER_CHECK_SECONDS: Final = 15.0
+_SYSTEM: Final = "system"
+_FILES: Final = frozenset({"sslrootcert", "sslcert", "sslkey", "sslcrl"})
+_WITHOUT_EFFECT: Final = frozenset(
+    {
+        "client_encoding",  # always UTF-8
+        "connect_timeout",  # services have limits of their own
+        "fallback_application_name",
+        "gssdelegation",
+        "gssencmode",
+        "keepalives",
+        "keepalives_count",
+        "keepalives_idle",
+        "keepalives_interval",
+        "max_protocol_version",
+        "sslcompression",
+        "sslsni",
+        "tcp_user_timeout",
+    }
+)
+_UNSUPPORTED: Final = frozenset(
+    {
+        "hostaddr",
+        "min_protocol_version",
+        "oauth_client_id",
+        "oauth_client_secret",
+        "oauth_issuer",
+        "oauth_scope",
+        "replication",
+        "require_auth",
+        "requirepeer",
+        "requiressl",
+        "scram_client_key",
+        "scram_server_key",
+        "servicefile",
+        "sslcertmode",
+        "sslcrldir",
+        "sslkeylogfile",
+    }
+)
+IDLE_SECONDS: Final = 15.0
+"""A pool closes a connection that was not used for this long."""
+_REJECTED: Final = (
+    asyncpg.UndefinedObjectError,  # unknown setting
+    asyncpg.InvalidParameterValueError,
+    asyncpg.CantChangeRuntimeParamError,
+)
+
+
+@dataclass
+class _Primary:
+    """The host on which a URL has last led to a primary, and the connections with that URL to primaries."""
+
+    host: str | None = None
+    connections: WeakSet[Connection] = field(default_factory=WeakSet)
+
+    def follow(self, host: str, connection: Connection) -> None:
+        """Remember a new connection. Those to a former primary may never get a response, so they end."""
+        self.host = host
+        for other in list(self.connections):
+            if other.primary_id != connection.primary_id:
+                other.disconnect()
+        self.connections.add(connection)
+
+
+_PRIMARIES: Final[defaultdict[str, _Primary]] = defaultdict(_Primary)
+"""By URL. If one pool, listener or consumer finds a new primary, the others of the process follow."""
+
+
+def create_pool(url: str, **options: Any) -> "asyncpg.Pool[Any]":  # noqa: ANN401 - as asyncpg has it
+    """A pool whose connections are opened by `connect`. `options` are those of `asyncpg.create_pool`."""
+    defaults: dict[str, Any] = {
+        "connection_class": Connection,
+        "max_inactive_connection_lifetime": IDLE_SECONDS,
+        "reset": _leave_as_it_is,
+    }
+    return asyncpg.create_pool(url, connect=cast("Any", connect), **(defaults | options))
+
+
+async def _leave_as_it_is(_connection: asyncpg.Connection) -> None:
+    """Skip the reset between two uses: it costs a round trip, and behind a pooler it reaches another session.
+
+    So all settings and locks of a statement must end with its transaction, except those of `SessionPlans`.
+    Open transactions are rolled back.
+    """
+
+
+async def close_pool(pool: "asyncpg.Pool[Any]", seconds: float = 5.0) -> None:
+    """Close a pool, even if its server hangs or its connections stay in use."""
+    try:
+        async with asyncio.timeout(seconds):
+            await pool.close()
+    except (OSError, asyncpg.PostgresError, asyncpg.InterfaceError, asyncpg.InternalClientError):
+        pool.terminate()
+
+
+async def connect(
+    url: str,
+    *,
+    timeout: float = CONNECT_SECONDS,  # noqa: ASYNC109 - as asyncpg has it
+    writable: bool = True,
+    **options: Any,  # noqa: ANN401 - the same
+) -> Connection:
+    """Connect to a host of `url` that accepts writes, beginning with the last one that did.
+
+    Without `writable`, any host will do. `target_session_attrs` replaces both. `options` are those of
+    `asyncpg.connect`.
+
+    Raises:
+        ValueError: a parameter of the URL is not supported, or PostgreSQL rejects it.
+    """
+    options.setdefault("connection_class", Connection)
+    address = urlsplit(url)
+    parameters = _supported(dict(parse_qsl(address.query, strict_parsing=bool(address.query))))
+    writable &= "target_session_attrs" not in parameters and "PGTARGETSESSIONATTRS" not in os.environ
+    if tls := _tls_of_system(parameters):
+        options["ssl"] = tls
+    primary = _PRIMARIES[url]
+    hosts = split_hosts(address, parameters, first=primary.host)
+    connect_to_host = partial(_connect_to_host, writable=writable, timeout=timeout, **options)
+    host, connection = await connect_to_any(hosts, connect_to_host, timeout)
+    if connection.primary_id:
+        primary.follow(host.name, connection)
+    return connection
+
+
+async def _connect_to_host(url: str, *, writable: bool, **options: Any) -> Connection:  # noqa: ANN401 - as asyncpg has it
+    try:
+        connection: Connection = await asyncpg.connect(url, **options)
+    except _REJECTED as error:
+        raise ValueError(f"PostgreSQL rejects a parameter of the URL: {error}") from error
+    with ExitStack() as on_error:
+        on_error.callback(connection.terminate)
+        connection.enable_keepalives()
+        if writable:
+            await _require_writes(connection)
+        await connection.identify_server()
+        on_error.pop_all()
+    return connection
+
+
+async def _require_writes(connection: Connection) -> None:
+    """Ask the server. `read-write` would trust a pooler, which describes the first server that it has met."""
+    question = "begin; select where current_setting('transaction_read_only')::boolean"
+    if await connection.execute(question) == "SELECT 1":
+        # The transaction stays open, so that a pooler discards its session.
+        raise asyncpg.TargetServerAttributeNotMatched("The server is a standby, or read-only")
+    await connection.execute("commit")
+
+
+@asynccontextmanager
+async def connected(
+    url: str,
+    *,
+    check_seconds: float = FAILOVER_CHECK_SECONDS,
+    **options: Any,  # noqa: ANN401 - those of `connect`
+) -> AsyncIterator[asyncpg.Connection]:
+    """A connection for work without a time limit, such as a migration. After a failover, that work fails."""
+
+    async def look_for_new_primary() -> None:
+        while True:
+            await asyncio.sleep(check_seconds)
+            with suppress(Exception):  # the work may still succeed, and reports its own errors
+                await (await connect(url)).close()
+
+    connection = await connect(url, **options)
+    looking = asyncio.create_task(look_for_new_primary())
+    try:
+        yield connection
+    finally:
+        looking.cancel()
+        await connection.close()
+
+
+def is_verified(connection: asyncpg.Connection) -> bool:
+    """Whether the connection uses TLS, with a certificate that was verified for the host's name."""
+    context = connection._transport.get_extra_info("sslcontext")  # type: ignore[attr-defined] # noqa: SLF001 - asyncpg does not tell
+    return context is not None and bool(context.check_hostname)
+
+
+def _supported(parameters: dict[str, str]) -> dict[str, str]:
+    """The parameters without those that have no effect here.
+
+    Raises:
+        ValueError: names the parameters that would have an effect, and those with a missing file.
+    """
+    refused = _UNSUPPORTED & parameters.keys()
+    if parameters.get("gssencmode") == "require":
+        refused |= {"gssencmode"}
+    if refused:
+        raise ValueError(f"Tidings does not support {', '.join(sorted(refused))} in the URL. Remove it")
+    for name in _FILES & parameters.keys():
+        if parameters[name] != _SYSTEM and not os.access(parameters[name], os.R_OK):
+            raise ValueError(f"{name} in the URL is not a file that can be read: {parameters[name]}")
+    return {name: value for name, value in parameters.items() if name not in _WITHOUT_EFFECT}
+
+
+def _tls_of_system(parameters: dict[str, str]) -> ssl.SSLContext | None:
+    """TLS with the system's authorities, if a certificate is to be verified and the URL names no authority.
+
+    asyncpg does not support channel binding, which detects a server in between. So does verifying the
+    certificate.
+    """
+    if parameters.pop("channel_binding", None) == "require":
+        parameters["sslmode"] = "verify-full"
+    authority = parameters.get("sslrootcert") or os.environ.get("PGSSLROOTCERT")
+    mode = parameters.get("sslmode") or os.environ.get("PGSSLMODE")
+    verified = mode in {"verify-ca", "verify-full"}
+    if authority != _SYSTEM and (authority or not verified or os.access(_own_authority(), os.R_OK)):
+        return None
+    if lacking := {"sslcrl", "ssl_min_protocol_version", "ssl_max_protocol_version"} & parameters.keys():
+        raise ValueError(f"Name an sslrootcert in the URL as well: {', '.join(sorted(lacking))} needs it")
+    context = ssl.create_default_context()
+    context.set_alpn_protocols(["postgresql"])
+    if certificate := parameters.get("sslcert") or os.environ.get("PGSSLCERT"):
+        key = parameters.get("sslkey") or os.environ.get("PGSSLKEY")
+        context.load_cert_chain(certificate, key, parameters.get("sslpassword", ""))
+    return context
+
+
+def _own_authority() -> str:
+    """The default path of an authority in libpq and asyncpg. Without a home folder, no such file exists."""
+    return os.path.expanduser("~/.postgresql/root.crt")  # noqa: PTH111 - that of `Path` raises there

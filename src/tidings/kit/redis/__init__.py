@@ -1,0 +1,1 @@
+"""Access to Redis or Valkey: a single server, Sentinel or a cluster."""

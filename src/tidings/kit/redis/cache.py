@@ -1,0 +1,255 @@
+"""Redis or Valkey as a cache. Services are slower without it, but never wrong."""
+
+import asyncio
+import time
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
+from typing import Any, cast
+from urllib.parse import unquote, urlsplit
+
+import hiredis
+import structlog
+from prometheus_client import Counter
+from redis.asyncio import BlockingConnectionPool, Connection, ConnectionPool, Redis, SSLConnection
+from redis.asyncio.connection import parse_url
+from redis.driver_info import DriverInfo
+from redis.exceptions import RedisError
+from redis.exceptions import TimeoutError as RedisTimeoutError
+from redis.maint_notifications import MaintNotificationsConfig
+
+from tidings.kit.concurrency.background import background
+from tidings.kit.redis.cluster import Cluster
+from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.sentinel import Primary, PrimaryConnection, PrimaryTlsConnection
+from tidings.kit.redis.servers import (
+    UNREACHABLE,
+    Address,
+    OnceMoreAfterFailover,
+    on_new_server,
+    redis_reason,
+    refuse_other_modes,
+)
+from tidings.kit.settings import SettingsError
+
+CACHE_ERRORS = Counter(
+    "tidings_cache_errors_total",
+    "Failed cache calls, after which the work continued without the cache",
+    ["call"],
+)
+
+_KEEP = """
+redis.call('set', KEYS[1], ARGV[1], 'ex', ARGV[2])
+local size = string.len(ARGV[1])
+if redis.call('zadd', KEYS[2], ARGV[3], size .. ':' .. KEYS[1]) == 1 then
+    redis.call('incrby', KEYS[3], size)
+end
+while tonumber(redis.call('get', KEYS[3]) or 0) > tonumber(ARGV[4]) do
+    local oldest = redis.call('zpopmin', KEYS[2])[1]
+    if oldest then
+        local bytes, key = string.match(oldest, '^(%d+):(.*)$')
+        redis.call('decrby', KEYS[3], bytes)
+        redis.call('unlink', key)
+    end
+    if redis.call('zcard', KEYS[2]) == 0 then
+        redis.call('del', KEYS[3])
+    end
+end
+"""
+"""One step, so two processes cannot count a value twice. Expired values count until they are the oldest."""
+
+_DRIVER = DriverInfo()
+"""Otherwise each new connection would read the version of the library from the disk."""
+
+log = structlog.get_logger(__name__)
+
+
+class Cache:
+    """The keys of one service.
+
+    If the cache cannot be reached, every key is missing. This is counted and logged.
+    """
+
+    def __init__(self, redis: Redis, prefix: str) -> None:
+        self._redis = redis
+        self._prefix = tagged(redis, prefix)
+
+    async def get_many(self, keys: Sequence[str]) -> list[bytes | None]:
+        """The values in the order of `keys`; None for missing ones."""
+        if not keys:
+            return []
+        try:
+            found = await self._redis.mget([self._prefix + key for key in keys])
+        except UNREACHABLE as error:
+            count_error("get", error)
+            return [None] * len(keys)
+        return [value if isinstance(value, bytes) else None for value in found]
+
+    async def set_many(self, values: Mapping[str, bytes], *, seconds: int) -> None:
+        if not values:
+            return
+        try:
+            async with self._redis.pipeline(transaction=False) as pipe:
+                for key, value in values.items():
+                    pipe.set(self._prefix + key, value, ex=seconds)
+                await pipe.execute()
+        except UNREACHABLE as error:
+            count_error("set", error)
+
+    async def keep(self, key: str, value: bytes, *, seconds: int, limit_bytes: int) -> None:
+        """Store a value for a time.
+
+        All values stored in this way share `limit_bytes`; the oldest are deleted first.
+        """
+        keys = [self._prefix + key, f"{self._prefix}:ages", f"{self._prefix}:bytes"]
+        try:
+            await self._redis.eval(_KEEP, len(keys), *keys, value, seconds, time.time(), limit_bytes)
+        except UNREACHABLE as error:
+            count_error("set", error)
+
+
+@asynccontextmanager
+async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = None) -> AsyncIterator[Redis]:
+    """A client with short time limits: a call fails after so many `seconds`.
+
+    The URL names one server, the Sentinels (`redis+sentinel://`), or nodes of a cluster (`redis+cluster://`).
+    It can set other limits, in seconds: `timeout` to wait for a free connection, `socket_connect_timeout`
+    to connect, and `socket_timeout` for a response. In a burst of more than 50 calls, some wait for a
+    connection. This is not an outage.
+
+    A connection to a new server first deletes the key `deleting`, and fails if it cannot. So the client never
+    reads a value of that key from before a restart or a failover.
+
+    Raises:
+        SettingsError: the URL cannot be read, or does not fit its server.
+    """
+    kind, servers, name, options = _read_url(url)
+    sentinel_login = {part: options.pop(f"sentinel_{part}", None) for part in ("username", "password")}
+    pool = partial(
+        BlockingConnectionPool,
+        max_connections=50,
+        timeout=seconds,
+        socket_timeout=seconds,
+        socket_connect_timeout=seconds,
+        retry=OnceMoreAfterFailover(),
+        driver_info=_DRIVER,
+        # With these notifications, the pool would hand out connections that the server has closed.
+        maint_notifications_config=MaintNotificationsConfig(enabled=False),
+    )
+    pool = partial(pool, **options)
+    connect = on_new_server(partial(_delete, deleting)) if deleting else None
+    async with AsyncExitStack() as stack:
+
+        def closed_later(client: Redis) -> Redis:
+            stack.push_async_callback(_close, client)
+            return client
+
+        if kind == "cluster":
+            yield closed_later(Cluster(servers, pool, deleting))
+            return
+        if kind == "sentinel":
+            pools = [pool(host=host, port=port, db=0, **sentinel_login) for host, port in servers]
+            primary = Primary(name, [closed_later(Redis.from_pool(one)) for one in pools])
+            await stack.enter_async_context(background(primary.follow()))
+            has_tls = options.get("connection_class") is SSLConnection
+            pool = partial(
+                pool, primary=primary, connection_class=PrimaryTlsConnection if has_tls else PrimaryConnection
+            )
+        redis = closed_later(Redis.from_pool(pool(redis_connect_func=connect)))
+        await refuse_other_modes(redis, seconds=seconds)
+        yield redis
+
+
+def fails_over(redis: Redis) -> bool:
+    """Whether a replica is known to take over if a server fails."""
+    return type(redis) is Cluster or "primary" in redis.connection_pool.connection_kwargs
+
+
+def _read_url(url: str) -> tuple[str, list[Address], str, dict[str, Any]]:
+    """The word after `+` in the scheme, the servers, the primary's name, and the options of connections."""
+    scheme, _, kind = url.partition("://")[0].partition("+")
+    if not kind:
+        return "", [], "", dict(parse_url(url))
+    with suppress(ValueError):  # its text may quote a part of the password
+        parts = urlsplit(url)
+        login, _, hosts = parts.netloc.rpartition("@")
+        name, _, database = parts.path[1:].partition("/") if kind == "sentinel" else ("", "", parts.path[1:])
+        port = 26379 if kind == "sentinel" else 6379
+        named = [urlsplit(f"//{host}") for host in hosts.split(",")]
+        servers = [(one.hostname, one.port or port) for one in named if one.hostname]
+        options = dict(parse_url(f"{scheme}://{login}@/{database}?{parts.query}"))
+        if servers and (name if kind == "sentinel" else not options.get("db")):
+            return kind, servers, unquote(name), options
+    path = "/name, with the name of the primary" if kind == "sentinel" else ", without a database"
+    raise SettingsError(f"TIDINGS_CACHE_URL must have the form {scheme}+{kind}://host:port,host:port{path}")
+
+
+async def _close(redis: Redis) -> None:
+    with suppress(*UNREACHABLE):  # a slow server may not confirm the end of a TLS connection in time
+        await redis.aclose()
+
+
+async def _delete(key: str, connection: Connection) -> None:
+    await connection.send_command("DEL", key)
+    await connection.read_response()
+
+
+class _OwnConnection(Redis):
+    """A client that sends each command straight to one connection, and stays closed after `aclose`.
+
+    The library's own way needs twice the CPU time, and a task that delays each command.
+    """
+
+    def __init__(self, pool: ConnectionPool) -> None:
+        super().__init__(connection_pool=pool)
+        self._seconds = pool.connection_kwargs.get("socket_timeout")
+        options: dict[str, Any] = {**pool.connection_kwargs, "socket_timeout": None}
+        self._own: Connection | None = cast("Connection", pool.connection_class(**options))
+        self._turn = asyncio.Lock()
+
+    async def execute_command(self, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - as the library has it
+        async with self._turn:
+            if (own := self._own) is None:
+                raise RedisError("The client is closed")
+            return await own.retry.call_with_retry(
+                partial(self._ask, own, args, options), lambda _: own.disconnect()
+            )
+
+    async def _ask(self, own: Connection, args: tuple[Any, ...], options: Mapping[str, Any]) -> object:
+        try:
+            async with asyncio.timeout(self._seconds):
+                await own.send_packed_command(
+                    [hiredis.pack_command((*args[0].split(), *args[1:]))], check_health=False
+                )
+                return await self.parse_response(own, args[0], **options)
+        except TimeoutError:
+            raise RedisTimeoutError("Timeout reading from Redis") from None
+
+    async def aclose(self, close_connection_pool: bool | None = None) -> None:  # noqa: FBT001 - as above
+        own, self._own = self._own, None
+        if own is not None:
+            async with self._turn:  # a command may be connecting
+                await own.disconnect(nowait=True)
+        await super().aclose(close_connection_pool)
+
+
+@asynccontextmanager
+async def own_connection(redis: Redis) -> AsyncIterator[Redis]:
+    """A client with a connection of its own, for frequent calls that are made one after the other.
+
+    Taking a connection from the pool for each call needs about as much of the processor as the call. The
+    first call after the server closed the connection fails, and so does every call after the block.
+    """
+    if type(redis) is Cluster:  # it has one connection to each node
+        yield redis
+        return
+    own = _OwnConnection(redis.connection_pool)
+    try:
+        yield own
+    finally:
+        await own.aclose()
+
+
+def count_error(call: str, error: Exception) -> None:
+    CACHE_ERRORS.labels(call).inc()
+    log.warning("cache_unavailable", call=call, error=redis_reason(error))

@@ -1,0 +1,68 @@
+"""Keys, scripts and checks that work on a single server, and across the slots of a cluster."""
+
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any
+
+from redis.asyncio import Redis
+from redis.exceptions import NoScriptError
+
+from tidings.kit.redis.cluster import Cluster
+
+_WHOLE = slice(None)
+
+
+def tagged(redis: Redis, key: str, tag: slice = _WHOLE) -> str:
+    """The name of a key in `redis`. In a cluster, keys share a slot if their part `tag` is the same."""
+    if type(redis) is not Cluster:  # `isinstance` is slow for these classes, and this runs for each key
+        return key
+    start, stop, _ = tag.indices(len(key))
+    return f"{key[:start]}{{{key[start:stop]}}}{key[stop:]}"
+
+
+class ListScript:
+    """A script that treats each of its keys alone, and is safe to repeat.
+
+    It answers for each key, or not at all. A single server runs it once, and a cluster once for each slot.
+    """
+
+    def __init__(self, redis: Redis, text: str) -> None:
+        self._redis = redis
+        self._execute: Callable[..., Awaitable[Any]] = redis.execute_command
+        self._script = redis.register_script(text)
+
+    async def __call__(
+        self,
+        keys: Sequence[str],
+        shared: Sequence[Any],
+        own: Sequence[Any] = (),
+        into: list[Any] | None = None,
+    ) -> list[Any]:
+        """Run the script. It gets the `shared` arguments, and then equally many `own` ones for each key."""
+        if type(self._redis) is not Cluster:
+            try:  # the library's own way costs each call several microseconds more
+                answers = await self._execute("EVALSHA", self._script.sha, len(keys), *keys, *shared, *own)
+            except NoScriptError:
+                answers = await self._script(keys, [*shared, *own])
+            return answers or []
+        each = len(own) // len(keys)
+
+        def command(some: list[int]) -> Sequence[Any]:
+            theirs = (value for one in some for value in own[one * each : (one + 1) * each])
+            return "EVALSHA", self._script.sha, len(some), *(keys[one] for one in some), *shared, *theirs
+
+        return await self._redis.for_each(keys, command, into)
+
+
+async def primaries(redis: Redis) -> list[Redis]:
+    """A client for each server that accepts writes."""
+    return list((await redis.primaries()).values()) if type(redis) is Cluster else [redis]
+
+
+async def check_writes(redis: Redis) -> None:
+    """Raise unless Redis does what services need: each primary runs a script that writes.
+
+    A single server gets keys of different slots, because it may hide that it has shards.
+    """
+    keys = list(await redis.primaries()) if type(redis) is Cluster else ["check:first", "check:second"]
+    script = "for _, key in ipairs(KEYS) do redis.call('set', key, '1', 'ex', '1') end"
+    await ListScript(redis, script)(keys, ())

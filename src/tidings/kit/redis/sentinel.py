@@ -1,0 +1,71 @@
+"""Connections that follow the primary that Redis Sentinel names."""
+
+import asyncio
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import Any
+
+from redis.asyncio import Connection, Redis, Sentinel, SSLConnection
+from redis.asyncio.sentinel import MasterNotFoundError
+
+from tidings.kit.redis.servers import UNREACHABLE, Address
+
+ASK_SECONDS = 0.5
+"""How often Sentinel is asked. After a planned failover, the old primary still accepts writes for seconds."""
+
+
+class Primary:
+    """The server that the `sentinels` know by this `name`. Without them, its last `address` stays in use."""
+
+    def __init__(self, name: str, sentinels: Sequence[Redis]) -> None:
+        self._name = name
+        self._sentinel = Sentinel([])
+        self._sentinel.sentinels = list(sentinels)
+        self.address: Address | None = None
+
+    async def find(self) -> Address:
+        """Ask the Sentinels for the address."""
+        try:
+            address: Address = await self._sentinel.discover_master(self._name)
+        except MasterNotFoundError:  # its text contains the options of the connections
+            raise MasterNotFoundError(
+                f"No Sentinel names a working primary `{self._name}`. Check this name, the addresses of the "
+                "Sentinels, and `sentinel_password`"
+            ) from None
+        self.address = address
+        return address
+
+    async def follow(self) -> None:
+        """Keep the address up to date until this is cancelled."""
+        while True:
+            await asyncio.sleep(ASK_SECONDS)
+            with suppress(*UNREACHABLE):
+                await self.find()
+
+
+class PrimaryConnection(Connection):
+    """A connection that leaves its server as soon as another one is the primary.
+
+    The library's own stays until a write is rejected, so two processes could decide on different servers.
+    """
+
+    def __init__(self, *, primary: Primary, **options: Any) -> None:  # noqa: ANN401 - as the library has it
+        super().__init__(**options)
+        self._primary = primary
+
+    async def _connect(self) -> None:
+        self.host, self.port = self._primary.address or await self._primary.find()
+        await super()._connect()  # type: ignore[no-untyped-call] # not in the stubs
+
+    async def send_packed_command(
+        self,
+        command: bytes | str | Iterable[bytes],
+        check_health: bool = True,  # noqa: FBT001, FBT002 - as the library has it
+    ) -> None:
+        if (self.host, self.port) != self._primary.address:
+            await self.disconnect(nowait=True)
+        await super().send_packed_command(command, check_health)
+
+
+class PrimaryTlsConnection(PrimaryConnection, SSLConnection):
+    """The same with TLS."""

@@ -1,0 +1,129 @@
+"""Supports Redis servers that fail over behind their address, recognises servers, and explains errors."""
+
+import asyncio
+import re
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Any, TypeVar
+
+from redis.asyncio import Connection, Redis
+from redis.asyncio.retry import Retry
+from redis.backoff import NoBackoff
+from redis.exceptions import (
+    MasterDownError,
+    NoScriptError,
+    ReadOnlyError,
+    RedisError,
+    ResponseError,
+    TryAgainError,
+)
+
+from tidings.kit.settings import SettingsError
+from tidings.kit.telemetry.failures import CallKind
+
+T = TypeVar("T")
+Address = tuple[str, int]
+
+UNREACHABLE = (RedisError, OSError, TimeoutError)
+"""The errors of a call to Redis that has failed."""
+REDIS_CALLS = CallKind(
+    "cache",
+    "redis calls",
+    "Redis rejects calls, so notifications may be sent twice, and limits may not count",
+    "Give Redis free memory and disk space. TIDINGS_CACHE_URL must lead to a primary, or begin with "
+    "redis+sentinel:// for Sentinel or redis+cluster:// for shards. Its user must be able to run scripts",
+)
+_OTHER_MODES = {
+    b"cluster": "a node of a Redis Cluster. Write it as redis+cluster://host:6379,host:6379",
+    b"sentinel": "a Sentinel, which stores no data. Write it as redis+sentinel://host:26379,host:26379/name, "
+    "with the name of the primary",
+}
+
+
+def redis_reason(error: Exception) -> str:
+    """The reason that Redis or the connection gave, without the values of the command.
+
+    The `repr` of an error of redis-py only contains its class. Then no log would say whether the disk of
+    Redis is full, a certificate has expired, or the server is down.
+    """
+    # If a command belongs to a pipeline, redis-py adds it in front, and the reason is part of a tuple.
+    command, _, reason = str(error).rpartition("of pipeline caused error: ")
+    if command:
+        reason = reason.strip("(),\"'")
+    # Redis adds the values of unknown commands, and the line of a script.
+    return reason.partition(", with args")[0].partition(" script: ")[0] or type(error).__name__
+
+
+class OnceMoreAfterFailover(Retry):
+    """Repeats a command on a new connection if the server rejected it as a replica. Nothing else is repeated.
+
+    After a failover, the old primary may keep its connections. It still responds on them, but rejects writes,
+    and may reject reads until it has caught up. Every command passes here, so rejections are counted here.
+    """
+
+    def __init__(self) -> None:
+        super().__init__(NoBackoff(), retries=0)
+
+    async def call_with_retry(
+        self,
+        do: Callable[[], Awaitable[T]],
+        fail: Callable[..., Any],
+        is_retryable: Callable[[Exception], bool] | None = None,
+        with_failure_count: bool = False,  # noqa: FBT001, FBT002 - as the library has it
+    ) -> T:
+        """Return the result of `do`.
+
+        `fail` closes the connection, and the next call of `do` opens another.
+        """
+        try:
+            return await super().call_with_retry(do, fail, is_retryable, with_failure_count)
+        except ResponseError as error:
+            count_rejection(error)
+            if not _is_of_a_replica(error):
+                raise
+            await (fail(error, 1) if with_failure_count else fail(error))
+        return await super().call_with_retry(do, fail, is_retryable, with_failure_count)
+
+
+def count_rejection(error: ResponseError) -> None:
+    """Count a rejected command for the doctor, unless the client only has to load a script or try again."""
+    if not isinstance(error, NoScriptError | TryAgainError):
+        REDIS_CALLS.failed(redis_reason(error), outage=_is_of_a_replica(error))
+
+
+def on_new_server(act: Callable[[Connection], Awaitable[None]]) -> Callable[[Connection], Awaitable[None]]:
+    """The `redis_connect_func` of a pool. It calls `act` unless it meets the same primary as before."""
+    last_server: list[bytes] = []
+
+    async def connect(connection: Connection) -> None:
+        await connection.on_connect()
+        server = []
+        with suppress(ResponseError):  # a server that does not identify itself always counts as new
+            await connection.send_command("INFO")
+            server = re.findall(rb"\n(?:run_id|role|master_replid):(\w+)", await connection.read_response())
+        if len(server) < 3 or server != last_server:  # noqa: PLR2004 - the three fields
+            await act(connection)
+            last_server[:] = server
+
+    return connect
+
+
+async def refuse_other_modes(redis: Redis, *, seconds: float) -> None:
+    """Return if the server is an ordinary one. Without a response, this is unknown, and it returns.
+
+    Raises:
+        SettingsError: it is a Sentinel or a node of a cluster, which need another kind of URL.
+    """
+    try:
+        async with asyncio.timeout(seconds):
+            hello = await redis.execute_command("HELLO")  # type: ignore[no-untyped-call] # not in the stubs
+    except UNREACHABLE:
+        return
+    fields = hello if isinstance(hello, dict) else dict(zip(hello[::2], hello[1::2], strict=False))
+    if other := _OTHER_MODES.get(fields.get(b"mode", b"")):
+        raise SettingsError(f"TIDINGS_CACHE_URL leads to {other}")
+
+
+def _is_of_a_replica(error: ResponseError) -> bool:
+    # For scripts, Redis 6 reports this inside another error.
+    return isinstance(error, ReadOnlyError | MasterDownError) or "READONLY" in str(error)

@@ -1,0 +1,1 @@
+"""Authentication, signatures, encryption, and safe requests to URLs from users."""

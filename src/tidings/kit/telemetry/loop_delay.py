@@ -1,0 +1,90 @@
+"""Measures delays of the event loop, and logs their causes."""
+
+import asyncio
+import signal
+from collections.abc import Iterator
+from contextlib import contextmanager
+from time import monotonic
+from types import FrameType
+
+import structlog
+from prometheus_client import Histogram
+
+from tidings.kit.telemetry.logs import log_ids
+
+INTERVAL = 0.1
+HELD_UP_SECONDS = 0.25
+"""From this delay on, the cause is logged."""
+SHOWN_FRAMES = 6
+_OURS = f"{__name__.partition('.')[0]}."
+
+LOOP_DELAY = Histogram(
+    "tidings_event_loop_delay_seconds",
+    "Delay of the event loop, measured ten times a second",
+    buckets=(0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10),
+)
+
+log = structlog.get_logger(__name__)
+
+
+@contextmanager
+def watching_loop() -> Iterator[None]:
+    """Measure the running loop of the main thread, for as long as the block runs."""
+    watch = _LoopWatch(asyncio.get_running_loop())
+    before, timer = signal.signal(signal.SIGALRM, watch.look), signal.getitimer(signal.ITIMER_REAL)
+    signal.siginterrupt(signal.SIGALRM, False)
+    watch.wait()
+    try:
+        yield
+    finally:
+        watch.stop()
+        signal.signal(signal.SIGALRM, before)
+        signal.setitimer(signal.ITIMER_REAL, *timer)
+
+
+class _LoopWatch:
+    """Sets an alarm ten times a second. It only goes off if the loop is too late to set the next one.
+
+    The signal handler then interrupts the code that blocks the loop, and records its stack and ids. Otherwise
+    this costs only one system call each time.
+    """
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._due = 0.0
+        self._seen: dict[str, object] | None = None
+        self._next: asyncio.TimerHandle | None = None
+
+    def wait(self) -> None:
+        """Set the next alarm."""
+        self._due = monotonic() + INTERVAL
+        self._next = self._loop.call_later(INTERVAL, self._measure)
+        signal.setitimer(signal.ITIMER_REAL, INTERVAL + HELD_UP_SECONDS)
+
+    def stop(self) -> None:
+        """Stop measuring."""
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        if self._next is not None:
+            self._next.cancel()
+
+    def look(self, _signal: int, frame: FrameType | None) -> None:
+        self._seen = {**log_ids(), "during": _stack(frame)}
+
+    def _measure(self) -> None:
+        late = max(0.0, monotonic() - self._due)
+        LOOP_DELAY.observe(late)
+        if self._seen is not None:
+            log.warning("event_loop_held_up", seconds=round(late, 3), **self._seen)
+            self._seen = None
+        self.wait()
+
+
+def _stack(frame: FrameType | None) -> list[str]:
+    """The running call, and the calls in our own code that led to it, the innermost first."""
+    calls: list[str] = []
+    while frame is not None and len(calls) < SHOWN_FRAMES:
+        module = str(frame.f_globals.get("__name__"))
+        if not calls or module.startswith(_OURS):
+            calls.append(f"{module}.{frame.f_code.co_name}:{frame.f_lineno}")
+        frame = frame.f_back
+    return calls

@@ -1,0 +1,56 @@
+"""A span for each request that aiohttp sends, by OpenTelemetry's conventions for HTTP clients.
+
+https://opentelemetry.io/docs/specs/semconv/http/http-spans/
+"""
+
+from http import HTTPStatus
+from types import SimpleNamespace
+
+import aiohttp
+
+from tidings.kit.telemetry.logs import span_under_way
+from tidings.kit.telemetry.tracing.spans import SpanKind, span, tracing
+
+
+def recorded_calls() -> list[aiohttp.TraceConfig]:
+    """The trace configs for a session; none if tracing is off."""
+    if tracing.begin is None:
+        return []
+    config = aiohttp.TraceConfig()
+    config.on_request_start.append(_begin)
+    config.on_request_end.append(_end)
+    config.on_request_exception.append(_break_off)
+    return [config]
+
+
+async def _begin(
+    _session: aiohttp.ClientSession, call: SimpleNamespace, sent: aiohttp.TraceRequestStartParams
+) -> None:
+    known: dict[str, str | int] = {
+        "http.request.method": sent.method,
+        "server.address": sent.url.host or "",
+        "server.port": sent.url.port or 0,
+        # A path may contain an address, or the credential itself, as for Web Push.
+        "url.full": f"{sent.url.origin()}/REDACTED",
+    }
+    call.span = span(sent.method, SpanKind.CLIENT, known).__enter__()
+    # Only our own services get the header. Systems of other companies do not belong to the trace.
+    if "traceparent" in sent.headers:
+        sent.headers["traceparent"] = span_under_way.get() or ""
+
+
+async def _end(
+    _session: aiohttp.ClientSession, call: SimpleNamespace, answered: aiohttp.TraceRequestEndParams
+) -> None:
+    status = answered.response.status
+    call.span.note({"http.response.status_code": status})
+    if status >= HTTPStatus.BAD_REQUEST:
+        call.span.fail(str(status))
+    call.span.__exit__()
+
+
+async def _break_off(
+    _session: aiohttp.ClientSession, call: SimpleNamespace, failed: aiohttp.TraceRequestExceptionParams
+) -> None:
+    limit = (call.trace_request_ctx or {}).get("limit")  # aiohttp only sees that it cancels the call
+    call.span.__exit__(TimeoutError if limit and limit.expired() else type(failed.exception))

@@ -1,0 +1,1 @@
+"""The template engine: minijinja with limits, additional filters and type coercion."""

@@ -1,0 +1,252 @@
+"""Filters that the engine lacks.
+
+Dates, times, numbers and money are written in the reader's language, by Babel (Unicode CLDR). `text` prints
+values as JavaScript does, for templates that come from Handlebars.
+"""
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from datetime import UTC, date, datetime, time
+from decimal import ROUND_HALF_UP, Decimal, InvalidOperation, localcontext
+from functools import lru_cache, partial
+from typing import Any, TypeVar
+from zoneinfo import ZoneInfo
+
+from babel import Locale, UnknownLocaleError
+from babel.dates import format_date, format_datetime, format_time
+from babel.numbers import format_currency, format_decimal, format_percent
+
+from tidings.contracts.secrets import HIDDEN
+from tidings.rendering.engine.coercion import for_use
+from tidings.rendering.engine.values import Null
+
+LARGEST = Decimal(10) ** 16
+"""Greater numbers are rejected, because a number with an exponent of a million would print a million digits.
+
+With `MAX_DECIMALS`, and as a percentage, all others fit into the 28 digits of a decimal.
+"""
+
+MAX_DECIMALS = 9
+MAX_SHOWN = 80
+
+_MOMENT = '(format), with short, medium, long, full or a pattern such as "d MMMM y", and a zone if you like'
+USAGE = {
+    "date": f"date{_MOMENT}",
+    "time": f"time{_MOMENT}",
+    "datetime": f"datetime{_MOMENT}",
+    "number": "number, or number(decimals)",
+    "percent": "percent, or percent(decimals)",
+    "currency": 'currency("EUR")',
+}
+
+_T = TypeVar("_T")
+_ONES = re.compile(r"0(?:\.[0#]+)?")
+_CURRENCY = re.compile(r"[A-Za-z]{3}\Z")
+_SECONDS = re.compile(r"-?[0-9]{9,10}(?:\.[0-9]+)?")
+"""Seconds since 1970 as text, from 1973 to 2286. Eight digits are a date."""
+
+# Beyond these numbers, JavaScript uses an exponent:
+# https://tc39.es/ecma262/#sec-numeric-types-number-tostring
+_LARGEST_PLAIN = 1e21
+_SMALLEST_PLAIN = 1e-6
+
+
+class FilterError(ValueError):
+    """A value that a filter cannot print. The message begins with the filter's name."""
+
+
+class LocalFilters:
+    """The filters `date`, `time`, `datetime`, `number`, `percent` and `currency`, in the current locale.
+
+    With `lenient`, missing values become an empty text, which is used to try templates out.
+    """
+
+    def __init__(self, *, lenient: bool = False) -> None:
+        self._lenient = lenient
+        self._tag = "en"
+
+    def use(self, locale: str) -> None:
+        """Set the locale (BCP 47) for the following values.
+
+        For an unknown one, use its parent, otherwise English.
+        """
+        self._tag = locale
+
+    @property
+    def _locale(self) -> Locale:
+        return babel_locale(self._tag)
+
+    def by_name(self) -> dict[str, Callable[..., str]]:
+        """The filters by name, in the engine's format."""
+        return {name: self._guarded(name, getattr(self, f"_{name}")) for name in USAGE}
+
+    def _guarded(self, name: str, show: Callable[..., str]) -> Callable[..., str]:
+        def guarded(value: Any = None, *args: Any, **named: Any) -> str:  # noqa: ANN401 - templates pass anything
+            if (value := for_use(value, name)) is None:
+                # The engine passes missing values and null in the same way, so null is rejected too.
+                if self._lenient:
+                    return ""
+                raise FilterError(f"{name}: the value is missing or null")
+            if value == HIDDEN:  # if one secret is not shown, the rest of the text still is
+                return HIDDEN
+            try:
+                return show(value, *args, **named)
+            except (OSError, OverflowError, ValueError) as error:
+                raise FilterError(f"{name}: {_shortened(str(error))}") from error
+            # Babel does not document its errors for invalid patterns. All of these have occurred.
+            except (TypeError, LookupError, AttributeError) as error:
+                raise FilterError(f"{name}: write {USAGE[name]}") from error
+
+        return guarded
+
+    def _date(self, value: Any, format: str = "medium", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the filter's argument is named so; templates pass anything
+        return format_date(_moment(value, zone), format, locale=self._locale)
+
+    def _time(self, value: Any, format: str = "short", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the same
+        moment = _clock(value) or _moment(value, zone)
+        return format_time(moment, format, tzinfo=moment.tzinfo, locale=self._locale)
+
+    def _datetime(self, value: Any, format: str = "medium", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the same
+        moment = _moment(value, zone)
+        return format_datetime(moment, format, tzinfo=moment.tzinfo, locale=self._locale)
+
+    def _number(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
+        pattern = _with_decimals(self._locale.decimal_formats[None].pattern, decimals)
+        return _rounded(value, partial(format_decimal, format=pattern, locale=self._locale))
+
+    def _percent(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
+        pattern = _with_decimals(self._locale.percent_formats[None].pattern, decimals)
+        return _rounded(value, partial(format_percent, format=pattern, locale=self._locale))
+
+    def _currency(self, value: Any, code: str) -> str:  # noqa: ANN401 - the same
+        if not _CURRENCY.match(code):
+            raise ValueError(f"{code!r} is not an ISO 4217 code such as EUR")
+        return _rounded(value, partial(format_currency, currency=code.upper(), locale=self._locale))
+
+
+@lru_cache(maxsize=512)
+def babel_locale(tag: str) -> Locale:
+    """The locale, or its nearest parent that Babel knows, otherwise English."""
+    while tag:
+        try:
+            return Locale.parse(tag, sep="-")
+        except (UnknownLocaleError, ValueError):
+            tag = tag.rpartition("-")[0]
+    return Locale("en")
+
+
+def _moment(value: object, zone: str | None) -> datetime:
+    """A time in the reader's time zone. A time without an offset is in UTC, and a date has no time zone."""
+    wanted = _zone(zone) if zone is not None else None
+    if isinstance(value, bool) or not isinstance(value, int | float | str):
+        raise ValueError(f"{_shown(value)} is neither an ISO 8601 string nor seconds since 1970")  # noqa: TRY004 - a value that does not fit; TypeError is a filter used wrongly
+    if isinstance(value, str) and not _SECONDS.fullmatch(value):
+        if value.isdecimal() and len(value) > len("20260131"):  # Python would read a date from its start
+            raise ValueError(f"{_shown(value)} is too large for seconds since 1970")
+        if len(value) <= len("2026-01-31"):
+            return datetime.combine(_parsed(date.fromisoformat, value), time(), tzinfo=UTC)
+        moment = _parsed(datetime.fromisoformat, value)
+        moment = moment if moment.tzinfo else moment.replace(tzinfo=UTC)
+    else:
+        moment = datetime.fromtimestamp(float(value), UTC)
+    return moment.astimezone(wanted) if wanted else moment
+
+
+def _clock(value: object) -> time | None:
+    """A time of day without a date, such as 18:30."""
+    if not isinstance(value, str) or not re.match(r"\d\d:\d\d", value):
+        return None
+    clock = _parsed(time.fromisoformat, value)
+    return clock if clock.tzinfo else clock.replace(tzinfo=UTC)
+
+
+def _parsed(parse: Callable[[str], _T], value: str) -> _T:
+    try:
+        return parse(value)
+    except ValueError:
+        raise ValueError(f"{_shown(value)} is not an ISO 8601 date or time") from None
+
+
+def _zone(name: str) -> ZoneInfo:
+    try:
+        return ZoneInfo(name)
+    except (ValueError, LookupError, OSError):
+        raise ValueError(f"the time zone {_shown(name)} does not exist") from None
+
+
+def _rounded(value: object, show: Callable[[Decimal], str]) -> str:
+    """A number as on an invoice: halves are rounded away from zero, and zero has no minus."""
+    number = _decimal(value)
+    with localcontext(rounding=ROUND_HALF_UP):
+        is_zero = number.is_signed() and show(-number) == show(Decimal(0))
+        return show(Decimal(0) if is_zero else number)
+
+
+def _decimal(value: object) -> Decimal:
+    if isinstance(value, bool) or not isinstance(value, int | float | str | Decimal):
+        raise ValueError(f"{_shown(value)} is not a number")  # noqa: TRY004 - as in _moment
+    try:
+        number = Decimal(str(value))
+    except InvalidOperation:
+        raise ValueError(f"{_shown(value)} is not a number") from None
+    if not number.is_finite() or abs(number) >= LARGEST:
+        raise ValueError(f"{_shown(value)} is too large to show")
+    return number
+
+
+def _with_decimals(pattern: str, decimals: int | None) -> str:
+    """A number pattern of CLDR, such as `#,##0.###`, with the requested number of decimals."""
+    if decimals is None:
+        return pattern
+    if not isinstance(decimals, int):
+        raise TypeError
+    if not 0 <= decimals <= MAX_DECIMALS:
+        raise ValueError(f"decimals is {decimals}, but must be between 0 and {MAX_DECIMALS}")
+    return _ONES.sub(f"0.{'0' * decimals}" if decimals else "0", pattern, count=1)
+
+
+def _shown(value: object) -> str:
+    return _shortened(repr(value))
+
+
+def _shortened(text: str) -> str:
+    return text if len(text) <= MAX_SHOWN else f"{text[: MAX_SHOWN - 1]}…"
+
+
+def text(value: Any = None) -> str:  # noqa: ANN401 - templates print anything
+    """Print a value as JavaScript does: `true` or `false`, lists with commas, and nothing for null."""
+    return ",".join(map(_printed, _items(value))) if isinstance(value, list | tuple) else _printed(value)
+
+
+def _items(values: Iterable[Any]) -> Iterator[Any]:
+    """All items, including those of nested lists."""
+    left = [iter(values)]
+    while left:
+        for value in left[-1]:
+            if value and isinstance(value, list | tuple):
+                left.append(iter(value))
+                break
+            yield value
+        else:
+            left.pop()
+
+
+def _printed(value: object) -> str:
+    match value:
+        case None | Null() | [] | ():
+            return ""
+        case bool():
+            return str(value).lower()
+        case float():
+            return _javascript_number(value)
+        case dict():
+            return "[object Object]"
+    return str(value)
+
+
+def _javascript_number(value: float) -> str:
+    if value.is_integer() and abs(value) < _LARGEST_PLAIN:
+        return f"{value + 0:.0f}"  # the sum has no minus before 0
+    if _SMALLEST_PLAIN <= abs(value) < 1:
+        return f"{Decimal(repr(value)):f}"
+    return repr(value).replace("e-0", "e-")

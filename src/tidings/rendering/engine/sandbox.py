@@ -1,0 +1,213 @@
+"""minijinja with limits on work and output. Missing values are errors, and templates only access data."""
+
+import re
+from collections.abc import Mapping
+from itertools import count
+from typing import Any, Literal
+
+from minijinja import Environment, TemplateError
+
+from tidings.rendering.engine.aggregates import AGGREGATE_FILTERS
+from tidings.rendering.engine.coercion import ENGINE_TESTS, FILTERS, PREFIX, CarriersNeeded, OperatorError
+from tidings.rendering.engine.filters import FilterError, LocalFilters, text
+from tidings.rendering.engine.values import NullError
+from tidings.rendering.syntax.tags import NAME
+
+MAX_STEPS = 100_000
+"""Engine instructions for one field: about 2 ms of simple ones.
+
+This also limits nesting, so that the stack is never exhausted.
+"""
+
+STEPS_WITH_MEANING = 3
+"""The factor for a source that `operators` has changed. The added steps do not count against the author."""
+
+MAX_OUTPUT = 1024 * 1024
+"""Maximum length of a rendered field in characters."""
+
+_ESCAPED_SLASH = re.compile("&#x2f;")  # in a long text, this is twice as fast as `str.replace`
+_UNDEFINED = re.compile(rf"`({NAME}(?:\.(?:{NAME}|\d+))*)` is undefined")
+_CAUSE = re.compile(r"^caused by: (?P<words>.+) \(in (?P<name>\S+):(?P<line>\d+)\)$", re.MULTILINE)
+_PLACE = re.compile(r" \(in \S+:\d+\)$")
+_MISSING_PARTIAL = re.compile(r"non-existing template '(.*)'", re.DOTALL)
+_CAUSE_KINDS = {
+    "engine ran out of fuel": "OutOfFuel",
+    "syntax error": "SyntaxError",
+    "template not found": "TemplateNotFound",
+    "unknown filter": "UnknownFilter",
+    "unknown function": "UnknownFunction",
+    "unknown test": "UnknownTest",
+}
+
+
+class EngineError(ValueError):
+    """A source does not compile or render.
+
+    `undefined`: the expression that has no value, if that is the reason.
+    """
+
+    def __init__(
+        self,
+        message: str,
+        *,
+        kind: str,
+        line: int | None = None,
+        partial: str | None = None,
+        undefined: str | None = None,
+    ) -> None:
+        place = ", ".join([*([f"partial {partial}"] if partial else []), *([f"line {line}"] if line else [])])
+        super().__init__(f"{place}: {message}" if place else message)
+        self.kind = kind
+        self.line = line
+        found = _UNDEFINED.search(message)
+        self.undefined = found[1] if found else undefined
+
+
+class Engine:
+    """Compiles and renders sources. It limits time and memory for any values.
+
+    Time is limited by `MAX_STEPS`, and the output of values by `MAX_OUTPUT`. Authors are trusted more than
+    values: a source that multiplies something on purpose is only rejected if the source alone shows it
+    (`tidings.rendering.lint.mistakes`). One engine must not be used by several threads.
+    """
+
+    def __init__(self, undefined: Literal["strict", "chainable"] = "strict") -> None:
+        self._budget = _Budget()
+        self._filters = LocalFilters(lenient=undefined == "chainable")
+        self._serial = count()
+        self._partials: dict[str, str] = {}
+        self._with_meaning = set[str]()
+        self._fuel = MAX_STEPS
+        self._environment = Environment(
+            loader=self._partials.get,
+            fuel=MAX_STEPS,
+            undefined_behavior=undefined,
+            keep_trailing_newline=True,
+            finalizer=self._budget.spend,
+            filters={**self._filters.by_name(), "text": text, **FILTERS, **AGGREGATE_FILTERS},
+            tests=ENGINE_TESTS,
+            path_join_callback=_own_partial,
+        )
+        self._environment.remove_global("debug")  # it would print all variables
+
+    def compile(self, source: str, *, html: bool, partials: Mapping[str, str] | None = None) -> str:
+        """Store a compiled source with its partials, and return the name for `render`.
+
+        With `html`, values are escaped, in partials too.
+
+        Raises:
+            EngineError: the source is not a template.
+        """
+        kind = "html" if html else "txt"  # minijinja decides by the file extension whether to escape
+        name = f"{next(self._serial)}.{kind}"
+        try:
+            self._environment.add_template(name, source)
+        except TemplateError as error:
+            raise _explain(error) from error
+        except UnicodeEncodeError as error:
+            raise EngineError("it contains half of a surrogate pair", kind="SyntaxError") from error
+        for partial, piece in (partials or {}).items():  # compiled when they are first used
+            self._partials[_own_partial(partial, name)] = piece
+        if any(PREFIX in piece for piece in (source, *(partials or {}).values())):
+            self._with_meaning.add(name)
+        return name
+
+    def forget(self, name: str) -> None:
+        """Delete a compiled source and its partials."""
+        self._environment.remove_template(name)
+        self._with_meaning.discard(name)
+        for partial in [kept for kept in self._partials if _root(kept) == _root(name)]:
+            del self._partials[partial]
+            self._environment.remove_template(partial)
+
+    def render(self, name: str, variables: Mapping[str, Any], locale: str = "en") -> str:
+        """Render a compiled source. Filters write values for `locale`, and None becomes an empty text.
+
+        Raises:
+            EngineError: a value is missing or invalid, or a limit is exceeded.
+            CarriersNeeded: `operators` must change the source for cells.
+        """
+        self._budget.left = MAX_OUTPUT
+        self._filters.use(locale)
+        if (fuel := MAX_STEPS * (STEPS_WITH_MEANING if name in self._with_meaning else 1)) != self._fuel:
+            self._environment.fuel = self._fuel = fuel
+        try:
+            shown = self._environment.render_template(name, **variables)
+        except _TooLong as error:
+            raise EngineError(str(error), kind="TooLong") from error
+        except OperatorError as error:
+            raise EngineError(str(error), kind="BadValue", line=error.line) from error
+        except NullError as error:
+            raise null_error(error) from error
+        except FilterError as error:
+            raise EngineError(str(error), kind="BadValue") from error
+        except TemplateError as error:
+            raise _explain(error) from error
+        except (CarriersNeeded, KeyboardInterrupt, SystemExit, MemoryError, RecursionError):
+            raise
+        except BaseException as error:  # raised by a method of a value, or by a panic in the engine
+            raise EngineError(f"a value is not valid: {error}", kind="BadValue") from error
+        if len(shown) > MAX_OUTPUT:
+            raise EngineError(str(_TooLong()), kind="TooLong")
+        # This is safe in HTML without escaping, and programs that rewrite links look for plain URLs.
+        return _ESCAPED_SLASH.sub("/", shown) if name.endswith(".html") else shown
+
+    def mentioned(self, source: str) -> set[str]:
+        """The names of the variables that a source reads."""
+        return self._environment.undeclared_variables_in_str(source) - self._environment.globals.keys()
+
+
+def null_error(error: NullError) -> EngineError:
+    """The error for a null that a source cannot use."""
+    return EngineError(str(error), kind="Null", undefined=error.path)
+
+
+class _TooLong(Exception):
+    def __init__(self) -> None:
+        super().__init__(f"the result is longer than {MAX_OUTPUT:,} characters")
+
+
+class _Budget:
+    """Counts the output of values while they are printed, because later the memory is already used."""
+
+    def __init__(self) -> None:
+        self.left = MAX_OUTPUT
+
+    def spend(self, value: Any) -> Any:  # noqa: ANN401 - templates print anything
+        if value is None:
+            return ""
+        self.left -= len(value if isinstance(value, str) else str(value))
+        if self.left < 0:
+            raise _TooLong
+        return value
+
+
+def _own_partial(name: str, parent: str) -> str:
+    # All sources share the environment. The number separates the partials of different templates.
+    return f"{_root(parent)}/{name}.{parent.rpartition('.')[2]}"
+
+
+def _root(name: str) -> str:
+    return re.split(r"[/.]", name, maxsplit=1)[0]
+
+
+def _explain(error: TemplateError) -> EngineError:
+    kind, message = error.kind, error.detail or _PLACE.sub("", error.message)
+    name, line = error.name, error.line
+    causes = list(_CAUSE.finditer(str(error)))
+    if kind == "BadInclude" and causes:  # the author can fix the cause
+        inner = causes[-1]
+        found, _, detail = inner["words"].partition(": ")
+        kind, message = _CAUSE_KINDS.get(found, "BadInclude"), detail or found
+        name, line = inner["name"], int(inner["line"])
+    missing = _MISSING_PARTIAL.search(message)
+    if kind == "TemplateNotFound" and missing:
+        message = f"the partial {missing[1]} does not exist"
+    if kind == "OutOfFuel":
+        message = f"it takes more than {MAX_STEPS:,} steps. Use fewer or shorter loops"
+    return EngineError(message, kind=kind, line=line, partial=_partial(name))
+
+
+def _partial(name: str | None) -> str | None:
+    _, slash, rest = (name or "").partition("/")
+    return rest.rpartition(".")[0] if slash else None

@@ -1,0 +1,192 @@
+"""Replaces variables that the engine would misunderstand: nulls, and objects with fields named like methods.
+
+The engine prints null as nothing or as "None", and does not apply defaults to it. So sources that are
+rendered with nulls get their own defaults. If they can read a null, they are rendered a second time with
+marks instead of nulls. A mark in the result shows which variable would have left an empty space.
+The text always comes from the first time, because the engine sorts and groups marks differently.
+
+If `order` has no field `items`, the engine finds the method: `order.items` would be true, and printed as
+Python shows it. Calls of methods, such as `order.items()`, still work.
+"""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+from urllib.parse import quote
+
+from tidings.rendering.syntax.tags import STRING, TAGS, codes
+
+DEFAULT = "default_for_null"
+"""The filter that replaces `default`."""
+
+MAX_DEPTH = 255
+"""Maximum nesting of lists and objects in which nulls are searched."""
+
+METHODS = frozenset(name for name in dir(dict) if not name.startswith("_"))
+_MEMBER = re.compile(rf"\.(?:{'|'.join(sorted(METHODS))})\b(?!\s*+\()")
+
+# Noncharacters (Unicode, section 23.7), which no filter changes and no text contains.
+_BEGIN, _END = "\ufdd0", "\ufdd1"
+_BEGIN_IN_URL = quote(_BEGIN)
+_MARK = re.compile(f"(?:{_BEGIN}|{_BEGIN_IN_URL})(\\d{{1,9}})(?:{_END}|{quote(_END)})")
+
+_DEFAULTS = re.compile(rf"{STRING}|(\|\s*)(?:default|d)\b(?!\s*\(\s*none\s*\))", re.DOTALL | re.IGNORECASE)
+_LETTER = r"[\w\x80-\U0010ffff]"  # `\w` lacks the combining marks of scripts such as Devanagari
+_NAME_WITH_FIELD = re.compile(rf"({_LETTER}+)(?:\.((?!\d){_LETTER}+))?")
+
+Watched = dict[str, set[str] | None]
+"""Names of variables, each with the fields that a source reads; None means all."""
+
+
+class Null:
+    """Replaces null: it is false and empty, and prints as a mark. `null_path` names its variable."""
+
+    __slots__ = ("_number", "null_path")
+
+    def __init__(self, number: int, path: str | None = None) -> None:
+        self._number = number
+        self.null_path = path
+
+    def __bool__(self) -> bool:
+        return False
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(())
+
+    def __str__(self) -> str:
+        return f"{_BEGIN}{self._number}{_END}"
+
+
+NO_DEFAULT = Null(0)
+
+
+class NullError(ValueError):
+    """A null is printed, or has no result in a calculation."""
+
+    def __init__(self, null: Null) -> None:
+        self.path = null.null_path
+        named = f"`{self.path}` is null. Give it a value, or a `default` in the template"
+        super().__init__(named if self.path else "a variable and its default have no value")
+
+
+class Nulls:
+    """The nulls in a set of variables, each with its path: `user.name`, `items[2].title`."""
+
+    def __init__(self, variables: Mapping[str, Any]) -> None:
+        self._found = [NO_DEFAULT]
+        self._variables = variables
+        self._marked = self._marked_fields(variables, "", 0)
+
+    def __bool__(self) -> bool:
+        return bool(self._marked)
+
+    def marked(self, watched: Watched) -> dict[str, Any]:
+        """The variables with marks instead of their nulls, if one is in a place that is `watched`."""
+        return {
+            name: marked
+            for name, marked in self._marked.items()
+            if name in watched and _differ(marked, self._variables[name], watched[name])
+        }
+
+    def shown_in(self, text: str) -> Null | None:
+        """The null of the first mark in a text."""
+        found = (_BEGIN in text or _BEGIN_IN_URL in text) and _MARK.search(text)  # the pattern is slow
+        return self._found[int(found[1])] if found and int(found[1]) < len(self._found) else None
+
+    def _marked_fields(self, fields: Mapping[str, Any], prefix: str, depth: int) -> dict[str, Any]:
+        """The fields that contain nulls, with marks instead."""
+        return {
+            name: marked
+            for name, value in fields.items()
+            if type(value) is not str and (marked := self._mark(value, f"{prefix}{name}", depth)) is not value
+        }
+
+    def _mark(self, value: Any, path: str, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
+        if value is None:
+            self._found.append(Null(len(self._found), path))
+            return self._found[-1]
+        if depth == MAX_DEPTH or not isinstance(value, (dict, list)):
+            return value
+        if isinstance(value, dict):
+            marks = self._marked_fields(value, f"{path}.", depth + 1)
+            return type(value)({**value, **marks}) if marks else value
+        items = [self._mark(item, f"{path}[{number}]", depth + 1) for number, item in enumerate(value)]
+        return items if any(new is not old for new, old in zip(items, value, strict=True)) else value
+
+
+def has_part_of_mark(marked: str, text: str) -> bool:
+    """Whether filters have cut a mark, as `upper|first` does. `text` then has a part of the word "None"."""
+    return any(sign in marked and sign not in text for sign in (_BEGIN, _END))
+
+
+def _differ(marked: object, value: object, fields: set[str] | None) -> bool:
+    if fields is None or not isinstance(marked, dict) or not isinstance(value, dict):
+        return True
+    return any(marked[field] is not value[field] for field in fields if field in value)
+
+
+def nulls_in(variables: Mapping[str, Any], encoded: bytes) -> Nulls | None:
+    """The nulls in the variables; None if there are none, which their JSON shows quickly."""
+    return (Nulls(variables) or None) if b"null" in encoded else None
+
+
+def with_null_defaults(source: str) -> str:
+    """The source with defaults that also stand in for null."""
+
+    def changed(found: re.Match[str]) -> str:
+        return f"{found[1]}{DEFAULT}" if found[1] else found[0]
+
+    return TAGS.sub(lambda tag: tag[0] if tag[0].startswith("{#") else _DEFAULTS.sub(changed, tag[0]), source)
+
+
+def watched_for_nulls(sources: Sequence[str]) -> Watched:
+    """Everything that the sources can read, so that other nulls cost no second rendering.
+
+    Other words in tags count as names too.
+    """
+    watched: Watched = {}
+    for source in sources:
+        for _, code in codes(source):
+            for name, field in _NAME_WITH_FIELD.findall(code):
+                if not field or field in METHODS:
+                    watched[name] = None
+                elif (fields := watched.setdefault(name, set())) is not None:
+                    fields.add(field)
+    return watched
+
+
+class Members(dict[str, Any]):
+    """A JSON object that hides its method if a field with the same name is missing."""
+
+    __slots__ = ("_missed",)
+
+    def __missing__(self, key: str) -> Any:  # noqa: ANN401 - what JSON holds
+        self._missed = key
+        raise KeyError(key)
+
+    def __getattribute__(self, name: str) -> Any:  # noqa: ANN401 - an attribute may be anything
+        # The engine looks for the attribute immediately after the field.
+        if name in METHODS and getattr(self, "_missed", None) == name:
+            self._missed = ""
+            raise AttributeError(name)
+        return super().__getattribute__(name)
+
+
+def asks_for_members(source: str) -> bool:
+    """Whether a source reads a field that is named like a method."""
+    return any(_MEMBER.search(code) for _, code in codes(source))
+
+
+def with_members(variables: Mapping[str, Any]) -> dict[str, Any]:
+    """The variables with every object in them as `Members`."""
+    return {name: _converted(value, 0) for name, value in variables.items()}
+
+
+def _converted(value: Any, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
+    if depth == MAX_DEPTH:
+        return value
+    if isinstance(value, dict):
+        return Members((key, _converted(item, depth + 1)) for key, item in value.items())
+    if isinstance(value, list):
+        return [_converted(item, depth + 1) for item in value]
+    return value

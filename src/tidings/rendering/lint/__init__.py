@@ -1,0 +1,1 @@
+"""Finds the variables and the mistakes in the source of a template."""

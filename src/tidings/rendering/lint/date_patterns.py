@@ -1,0 +1,123 @@
+"""Finds date patterns with another meaning than their author expects, and suggests the right ones.
+
+Letters mean what Unicode defines: https://unicode.org/reports/tr35/tr35-dates.html#Date_Field_Symbol_Table.
+In other systems, the same letters have other meanings, so a pattern from there works but shows a wrong date.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+
+from tidings.rendering.syntax.tags import STRING, TAGS, codes
+
+_FILTER = re.compile(
+    rf"(?P<filter>\|\s*+(?:date|time|datetime)\s*+\(\s*+(?:format\s*+=\s*+)?)(?P<pattern>{STRING})", re.DOTALL
+)
+_NAMED = frozenset({"short", "medium", "long", "full"})
+_PIECES = re.compile(r"'(?:[^']|'')*+(?:'|\Z)|[A-Za-z]++|[^A-Za-z']++")
+
+_FIELDS = frozenset("GyYuQqMLwWdDFgEecabBhHKkmsSAzZOvVxX")
+_IN_WORDS = frozenset("bcegilnoqrtu")
+"""Letters that are combined with others in words, but hardly ever in a pattern."""
+_HOURS = frozenset("HhKk")
+
+# https://docs.python.org/3/library/datetime.html#format-codes
+_STRFTIME = re.compile(r"%[-#]?([A-Za-z])")
+_OF_STRFTIME = dict(
+    re.findall(r"(\w)=(\w+)", "d=dd m=MM y=yy Y=y B=MMMM b=MMM A=EEEE a=EEE H=HH I=hh M=mm S=ss p=a Z=z z=xx")
+)
+
+
+@dataclass(frozen=True, slots=True)
+class MistakenPattern:
+    """A `pattern` that is probably a mistake, with the reason (`why`) and a replacement (`instead`)."""
+
+    pattern: str
+    why: str
+    instead: str
+
+
+def mistaken_patterns(source: str) -> Iterator[MistakenPattern]:
+    """The mistaken patterns in the date filters of a source, each once."""
+    patterns = (found["pattern"][1:-1] for _, code in codes(source) for found in _FILTER.finditer(code))
+    for pattern in dict.fromkeys(patterns):
+        if found := _judged(pattern):
+            yield found
+
+
+def with_meant_patterns(source: str) -> str:
+    """The source with all mistaken patterns replaced."""
+
+    def changed(found: re.Match[str]) -> str:
+        mistaken = _judged(found["pattern"][1:-1])
+        if mistaken is None:
+            return found[0]
+        quote = '"' if "'" in mistaken.instead else found["pattern"][0]
+        return f"{found['filter']}{quote}{mistaken.instead}{quote}"
+
+    return TAGS.sub(lambda tag: tag[0] if tag[0].startswith("{#") else _FILTER.sub(changed, tag[0]), source)
+
+
+def _judged(pattern: str) -> MistakenPattern | None:
+    if pattern in _NAMED or "\\" in pattern:
+        return None
+    if _STRFTIME.search(pattern):
+        instead = _STRFTIME.sub(lambda found: _OF_STRFTIME.get(found[1], found[0]), pattern)
+        return MistakenPattern(pattern, "codes with a % are not supported", instead)
+    pieces = [run for piece in _PIECES.findall(pattern) for run in _runs(piece)]
+    fields = [piece for piece in pieces if piece[0] in _FIELDS and not _is_word(piece)]
+    reasons, written, at = list[str](), list[str](), 0
+    for piece in pieces:
+        why, instead = "", piece
+        if _is_word(piece):
+            why = f"{piece} is read as a part of the date, unless it is in quotes"
+            instead = "d" if piece == "Do" else f"'{piece}'"  # how Moment.js counts days
+        elif piece[0] in _FIELDS:
+            why, instead = _meant(fields, at)
+            at += 1
+        reasons += [why] if why else []
+        written.append(instead)
+    return MistakenPattern(pattern, "; ".join(dict.fromkeys(reasons)), "".join(written)) if reasons else None
+
+
+def _runs(piece: str) -> list[str]:
+    """Split a pattern into its fields: `yyyyMMdd` has three. Words, quoted text and signs stay whole."""
+    if _is_word(piece) or not piece[0].isalpha():
+        return [piece]
+    return ["".join(run) for _, run in groupby(piece)]
+
+
+def _is_word(piece: str) -> bool:
+    """Whether letters are text without quotation marks, such as `de` and `Uhr`."""
+    return piece.isalpha() and len(set(piece)) > 1 and not _IN_WORDS.isdisjoint(piece)
+
+
+def _meant(fields: Sequence[str], at: int) -> tuple[str, str]:
+    """The reason why a field is probably wrong here, and the field that is meant.
+
+    No reason if it is right.
+    """
+    field, letters = fields[at], [each[0] for each in fields]
+    letter, length = field[0], len(field)
+    before = letters[at - 1] if at else ""
+    beside = {before, *letters[at + 1 : at + 2]}
+    why, meant = "", field
+    match letter:
+        case "Y" if "w" not in letters:
+            why, meant = f"{field} is the year that the week belongs to, not the date", "y" * length
+        case "D" if not {"M", "L", "m"}.isdisjoint(letters):
+            why, meant = f"{field} is the day of the year", "d" * min(length, 2)
+        case "d" if length > 2:  # noqa: PLR2004 - a day has two digits
+            why, meant = f"{field} is not a weekday", "EEE" if length == 3 else "EEEE"  # noqa: PLR2004 - the short form
+        case "m" if before not in _HOURS and "s" not in beside and not beside.isdisjoint("dDyYE"):
+            why, meant = f"{field} is the minute", "M" * length
+        case "M" if before in _HOURS:
+            why, meant = f"{field} is the month", "m" * length
+        case "S" if before in {"m", "M"}:
+            why, meant = f"{field} is a fraction of a second", "s" * length
+        case "A" if not _HOURS.isdisjoint(letters):
+            why, meant = f"{field} is the millisecond of the day", "a"
+        case "h" | "K" if {"a", "b", "B", "A"}.isdisjoint(letters):
+            why, meant = f"{field} counts to 12 and does not say which half of the day", "H" * length
+    return why, meant

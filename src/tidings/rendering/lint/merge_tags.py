@@ -1,0 +1,131 @@
+"""Placeholders of other services and languages, which would be sent as text if they are not translated."""
+
+import re
+from collections.abc import Iterator
+
+from tidings.rendering.lint.date_patterns import with_meant_patterns
+from tidings.rendering.syntax.tags import TAGS
+
+MAX_NAMED = 10
+"""Tags that are named after a single field."""
+
+# The pages that describe them:
+# https://mailchimp.com/help/all-the-merge-tags-cheat-sheet/
+# https://documentation.mailgun.com/docs/mailgun/user-manual/sending-messages/batch-sending
+# https://www.twilio.com/docs/sendgrid/ui/sending-email/create-and-manage-unsubscribe-groups
+# https://dev.mailjet.com/email/template-language/
+# https://v3.developer.constantcontact.com/api_guide/design_code_emails.html
+# https://help.oneclickpolitics.com/hc/en-us/articles/228081588 (Campaign Monitor)
+# https://activepedia.com/index.php?title=Unsubscribe_Link (ActiveCampaign)
+# https://www.mailersend.com/help/how-to-use-variables
+_TAGS = (
+    (re.compile(r"\*\|[^|*\s][^|*]*+\|\*"), "Mailchimp"),
+    (re.compile(r"%%=?[A-Za-z_][^%\n]{0,200}%%"), "Salesforce"),
+    (re.compile(r"%recipient(?:\.\w++)?+%|%(?:tag_|mailing_list_)?unsubscribe_(?:url|email)%"), "Mailgun"),
+    (re.compile(r"<%\s*+asm_\w++\s*+%>"), "SendGrid"),
+    (re.compile(r"\[%\s*+\w[^%\]]*+%\]"), "SendGrid"),
+    (re.compile(r"\[Sender_\w++\]|(?<=[\"'])\[(?:[Uu]nsubscribe\w*+|[Ww]eblink)\](?=[\"'])"), "SendGrid"),
+    (re.compile(r"<%[=-]?[^%<>]++%>"), "ERB or EJS"),
+    (re.compile(r"\[\[(?:data|var):[^\[\]]++\]\]|\[\[UNSUB_LINK\w*+\]\]"), "Mailjet"),
+    (re.compile(r"\[\[(?!UNSUB_)[A-Za-z]\w*+(?: OR [^\[\]]++)?+\]\]"), "Constant Contact"),
+    (re.compile(r"\[\w++,fallback=[^\[\]]*+\]"), "Campaign Monitor"),
+    (re.compile(r"(?<![\w%])%[A-Z_]{4,40}%"), "ActiveCampaign"),
+    (re.compile(r"\{\$[A-Za-z_]\w*+\}"), "MailerSend"),
+    # A single word in such quotation marks may also be a normal quotation.
+    (re.compile(r"(?:«|&laquo;)[^\W_]++(?:_[^\W_]++)++(?:»|&raquo;)"), "Word"),
+    (re.compile(r"\$\{[A-Za-z_][\w.]*+\}"), "JavaScript, Java or the shell"),
+    (re.compile(r"(?<![\w${#@)\]])\{ ?+[A-Za-z_]\w*+ ?+\}(?!\})"), "one brace instead of two"),
+)
+_NAME = re.compile(r"[A-Za-z_]\w*+(?:\.[A-Za-z_]\w*+)*+")
+_CONDITION = re.compile(r"\*\|(?:IF|ELSE|END|INTERESTED)\w*+")
+_PREFIXES = ("recipient.", "data.", "var.")
+_STATEMENT = re.compile(r"\*\|(IF|IFNOT|ELSEIF):([^|*]++)\|\*")
+_COMPARISON = re.compile(r"(\w++)\s*+(!=|>=|<=|=|>|<)\s*+(.++)")
+_FIXED = {
+    "*|ELSE:|*": "{% else %}",
+    "*|END:IF|*": "{% endif %}",
+    # Subject and preview text have their own fields.
+    "*|MC:SUBJECT|*": "",
+    "*|MC_PREVIEW_TEXT|*": "",
+}
+UNSUBSCRIBE = "{{ unsubscribe_url }}"
+PREFERENCES = "{{ preferences_url }}"
+_LINK = re.compile(r"<%\s*+(asm_\w++)\s*+%>")
+_OPENED = {"IF": "if ", "IFNOT": "if not ", "ELSEIF": "elif "}
+# Each pattern ends at the next brace, because these sources may not compile.
+_OWN = re.compile(r"(\{\{[^{}]*+\}\}|\{%[^{}]*+\})")
+
+
+def merge_tags(source: str) -> Iterator[tuple[str, str, str]]:
+    """All such placeholders in the source, each once: the placeholder, its service, and the replacement."""
+    text = TAGS.sub(" ", source)
+    seen = set[str]()
+    for pattern, owner in _TAGS:
+        for found in pattern.finditer(text):
+            if found[0] not in seen and len(seen) < MAX_NAMED:
+                seen.add(found[0])
+                yield found[0], owner, _instead(found[0])
+
+
+def translated(source: str, *, html: bool, owner: str | None = None) -> str:
+    """The source with variables and conditions in place of such placeholders, where they have equivalents.
+
+    With an `owner`, only placeholders of that service count. Date patterns of other libraries are also
+    translated.
+    """
+
+    def link(found: re.Match[str]) -> str:
+        address = PREFERENCES if "preferences" in found[1] else UNSUBSCRIBE
+        return address if "raw" in found[1] else link_to(address, source, found.start(), html=html)
+
+    pieces = _OWN.split(_LINK.sub(link, source))
+    for at in range(0, len(pieces), 2):
+        for pattern, whose in _TAGS:
+            if owner in {None, whose}:
+                pieces[at] = pattern.sub(lambda found: _translation(found[0]), pieces[at])
+    return with_meant_patterns("".join(pieces))
+
+
+def link_to(address: str, source: str, at: int, label: str | None = None, *, html: bool) -> str:
+    """A link in HTML; inside a tag and in plain text only its address. `at` is the position in the source."""
+    if not html or source.rfind("<", 0, at) > source.rfind(">", 0, at):
+        return address
+    return f'<a href="{address}">{label or ("Preferences" if address == PREFERENCES else "Unsubscribe")}</a>'
+
+
+def _translation(tag: str) -> str:
+    if tag in _FIXED:
+        return _FIXED[tag]
+    if statement := _STATEMENT.match(tag):
+        return f"{{% {_OPENED[statement[1]]}{_condition(statement[2].strip())} %}}"
+    unknown = _CONDITION.match(tag) or tag.startswith(("<% ", "<%-"))
+    return tag if unknown else _instead(tag)
+
+
+def _condition(text: str) -> str:
+    """The translated condition.
+
+    It also works without a value, so that callers need not send a variable that is only tested.
+    """
+    found = _COMPARISON.fullmatch(text)
+    if found is None:
+        return f'{text.lower()}|default("")'
+    name, sign, value = found[1].lower(), "==" if found[2] == "=" else found[2], found[3].strip("\"' ")
+    if value.isdecimal():
+        return f"{name}|default(0) {sign} {value}"
+    return f'{name}|default("") {sign} "{value}"'
+
+
+def _instead(tag: str) -> str:
+    if _CONDITION.match(tag):
+        return "{% if … %}…{% endif %}"
+    lowered = tag.lower()
+    if "preferences" in lowered or "update_profile" in lowered:
+        return PREFERENCES
+    if "unsub" in lowered:
+        return UNSUBSCRIBE
+    found = _NAME.search(tag.replace(":", ".").removeprefix("%%=").removeprefix("&laquo;"))
+    name = found[0] if found else "name"
+    for prefix in _PREFIXES:
+        name = name.removeprefix(prefix)
+    return f"{{{{ {name.lower() if name.isupper() else name} }}}}"

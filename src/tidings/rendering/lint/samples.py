@@ -1,0 +1,72 @@
+"""Generates sample values for variables, based on how a template uses them."""
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
+from tidings.rendering.syntax.expressions import ITEM, NUMBER, VALUE, Path, VariableUse
+
+_BY_NAME: Final = (
+    (re.compile(r"e?mail"), "ada@example.com"),
+    (re.compile(r"currency"), "EUR"),
+    (re.compile(r"link|url|href"), "https://example.com/"),
+    (re.compile(r"name"), "Ada"),
+    (re.compile(r"date|day|_at\Z|\Aat\Z|due"), "2026-03-16"),
+    (re.compile(r"price|total|amount|sum"), 12.5),
+    (re.compile(r"count|number|quantity|qty|points"), NUMBER),
+    (re.compile(r"_id\Z|slug"), "example-17"),  # often part of a link, which cannot contain spaces
+)
+"""Examples by the name of a variable: the first matching pattern counts."""
+_KEY: Final = "example"
+
+
+def sample_for(
+    uses: Iterable[VariableUse], lacking: Iterable[str], given: Mapping[str, Any]
+) -> dict[str, Any]:
+    """The `given` values, with examples for the other variables in use, and for the `lacking` ones."""
+    examples: dict[Path, Any] = {(name,): None for name in lacking}
+    for use in uses:
+        known = examples.get(use.path, True)
+        # A tested value may also be printed, and a printed value may have a type elsewhere.
+        if known is True or (known is None and use.example is not True):
+            examples[use.path] = use.example
+    made = _value({path: _example(path, one) for path, one in examples.items()})
+    filled: dict[str, Any] = _filled(made, given)
+    return filled
+
+
+def _value(examples: Mapping[Path, Any]) -> Any:  # noqa: ANN401 - any JSON
+    """A value that contains each example at the end of its path."""
+    inside = dict[str, dict[Path, Any]]()
+    for path, example in examples.items():
+        if path:
+            inside.setdefault(path[0], {})[path[1:]] = example
+    if ITEM in inside:
+        return [_value(inside[ITEM])]
+    if inside or not examples:
+        return {_KEY if step == VALUE else step: _value(each) for step, each in inside.items()}
+    return examples[()]
+
+
+def _example(path: Path, known: object) -> object:
+    """An example from the use of the value, otherwise from its name."""
+    by_name = _by_name(path)
+    is_better = known is None or (known == NUMBER and isinstance(by_name, int | float))
+    return by_name if is_better else known
+
+
+def _by_name(path: Path) -> object:
+    name = next((step for step in reversed(path) if step not in {ITEM, VALUE}), _KEY)
+    if path[-1] == ITEM:
+        name = name.removesuffix("s")
+    fitting = (value for pattern, value in _BY_NAME if pattern.search(name.lower()))
+    return next(fitting, name.replace("_", " ").capitalize())
+
+
+def _filled(made: Any, given: Any) -> Any:  # noqa: ANN401 - any JSON
+    """The given value, completed with generated values."""
+    if isinstance(made, dict) and isinstance(given, dict):
+        return {**made, **{name: _filled(made.get(name), value) for name, value in given.items()}}
+    if isinstance(made, list) and isinstance(given, list) and made:
+        return [_filled(made[0], value) for value in given] or made
+    return given

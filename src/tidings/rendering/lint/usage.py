@@ -1,0 +1,116 @@
+"""Finds out how a source uses its variables: in which loops, with or without a default, and as which type."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from itertools import pairwise
+
+from tidings.rendering.syntax.expressions import ITEM, VALUE, ExpressionReader, Path, VariableUse
+from tidings.rendering.syntax.tags import codes
+
+Names = Mapping[str, Path | None]
+"""Names that a source defines, with the path of the value; None if the source calculates the value."""
+
+
+def uses_in(source: str) -> list[VariableUse]:
+    """All uses of variables, in the order of the source."""
+    names, found = _SourceNames(), list[VariableUse]()
+    for begin, code in codes(source):
+        tag, printed = ExpressionReader(code.strip("-+"), names.known), None
+        if source.startswith("{%", begin):
+            names.read_statement(tag)
+        else:
+            printed = tag.expression().use
+        for use in tag.uses:
+            use.always_printed &= use is printed and not names.in_block
+        found += tag.uses
+    return found
+
+
+@dataclass(slots=True)
+class _Block:
+    """An open block, with the meaning of its names `before` it and `after` it.
+
+    An `if` defines a name for the following text only if all its branches do, and one of them is an `else`.
+    """
+
+    is_condition: bool = False
+    before: dict[str, Path | None] = field(default_factory=dict)
+    after: Names | None = None
+    has_else: bool = False
+
+
+class _SourceNames:
+    """Tracks the meaning of names, statement by statement."""
+
+    def __init__(self) -> None:
+        self.known: dict[str, Path | None] = {"self": None}  # the blocks of the source
+        self._blocks = [_Block()]
+
+    @property
+    def in_block(self) -> bool:
+        return len(self._blocks) > 1
+
+    def read_statement(self, tag: ExpressionReader) -> None:
+        word = tag.next()
+        match word:
+            case "for":
+                self._loop(tag)
+            case "set":
+                self._assignment(tag)
+            case "with":
+                self._open({str(name): value.path for name, value in tag.arguments().items()})
+            case "macro" | "call":
+                self._bind({tag.next(): None} if word == "macro" else {})
+                self._open(dict.fromkeys([*(tag.names_before(")") if tag.peek() == "(" else ()), "caller"]))
+            case "import" | "from":
+                names = tag.names_before("")
+                # In `import a as b`, only `b` is a name here.
+                self._bind({name: None for name, after in pairwise([*names, ""]) if after != "as"})
+            case "if" | "block" | "filter" | "autoescape":
+                self._blocks.append(_Block(is_condition=word == "if"))
+            case _ if self.in_block and (word in {"elif", "else"} or word.startswith("end")):
+                self._end_branch(word)
+        if word in {"if", "elif", "call", "do"}:
+            tag.expression(tested=True)
+
+    def _loop(self, tag: ExpressionReader) -> None:
+        names, items = tag.names_before("in"), tag.expression(ends={"if", "recursive"}).use
+        known = dict[str, Path | None].fromkeys((*names, "loop", "recursive"))
+        if items and names and items.path[-1] == VALUE:  # `for key, value in …`
+            known[names[-1]] = items.path
+        elif items:
+            item = tag.used((*items.path, ITEM))
+            known |= {names[0]: item.path} if len(names) == 1 else {}
+        self._open(known)
+        tag.expression(tested=True)
+
+    def _assignment(self, tag: ExpressionReader) -> None:
+        is_attribute, names = tag.peek(1) == ".", tag.names_before("=")
+        values = [value.path for value in tag.arguments().values()]
+        known = dict(zip(names, values, strict=True)) if len(values) == len(names) else dict.fromkeys(names)
+        if not values:  # `set name`, with a text that ends at `endset`
+            self._blocks.append(_Block(after=known, has_else=True))
+        elif not is_attribute:
+            self._bind(known)
+
+    def _open(self, names: Names) -> None:
+        self._blocks.append(_Block())
+        self._bind(names)
+
+    def _bind(self, names: Names) -> None:
+        for name in names:
+            self._blocks[-1].before.setdefault(name, self.known.get(name, (name,)))
+        self.known |= names
+
+    def _end_branch(self, word: str) -> None:
+        block = self._blocks[-1]
+        if block.is_condition:
+            names = block.before if block.after is None else block.before.keys() & block.after.keys()
+            block.after = {name: self.known[name] for name in names}
+        self.known |= block.before
+        block.before = {}
+        if word.startswith("end"):
+            self._blocks.pop()
+            self._bind(block.after or {} if block.has_else else {})
+        else:
+            block.has_else = word == "else"

@@ -1,0 +1,1 @@
+"""Generates plain text from HTML."""

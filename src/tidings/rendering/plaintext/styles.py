@@ -1,0 +1,196 @@
+"""Reads from CSS what plain text must reflect: whether an element is hidden, struck, raised or set apart."""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from enum import IntEnum
+
+from tidings.rendering.syntax.markup import names
+from tidings.rendering.syntax.tags import TAGS
+
+MAX_SELECTOR_PARTS = 1_000
+"""Parts of selectors that are compared with each element. Only rules that can change the text count."""
+
+_DEFAULTS = {
+    **dict.fromkeys(names("del s strike"), "text-decoration:line-through"),
+    **dict.fromkeys(names("head template"), "display:none"),
+    "button": "padding:1px",
+    "big": "font-size:larger",
+    "small": "font-size:smaller",
+    "pre": "white-space:pre",
+}
+_BLOCKS = names("block flex flow-root grid list-item table table-caption table-row")
+_DECISIVE = "display|visibility|opacity|max-height|float|text-decoration|vertical-align|white-space"
+_DECLARATION = re.compile(
+    rf"(?<![\w-])({_DECISIVE}|(?:margin|padding)(?:-left|-right)?|(?:min-|max-)?width|height|overflow"
+    r"|flex-direction|font-size|position|animation)(?:-line|-name)?\s*+:([^;!]*+)(!\s*+important)?"
+)
+_VARIES = re.compile(rf"(?:^|;|%\}})\s*+\{{\{{|(?:{_DECISIVE})(?:-line)?\s*+:[^;:{{}}]*+\{{")
+_ZERO = re.compile(r"0++(?:\.0++)?[a-z%]*+")
+_COMMENT = re.compile(r"/\*.*?(?:\*/|\Z)|<!--|-->", re.DOTALL)
+_UP_TO_BRACE = re.compile(r"([^{}]*+)([{}]|\Z)")
+_POSITION = re.compile(
+    r"(:not\()?:(?:first|last|only|nth)-(?:last-)?(?:child|of-type)(?:\([^()]*+\))?(?(1)\))"
+    r"|(?<![^\s>])([\w.*-]++)\s*+[+~]\s*+(?=\2)"
+)
+_WITH_ATTRIBUTE = re.compile(r"([.#][\w-]++)\[[^\[\]]*+\]")
+_SIMPLE = re.compile(r"[\w\s.#>*-]++")
+_PART = re.compile(r"(>?) ?([^\s>]++)")
+_KEY = re.compile(r"[.#]?[\w-]++")
+
+
+class Gap(IntEnum):
+    """How far an element stands from its neighbour.
+
+    `EDGE` only separates digits, as small cents from their price. `MARGIN` does not separate punctuation.
+    """
+
+    NONE = 0
+    EDGE = 1
+    MARGIN = 2
+    SPACE = 3
+    LINE = 4
+
+
+@dataclass(frozen=True, slots=True)
+class Look:
+    """The appearance of an element. `between` is the gap between its children.
+
+    `lettering` is its own size and position of text. Digits with the same lettering read as one number.
+    """
+
+    hidden: bool
+    struck: bool
+    align: str
+    white_space: str
+    lettering: str
+    before: Gap
+    after: Gap
+    between: Gap
+
+
+def look_of(name: str, style: str) -> Look:
+    """The look of an element. The last declaration of a property counts, unless another is `!important`."""
+    css: dict[str, str] = {}
+    found = _DECLARATION.findall(f"{_DEFAULTS.get(name, '')};{_bare(style).lower()}")
+    for key, value, _ in sorted(found, key=lambda declaration: bool(declaration[2])):
+        css[key] = value.strip()
+        if key in {"margin", "padding"} and (sides := value.split()):
+            right = sides[:2][-1]
+            css[f"{key}-right"], css[f"{key}-left"] = right, "".join(sides[3:]) or right
+    between = Gap.LINE if "column" in css.get("flex-direction", "") else Gap.SPACE
+    return Look(
+        hidden=_is_hidden(css),
+        struck="line-through" in css.get("text-decoration", ""),
+        # Emails often reset the alignment of these two elements, and move them by their position.
+        align={"sup": "super", "sub": "sub"}.get(name) or css.get("vertical-align", ""),
+        white_space=css.get("white-space", ""),
+        lettering="".join(css.get(key, "") for key in ("font-size", "position", "vertical-align")),
+        before=_gap(css, "left"),
+        after=_gap(css, "right"),
+        between=between if css.get("display", "").endswith(("flex", "grid")) else Gap.NONE,
+    )
+
+
+def look_varies(style: str) -> bool:
+    """Whether the template tags in these declarations can change an element's look."""
+    style = style.lower()
+    return bool(_VARIES.search(style) or _DECLARATION.search(style.partition("{%")[2].rpartition("{%")[0]))
+
+
+class Sheet:
+    """The rules that select by element, class, id and ancestors. Rules inside `@media` do not count.
+
+    Each part of a selector is a bit. An element passes on the bits of the parts that its children may
+    match next, so no element has to look at its ancestors.
+    """
+
+    def __init__(self, sources: Iterable[str]) -> None:
+        source = "\n".join(sources)
+        self.varies = bool(TAGS.search(source)) and look_varies(source)
+        self._parts: list[frozenset[str]] = []
+        self._rules: list[tuple[tuple[int, ...], int, str]] = []
+        self._first = self._of_children = 0
+        self._known: dict[tuple[str, str, str, int], tuple[str, int]] = {}
+        for selectors, style in _rules(source):
+            look = look_of("", style)
+            for selector in selectors.split(","):
+                wider = _POSITION.sub("*", _WITH_ATTRIBUTE.sub(r"\1", selector.strip()))
+                # A rule by position or attribute may show or separate all such elements, but not hide them.
+                if wider == selector.strip() or not (look.hidden or look.struck or look.align):
+                    self._add(wider, style)
+        self._rules.sort()
+        self._signs = {key[0] for part in self._parts for key in part}
+
+    def selects_by(self, attribute: str) -> bool:
+        """Whether a rule reads this attribute."""
+        return {"class": ".", "id": "#"}.get(attribute) in self._signs
+
+    def style_of(self, name: str, given: Mapping[str, str], inherited: int) -> tuple[str, int]:
+        """The declarations for an element with these attributes, and the bits that its children inherit."""
+        classes, own_id = given.get("class", ""), given.get("id", "")
+        if (key := (name, classes, own_id, inherited)) not in self._known:
+            keys = {name, f"#{own_id}", *(f".{one}" for one in classes.split())}
+            matched = sum(1 << at for at, part in enumerate(self._parts) if part <= keys)
+            matched &= inherited | self._first
+            style = ";".join(style for _, last, style in self._rules if matched >> last & 1)
+            self._known[key] = _relevant(style), inherited & ~self._of_children | matched << 1
+        return self._known[key]
+
+    def _add(self, selector: str, style: str) -> None:
+        parts = _PART.findall(" ".join(selector.split())) if _SIMPLE.fullmatch(selector) else []
+        if not parts or len(self._parts) + len(parts) > MAX_SELECTOR_PARTS:
+            return
+        self._first |= 1 << len(self._parts)
+        for is_child, part in parts:
+            self._of_children |= bool(is_child) << len(self._parts)
+            self._parts.append(frozenset(_KEY.findall(part)))
+        specificity = selector.count("#"), selector.count("."), len(_KEY.findall(selector))
+        self._rules.append((specificity, len(self._parts) - 1, style))
+
+
+def _rules(sheet: str) -> Iterator[tuple[str, str]]:
+    """The selectors and declarations of each rule that can change a look."""
+    depth, selectors = 0, ""
+    for text, brace in _UP_TO_BRACE.findall(_bare(sheet)):
+        if not depth:
+            selectors = text.rpartition(";")[2]
+        elif depth == 1 and brace == "}" and "@" not in selectors and (style := _relevant(text.lower())):
+            yield selectors, style
+        depth = max(0, depth + (1 if brace == "{" else -1))
+
+
+def _relevant(style: str) -> str:
+    """The declarations that decide a look. The result is short, because it is read for many elements."""
+    last: dict[tuple[str, bool], str] = {}
+    for name, value, important in _DECLARATION.findall(style):
+        last.pop(key := (name, bool(important)), None)
+        last[key] = f"{name}:{value.strip()[:40]}{'!important' if important else ''}"
+    return ";".join(last.values())
+
+
+def _bare(css: str) -> str:
+    """CSS without comments and statements, and with a number in place of each expression."""
+    return _COMMENT.sub("", TAGS.sub(lambda tag: "1" if tag[0].startswith("{{") else ";", css))
+
+
+def _is_hidden(css: Mapping[str, str]) -> bool:
+    clipped = ("height", "width", "max-width") if css.get("overflow") == "hidden" else ()
+    if css.get("animation", "none") != "none":  # it may fade in
+        return css.get("display") == "none"
+    return (
+        css.get("display") == "none"
+        or css.get("visibility") in {"hidden", "collapse"}
+        or any(_ZERO.fullmatch(css.get(name, "")) for name in ("max-height", "opacity", *clipped))
+    )
+
+
+def _gap(css: Mapping[str, str], side: str) -> Gap:
+    display = css.get("display", "")
+    if display == "table-cell" or css.get("float", "none") != "none" or css.get("position") == "absolute":
+        return Gap.SPACE
+    if display in _BLOCKS:
+        return Gap.LINE
+    widths = ("width", "min-width") if display.startswith("inline-") else ()
+    spaces = (css.get(name, "0") for name in (f"margin-{side}", f"padding-{side}", *widths))
+    return Gap.NONE if all(map(_ZERO.fullmatch, spaces)) else Gap.MARGIN

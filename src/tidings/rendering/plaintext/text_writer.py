@@ -1,0 +1,116 @@
+"""Writes plain text with template tags, and finds out whether its white space is right for all values."""
+
+import re
+from dataclasses import dataclass
+
+from tidings.rendering.plaintext.styles import Gap
+
+_PUNCTUATION = re.compile(r"[(\[“\s].|.[.,;:!?)\]”\s]")
+_DIGITS = re.compile(r"[\d}][\d{]")
+"""Two characters that may be digits. A brace belongs to a template tag."""
+
+
+@dataclass(slots=True)
+class _Block:
+    """An open `if` or `for`, with the number of `texts` before it, and the elements that are open around it.
+
+    The gaps are those before it, after its branches, and that its first word needs.
+    """
+
+    texts: int
+    elements: object
+    gap_before: Gap
+    gap_after: Gap = Gap.LINE
+    gap_needed: Gap = Gap.NONE
+    has_else: bool = False
+
+
+class TextWriter:
+    """Writes text. White space is only written once text or a statement follows it.
+
+    Line breaks before a statement are not repeated after it. So the break between list items ends up inside
+    the loop that creates them, and the blank line before the list stays outside. The text is not `exact` if
+    that joins words or lines on some way through the statements.
+    """
+
+    def __init__(self) -> None:
+        self.parts: list[str] = []
+        self.exact = True
+        self._texts = 0
+        self._blocks: list[_Block] = []
+        self._gap = Gap.LINE  # the least that any way has written since the last text
+        self._breaks = 0  # requested
+        self._broken = 0  # written since the last text
+        self._space = False
+        self._narrow = Gap.NONE  # requested, and less than a space
+
+    def space(self) -> None:
+        """Request a space."""
+        self._space = True
+
+    def line_break(self) -> None:
+        """Request one more line break."""
+        self._breaks += 1
+
+    def apart(self, breaks: int) -> None:
+        """Request at least this many line breaks."""
+        self._breaks, self._space = max(self._breaks, breaks), False
+
+    def separate(self, gap: Gap) -> None:
+        """Request the gap beside an element."""
+        if gap is Gap.LINE:
+            self.apart(1)
+        elif gap is Gap.SPACE:
+            self.space()
+        else:
+            self._narrow = max(self._narrow, gap)
+
+    def text(self, text: str) -> None:
+        """Write words or an expression."""
+        self.statement(text)
+        self._texts, self._broken, self._gap = self._texts + 1, 0, Gap.NONE
+
+    def statement(self, tag: str) -> None:
+        """Write the requested white space, and a tag that prints nothing."""
+        if self._narrow and self.parts and not (self._breaks or self._space):
+            self._widen(self.parts[-1][-1:] + tag[:1])
+        if self._texts and self._breaks > self._broken:
+            self.parts.append("\n" * (self._breaks - self._broken))
+            self._broken, self._gap = self._breaks, Gap.LINE
+        elif self._texts and self._space and not self._broken:
+            self.parts.append(" ")
+            self._gap = max(self._gap, Gap.SPACE)
+        elif self._breaks or self._space:
+            self._rely_on(Gap.LINE if self._breaks else Gap.SPACE)
+        self._breaks, self._space, self._narrow = 0, False, Gap.NONE
+        self.parts.append(tag)
+
+    def branch(self, word: str, elements: object) -> None:
+        """Follow the statement that begins with `word`. Each branch must leave the same `elements` open."""
+        if word in {"if", "for"}:
+            self._blocks.append(_Block(self._texts, elements, self._gap))
+        elif word in {"elif", "else", "endif", "endfor"} and self._blocks:
+            block = self._blocks[-1]
+            block.gap_after = min(block.gap_after, self._gap)
+            block.has_else |= word == "else"
+            self.exact &= elements == block.elements
+            self.exact &= word != "endfor" or block.gap_needed <= block.gap_after
+            self._gap = block.gap_before
+            if word.startswith("end"):
+                self._blocks.pop()
+                self._gap = block.gap_after if block.has_else else min(block.gap_after, block.gap_before)
+
+    def _widen(self, neighbours: str) -> None:
+        """Turn a narrow gap into a space, if the two characters beside it need one."""
+        if self._narrow is Gap.MARGIN:
+            self._space = not _PUNCTUATION.match(neighbours)
+        elif neighbours.isdecimal():
+            self._space = True
+        elif _DIGITS.match(neighbours):
+            self._rely_on(Gap.SPACE)
+
+    def _rely_on(self, gap: Gap) -> None:
+        self.exact &= gap <= self._gap
+        for block in self._blocks:
+            if block.texts == self._texts:
+                block.gap_needed = max(block.gap_needed, gap)

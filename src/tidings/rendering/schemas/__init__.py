@@ -1,0 +1,1 @@
+"""The JSON Schemas of templates, and the validation of variables against them."""

@@ -1,0 +1,88 @@
+"""Writes numbers in variables in the form that a schema asks for: as numbers, or as texts.
+
+Clients send a decimal as a number or as text, depending on its digits. Both must pass the same schema.
+"""
+
+import re
+from collections.abc import Iterable, Mapping
+from functools import cached_property
+from typing import Any
+
+from tidings.rendering.engine.coercion import as_number
+
+
+def fitted(schema: Mapping[str, Any], values: Mapping[str, Any], *, whole: bool = False) -> Mapping[str, Any]:
+    """Convert values whose schema names only their other form. `whole`: only texts of whole numbers."""
+    try:
+        fitting: Mapping[str, Any] = _Place(schema, [schema]).fit(dict(values), whole=whole)
+    except RecursionError:
+        return values
+    return fitting
+
+
+class _Place:
+    """The schemas for one place in the variables, with those that they refer to or combine."""
+
+    def __init__(self, root: Mapping[str, Any], given: Iterable[object]) -> None:
+        found, left = dict[int, Mapping[str, Any]](), list(given)
+        while left:
+            if isinstance(one := left.pop(), Mapping) and id(one) not in found:
+                found[id(one)] = one
+                left += [part for word in ("allOf", "anyOf", "oneOf") for part in one.get(word, ())]
+                left += [one.get("then"), one.get("else"), _target(root, one.get("$ref", ""))]
+        self._root, self._schemas = root, list(found.values())
+        self._named = {key for one in self._schemas for key in _own(one)}
+        self._inner: dict[str | int | None, _Place] = {}
+
+    def fit(self, value: Any, *, whole: bool) -> Any:  # noqa: ANN401 - any JSON
+        if not self._schemas:
+            return value
+        if isinstance(value, dict):
+            return {name: self._at(name).fit(one, whole=whole) for name, one in value.items()}
+        if isinstance(value, list):
+            return [self._at(index).fit(one, whole=whole) for index, one in enumerate(value)]
+        if whole and not (isinstance(value, str) and re.fullmatch(r"-?[0-9]{1,38}", value)):  # 128 bits
+            return value
+        if self._kinds == {str} and type(value) is int:
+            return str(value)
+        return as_number(value) if self._kinds == {int} else value
+
+    @cached_property
+    def _kinds(self) -> set[type]:
+        """`str` if a schema names texts, and `int` if one names numbers."""
+        kinds = {"string": str, "integer": int, "number": int}
+        values = [type(value) for one in self._schemas for value in one.get("enum", [one.get("const")])]
+        named = [kind for one in self._schemas for name, kind in kinds.items() if name in one.get("type", ())]
+        return {int if kind is float else kind for kind in (*values, *named)} & {str, int}
+
+    def _at(self, key: str | int) -> "_Place":
+        known = key if key in self._named else None
+        if known not in self._inner:
+            parts = [part for one in self._schemas for part in _parts(one, known)]
+            self._inner[known] = _Place(self._root, parts)
+        return self._inner[known]
+
+
+def _own(schema: Mapping[str, Any]) -> dict[str | int | None, object]:
+    """The schemas of single fields and items."""
+    return {**schema.get("properties", {}), **dict(enumerate(schema.get("prefixItems", ())))}
+
+
+def _parts(schema: Mapping[str, Any], key: str | int | None) -> list[object]:
+    if key in (own := _own(schema)):
+        return [own[key]]
+    return [
+        schema.get("items"),
+        schema.get("additionalProperties"),
+        *schema.get("patternProperties", {}).values(),
+    ]
+
+
+def _target(root: Mapping[str, Any], reference: str) -> object:
+    first, *steps = reference.split("/")
+    target: object = root if first == "#" else None
+    for step in steps:
+        target = (
+            target.get(step.replace("~1", "/").replace("~0", "~")) if isinstance(target, Mapping) else None
+        )
+    return target

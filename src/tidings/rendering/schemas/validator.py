@@ -1,0 +1,100 @@
+"""JSON Schemas (draft 2020-12) that templates declare for their variables."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from time import process_time
+from typing import Any
+
+import jsonschema_rs
+import msgspec
+
+from tidings.rendering.faults import Fault
+from tidings.rendering.schemas.cost import SchemaLoad, load_of
+
+DIALECT = "https://json-schema.org/draft/2020-12/schema"
+MAX_BYTES = 100_000
+"""Length of a schema as JSON."""
+
+MAX_LOAD = 1_000
+"""Maximum number of checks for one value, which take about 10 µs."""
+
+CPU_TIMEOUT = 0.2
+"""CPU time to read a schema, which the gateway does once. Patterns such as `\\w{1,900}` take most."""
+
+KEPT_SCHEMAS = 1_000
+
+
+@dataclass(frozen=True, slots=True)
+class SchemaValidator:
+    """A compiled schema and its cost."""
+
+    checks: jsonschema_rs.Draft202012Validator
+    load: SchemaLoad
+
+
+def check_schema(schema: Mapping[str, Any], *, seconds: float = CPU_TIMEOUT) -> list[Fault]:
+    """Find errors in a schema. Every `$ref` must stay inside the schema, because nothing is ever downloaded.
+
+    `seconds`: the CPU time for reading the schema.
+    """
+    try:
+        encoded = msgspec.json.encode(schema)
+        if len(encoded) > MAX_BYTES:
+            return [_wrong(f"the schema is longer than {MAX_BYTES:,} bytes as JSON")]
+        if str(schema.get("$schema", DIALECT)).rstrip("#") != DIALECT:
+            return [_wrong(f"`$schema` must be {DIALECT}, or missing", "$schema")]
+        began = process_time()
+        load = validator_of(encoded).load
+        taken = process_time() - began
+    except jsonschema_rs.ValidationError as error:
+        return [_wrong(_schema_words(error.message), *error.instance_path)]
+    except (RecursionError, ValueError):
+        return [_wrong("the schema is nested too deeply")]
+    return [_wrong(message) for message in _exceeded_limits(load, slow=taken > seconds)]
+
+
+def _exceeded_limits(load: SchemaLoad, *, slow: bool) -> Iterator[str]:
+    if load.most > MAX_LOAD:
+        yield f"the schema checks a value more than {MAX_LOAD:,} times. Refer to each definition less often"
+    if slow:
+        yield "its patterns take too long to read. Limit a length with maxLength, not in a pattern"
+
+
+@lru_cache(maxsize=KEPT_SCHEMAS)
+def validator_of(encoded: bytes) -> SchemaValidator:
+    """The validator for a schema in JSON.
+
+    Raises:
+        ValueError: it is not a schema, or is nested too deep; `check_schema` tells which.
+        RecursionError: the same.
+    """
+    schema = msgspec.json.decode(encoded)
+    checks = jsonschema_rs.Draft202012Validator(
+        schema,
+        offline=True,
+        validate_formats=True,
+        mask="the value",
+        pattern_options=jsonschema_rs.RegexOptions(),  # linear time: no pattern can block the service
+    )
+    return SchemaValidator(checks, load_of(schema))
+
+
+def path_within(root: str, steps: Sequence[str | int]) -> str:
+    """The JSONPath for these steps."""
+    return root + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in steps)
+
+
+def _wrong(message: str, *steps: str | int) -> Fault:
+    return Fault(path=path_within("$.schema", steps), message=message)
+
+
+def _schema_words(message: str) -> str:
+    if "Retrieval is disabled" in message:
+        return "a $ref cannot point to another document. Copy the definition to $defs"
+    return f"it is not JSON Schema: {first_line(message)}"
+
+
+def first_line(text: str) -> str:
+    """The first line, without its line break."""
+    return text.partition("\n")[0]

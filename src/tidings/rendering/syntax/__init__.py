@@ -1,0 +1,1 @@
+"""Splits the source of a template into tags, HTML and expressions."""

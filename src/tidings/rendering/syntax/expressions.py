@@ -1,0 +1,280 @@
+"""Finds which variables an expression of a template reads, without rendering it."""
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+
+from tidings.rendering.syntax.tags import NAME, STRING
+
+ITEM: Final = "[]"
+"""The part of a path that means every item of a list."""
+VALUE: Final = "{}"
+"""The part of a path that means every value of an object in a loop."""
+NUMBER: Final = 3
+TIME: Final = "2026-03-16T18:00:00Z"
+MAX_DEPTH: Final = 150
+"""Maximum nesting of brackets, and length of a path. The engine rejects deeper brackets."""
+
+Path = tuple[str, ...]
+
+_TOKEN: Final = re.compile(rf"{STRING}|\d[\d_]*+(?:\.\d++)?+|{NAME}|[=!<>]=|//|\*\*|\S", re.DOTALL)
+_NAME: Final = re.compile(rf"{NAME}\Z")
+_LITERALS: Final = {"true": True, "false": False, "none": None, "True": True, "False": False, "None": None}
+_ENDS: Final = frozenset(["", *")]},:="])
+_JOINING: Final = frozenset({"and", "or", "not", "if", "else", "~"})
+_ARITHMETIC: Final = frozenset({"+", "-", "*", "/", "//", "%", "**", "<", ">", "<=", ">="})
+_OPERATORS: Final = _ARITHMETIC | {"==", "!=", "in"}
+
+_FORMATS: Final = {
+    "currency": 12.5,
+    "number": 12.5,
+    "percent": 0.25,
+    "date": TIME[:10],
+    "datetime": TIME,
+    "time": TIME,
+}
+"""Filters that print values of one type, with an example of the type."""
+_PRINTING: Final = frozenset(
+    {"upper", "lower", "title", "capitalize", "trim", "escape", "e", "safe", "urlencode", *_FORMATS}
+)
+"""Filters that print any value, in some form."""
+_DEFAULTS: Final = frozenset({"default", "d", "text"})
+_FOR_MISSING: Final = {"|": _DEFAULTS, "is": frozenset({"defined", "undefined"})}
+"""Filters and tests that work for a variable without a value."""
+_NUMERIC: Final = frozenset({"abs", "float", "int", "round"})
+_LIST_KEEPING: Final = frozenset({"rejectattr", "selectattr", "sort", "unique"})
+_OF_LISTS: Final = frozenset({"groupby", "join", "map", "sum", *_LIST_KEEPING})
+_BY_ATTRIBUTE: Final = frozenset({"groupby", "rejectattr", "selectattr"})
+"""Filters whose first argument is an attribute of the items."""
+
+
+@dataclass(slots=True)
+class VariableUse:
+    """A place where a source reads a value. `path` leads to the value, from the variable on.
+
+    `example` is a value of the type that the source expects: True if the source only tests the value, None if
+    nothing tells the type. `optional`: the source works without the variable. `always_printed`: the source
+    prints the variable in any case, whatever its value is. At this place, the value may be missing if it
+    `has_fallback`, and null if it `is_tested`.
+    """
+
+    path: Path
+    example: Any = None
+    optional: bool = False
+    always_printed: bool = False
+    has_fallback: bool = False
+    is_tested: bool = False
+
+
+class Operand(NamedTuple):
+    """A value in an expression: read from a variable, or a literal. Neither, if it is not known."""
+
+    use: VariableUse | None = None
+    literal: Any = None
+
+    @property
+    def path(self) -> Path | None:
+        """The path to the value, from its variable on."""
+        return self.use.path if self.use else None
+
+
+_UNKNOWN: Final = Operand()
+
+
+class ExpressionReader:
+    """Reads the inside of one tag from left to right, and collects the `uses` of variables in it.
+
+    `names` are those that the source gives to values itself, with the path of the value, or None if the value
+    is not the caller's.
+    """
+
+    def __init__(self, code: str, names: Mapping[str, Path | None]) -> None:
+        self.uses: list[VariableUse] = []
+        self._names = names
+        self._parts = _TOKEN.findall(code)
+        self._at = 0
+        self._depth = 0
+
+    def peek(self, ahead: int = 0) -> str:
+        """The next word, sign or literal; an empty text at the end."""
+        at = self._at + ahead
+        return self._parts[at] if at < len(self._parts) else ""
+
+    def next(self) -> str:
+        """The same as `peek`, but continue after it."""
+        part = self.peek()
+        self._at += 1
+        return part
+
+    def names_before(self, end: str) -> list[str]:
+        """The names up to the word or sign `end`; continue after it.
+
+        Before a bracket, they are parameters, whose defaults are read as expressions.
+        """
+        names = list[str]()
+        while (part := self.next()) not in {"", end}:
+            names += [part] if _NAME.match(part) else []
+            if part == "=" and end == ")":
+                self.expression()
+        return names
+
+    def used(self, path: Path, example: object = None) -> VariableUse:
+        """Add a use."""
+        self.uses.append(VariableUse(path[:MAX_DEPTH], example))
+        return self.uses[-1]
+
+    def expression(self, *, tested: bool = False, ends: Collection[str] = ()) -> Operand:
+        """Read up to a comma, a closing bracket or one of the words `ends`.
+
+        Of `a or b` the answer is `a`; what is calculated is unknown. `tested`: only whether the value is true
+        counts.
+        """
+        value, left, operator, count, is_test = _UNKNOWN, _UNKNOWN, "", 0, tested
+        while (part := self.peek()) not in _ENDS and part not in ends:
+            count += 1
+            if part in _JOINING:
+                if part == "or" and left.use and count == 2:  # noqa: PLR2004 - the second part
+                    value, left.use.always_printed = left, False
+                is_test = {"if": True, "else": tested}.get(part, is_test)
+                operator = ""
+            elif part in _OPERATORS:
+                operator = part
+            else:
+                right = self._operand()
+                if operator:
+                    _learn(left, operator, right)
+                elif right.use:
+                    is_alone = self.peek() not in _OPERATORS
+                    right.use.is_tested = is_alone and (is_test or self.peek() in {"and", "or"})
+                    if is_test and right.use.example is None:
+                        right.use.example = True
+                left, operator = right, ""
+                continue
+            self._at += 1
+        return left if count == 1 else value
+
+    def arguments(self) -> dict[str | int, Operand]:
+        """Read arguments up to the closing bracket, by position or name.
+
+        The opening bracket has been read.
+        """
+        found = dict[str | int, Operand]()
+        self._depth += 1
+        if self._depth > MAX_DEPTH:
+            self._at = len(self._parts)
+        while part := self.peek():
+            if part in _ENDS:
+                self._at += 1
+                if part in {")", "]", "}"}:
+                    break
+                if part == ":":
+                    found[part] = _UNKNOWN
+            elif self.peek(1) == "=":
+                self._at += 2
+                found[part] = self.expression()
+            else:
+                found[len(found)] = self.expression()
+        self._depth -= 1
+        return found
+
+    def _operand(self) -> Operand:
+        """Read a value with everything that follows it: attributes, calls, filters and tests."""
+        part, value = self.next(), _UNKNOWN
+        if part in _LITERALS:
+            value = Operand(literal=_LITERALS[part])
+        elif _NAME.match(part):
+            path = self._names.get(part, (part,))
+            if path and self.peek() != "(":
+                value = Operand(self.used(path))
+                self.uses[-1].always_printed = path == (part,)
+        elif part in {"(", "[", "{"}:
+            inside = self.arguments()
+            value = inside[0] if part == "(" and inside.keys() == {0} else Operand(literal=_first(inside))
+        elif part:
+            value = Operand(literal=_literal(part))
+        while (sign := self.peek()) in {".", "[", "(", "|", "is"}:
+            value = self._at_index(value) if sign in {"(", "["} else self._followed(value)
+        return value
+
+    def _at_index(self, value: Operand) -> Operand:
+        """The value with the index, slice or call that follows it."""
+        sign, inside, use = self.next(), self.arguments(), value.use
+        if use and ":" in inside:  # a part of a list is a list
+            use.always_printed = False
+            return value
+        return _member(use, _first(inside) if sign == "[" else None)
+
+    def _followed(self, value: Operand) -> Operand:
+        """The value with the attribute, method, filter or test that follows it."""
+        before, sign, use = self._parts[self._at - 1], self.next(), value.use
+        name = self.next()
+        if sign == "is" and name == "not":
+            name = self.next()
+        if use and name in _FOR_MISSING.get(sign, ()):
+            use.optional |= use.path == (before,)
+            use.has_fallback = True
+        if sign == "is":
+            return _UNKNOWN
+        is_called = self.peek() == "("
+        if sign == "." and not is_called:
+            return _member(use, 0 if name.isdecimal() else name)
+        self._at += is_called
+        arguments = self.arguments() if is_called else {}
+        if name == "items":
+            return _member(use, VALUE)
+        if sign == "|" and use:
+            return self._filtered(use, name, arguments)
+        member = _member(use, _first(arguments) if name == "get" else None)
+        if member.use:
+            member.use.has_fallback = True
+        return member
+
+    def _filtered(self, use: VariableUse, name: str, arguments: Mapping[str | int, Operand]) -> Operand:
+        use.always_printed &= name in _PRINTING
+        if name in _OF_LISTS:
+            attribute = arguments.get("attribute", arguments.get(0) if name in _BY_ATTRIBUTE else None)
+            steps = str(attribute.literal).split(".") if attribute and attribute.literal else []
+            self.used((*use.path, ITEM, *steps), NUMBER if name == "sum" else None)
+            return Operand(use) if name in _LIST_KEEPING else _UNKNOWN
+        if name in {"first", "last"} and (self.peek(), self.peek(1)) == (")", "."):
+            return _member(use, 0)
+        if name in _FORMATS or name in _NUMERIC:
+            use.example = _FORMATS.get(name, NUMBER)
+        return Operand(use) if name in _PRINTING | _DEFAULTS | _NUMERIC else _UNKNOWN
+
+
+def _member(use: VariableUse | None, key: object) -> Operand:
+    """A member of the value by its key. Items of a list have no key: each stands for all."""
+    if use is None or len(use.path) == MAX_DEPTH or not isinstance(key, str | int):
+        return _UNKNOWN
+    use.path, use.always_printed = (*use.path, key if isinstance(key, str) else ITEM), False
+    use.has_fallback = use.is_tested = False
+    return Operand(use)
+
+
+def _learn(left: Operand, operator: str, right: Operand) -> None:
+    """Take examples for variables from the other operands of a comparison or calculation."""
+    for one, other in ((left, right), (right, left))[: 1 if operator == "in" else 2]:
+        if one.use and (one.use.example is None or one.use.example is True):
+            one.use.example = _alike(operator, other.literal)
+
+
+def _alike(operator: str, literal: object) -> object:
+    if literal and operator in {"==", "in"}:
+        return literal
+    is_number = isinstance(literal, int | float) and not isinstance(literal, bool)
+    return NUMBER if is_number or (literal is None and operator in _ARITHMETIC) else None
+
+
+def _first(values: Mapping[str | int, Operand]) -> Any:  # noqa: ANN401 - any literal
+    return values[0].literal if 0 in values else None
+
+
+def _literal(part: str) -> object:
+    """A text or number; None for a sign that does not belong there."""
+    if not part[0].isdigit():
+        return part[1:-1] if len(part) > 1 else None
+    # Python refuses to read numbers of more than 4,300 digits.
+    digits = part.replace("_", "")[:15]
+    return float(digits) if "." in digits else int(digits)

@@ -1,0 +1,150 @@
+"""The order of waiting work, in a batcher and at a semaphore."""
+
+import asyncio
+from collections import Counter
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from support.flows import in_flow
+from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.concurrency.fair_queuing import ROUND, FairSemaphore, Flow, current_flow, time_sliced
+
+URGENT, SHOP, BLOG, BULK = Flow(-1, "shop"), Flow(0, "shop"), Flow(0, "blog"), Flow(1, "blog")
+
+
+async def batches_of(flows, max_size):
+    """The batches that items of these flows form if they arrive together, each item with its place."""
+    batches = []
+
+    async def flush(items):
+        batches.append(items)
+        return items
+
+    batcher, items = Batcher(flush, max_size=max_size), list(enumerate(flows))
+    assert await asyncio.gather(*(in_flow(item[1], batcher.submit(item)) for item in items)) == items
+    return batches
+
+
+@given(flows=st.lists(st.sampled_from([URGENT, SHOP, BLOG, BULK]), max_size=60), max_size=st.integers(1, 9))
+async def test_urgent_items_go_first_and_each_flow_keeps_its_order(flows, max_size):
+    """The ranks decide until the last turn of a round. Only the last batch has free places."""
+    batches = await batches_of(flows, max_size)
+    items = [item for batch in batches for item in batch]
+    assert [flow.rank for _, flow in items][: ROUND - 1] == sorted(flow.rank for flow in flows)[: ROUND - 1]
+    assert sorted(items, key=lambda item: item[1]) == sorted(enumerate(flows), key=lambda item: item[1])
+    assert all(len(batch) == max_size for batch in batches[:-1])
+
+
+async def test_single_item_passes_a_backlog_of_its_rank():
+    """Two backlogs get equal shares."""
+    first, *_ = await batches_of([SHOP] * 1_000 + [BLOG], 100)
+    assert (1_000, BLOG) in first
+    first, *_ = await batches_of([SHOP] * 1_000 + [BLOG] * 1_000, 100)
+    assert min(Counter(flow for _, flow in first).values()) >= 30
+
+
+async def test_backlog_starves_no_lower_rank():
+    """The lower rank gets one turn of each round."""
+    batches = await batches_of([SHOP] * 100 + [BULK] * 3, 1)
+    assert [turn for turn, [(_, flow)] in enumerate(batches, 1) if flow == BULK] == [8, 16, 24]
+
+
+async def test_urgent_item_waits_for_no_backlog_behind_a_bulk_batch():
+    """The running batch has only a bulk item, and needs a place that many normal tasks want."""
+    semaphore, entered, is_flushing = FairSemaphore(1), [], asyncio.Event()
+
+    async def enter(names):
+        async with semaphore:
+            entered.extend(names)
+        return names
+
+    async def flush(names):
+        is_flushing.set()
+        return await enter(names)
+
+    batcher = Batcher(flush)
+    async with semaphore:
+        tasks = [in_flow(SHOP, enter(["event"])) for _ in range(100)]
+        tasks.append(in_flow(BULK, batcher.submit("offer")))
+        await is_flushing.wait()
+        tasks.append(in_flow(URGENT, batcher.submit("code")))
+    await asyncio.gather(*tasks)
+    assert entered[0] == "offer"
+    assert entered.index("code") < ROUND
+
+
+async def test_flows_take_turns_with_batches_of_one():
+    """A flow that has had its turn goes behind the others."""
+    batches = await batches_of([SHOP] * 3 + [BLOG] * 2, 1)
+    assert [flow for [(_, flow)] in batches] == [SHOP, BLOG, SHOP, BLOG, SHOP]
+
+
+@pytest.mark.parametrize("isolating", [True, False])
+async def test_failure_stays_with_its_flow(isolating):
+    """Without `isolating`, a batch is never repeated, so all of its items fail."""
+
+    async def flush(items):
+        if "slow" in items:
+            raise TimeoutError
+        return items
+
+    batcher = Batcher(flush, isolating=isolating)
+    calls = [in_flow(SHOP, batcher.submit("slow")), in_flow(BLOG, batcher.submit("quick"))]
+    slow, quick = await asyncio.gather(*calls, return_exceptions=True)
+    assert isinstance(slow, TimeoutError)
+    assert quick == ("quick" if isolating else slow)
+
+
+@pytest.mark.parametrize("has_place", [False, True])
+async def test_cancelled_task_loses_no_place_of_a_semaphore(has_place):
+    """It makes no difference whether the task has just been given its place."""
+    semaphore, entered = FairSemaphore(1), []
+
+    async def enter(name):
+        async with semaphore:
+            entered.append(name)
+
+    async with semaphore:
+        tasks = [in_flow(flow, enter(flow)) for flow in (BULK, URGENT, SHOP)]
+        await asyncio.sleep(0)
+        if not has_place:
+            tasks[1].cancel()
+    tasks[1].cancel()
+    await asyncio.wait(tasks)
+    await enter(BLOG)
+    assert entered == [SHOP, BULK, BLOG]
+
+
+async def test_other_tasks_get_a_turn_beside_items_that_never_wait():
+    """Without a turn, the items would never end."""
+    other = asyncio.create_task(asyncio.sleep(0))
+
+    async def items():
+        while not other.done():
+            yield "empty row"
+
+    assert {item async for item in time_sliced(items())} == {"empty row"}
+
+
+async def test_failed_flow_continues_in_its_own_line():
+    """The other flow is not blamed for the shared call, and does not wait while the failed part hangs."""
+    sources, is_unlocked = [], asyncio.Event()
+
+    async def flush(items):
+        sources.append(current_flow.get().source)
+        if len(sources) == 1:
+            raise TimeoutError
+        if "locked" in items:
+            await is_unlocked.wait()
+        return items
+
+    batcher, stuck = Batcher(flush, isolating=True), []
+    for _ in range(3):
+        stuck.append(batcher.add("locked", SHOP))
+        assert await batcher.add("code", BLOG) == "code"
+    is_unlocked.set()
+    await batcher.join()
+    assert [one.result() for one in stuck] == ["locked"] * 3
+    assert sources[0] not in {SHOP.source, BLOG.source}

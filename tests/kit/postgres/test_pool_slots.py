@@ -1,0 +1,79 @@
+"""The order in which callers get the connections of a service's pool."""
+
+import asyncio
+
+import pytest
+
+from support.flows import in_flow
+from support.servers import PATIENCE
+from tidings.kit.concurrency.fair_queuing import ROUND, URGENT, Flow
+from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, open_database
+from tidings.kit.postgres.pool_slots import PoolPlaces
+from tidings.kit.postgres.urls import connected
+
+BOOKSHOP = {"schema": "bookshop", "package": "kit.bookshop", "patience": PATIENCE}
+
+
+@pytest.fixture(scope="module")
+async def url(service_database):
+    return await service_database("bookshop")
+
+
+async def test_urgent_flow_goes_first_and_sources_take_turns(url):
+    """Both pass a backlog that came before them."""
+    flows, served = [*[Flow(0, "shop")] * 3, Flow(0, "forum"), Flow(URGENT, "login")], []
+
+    async def use(source):
+        async with database.connection():
+            served.append(source)
+
+    async with open_database(url, **BOOKSHOP, pool_size=1) as database:
+        async with database.connection():
+            tasks = [in_flow(flow, use(flow.source)) for flow in flows]
+            await asyncio.sleep(0)
+        await asyncio.gather(*tasks)
+    assert served == ["login", "shop", "forum", "shop", "shop"]
+
+
+async def test_locked_statements_leave_connections_for_others(url):
+    """While a caller and background jobs wait for a lock, all other statements still run."""
+    async with open_database(url, **BOOKSHOP) as database, connected(url) as holder:
+        await holder.execute("begin; lock table bookshop.books")
+        locked = [in_flow(Flow(0, "shop"), database.fetch("table books")) for _ in range(20)]
+        locked += [in_flow(Flow(), database.fetch("table books", limit=BACKGROUND_TIMEOUT)) for _ in range(5)]
+        await asyncio.gather(*(in_flow(flow, database.ping()) for flow in [Flow(0, "forum"), Flow()] * 5))
+        assert not any(task.done() for task in locked)
+        await holder.execute("commit")
+        await asyncio.gather(*locked)
+
+
+@pytest.mark.parametrize("has_place", [False, True])
+async def test_cancelled_wait_loses_no_place(has_place):
+    """It makes no difference whether the task has just been given its place."""
+    places, holder = PoolPlaces(1), (Flow(), False)
+
+    async def use():
+        async with places.taken(holder, PATIENCE):
+            pass
+
+    async with places.taken(holder, PATIENCE):
+        first, second = asyncio.create_task(use()), asyncio.create_task(use())
+        await asyncio.sleep(0)
+        if not has_place:
+            first.cancel()
+    first.cancel()
+    await second
+    assert first.cancelled()
+
+
+async def test_urgent_flow_starves_no_other():
+    """Background work gets a place although urgent work is always waiting."""
+    places, served = PoolPlaces(1), []
+
+    async def use(flow):
+        async with places.taken((flow, False), PATIENCE):
+            served.append(flow)
+            await asyncio.sleep(0)
+
+    await asyncio.gather(*map(use, [*[Flow(URGENT, "login")] * 3 * ROUND, Flow()]))
+    assert served.index(Flow()) <= ROUND
