@@ -15,7 +15,7 @@ from tidings.delivery.health.allowances import Forecasts
 from tidings.delivery.health.provider_states.worker import ChannelProviders
 from tidings.delivery.outcome import Failed, Retry
 from tidings.delivery.pipeline.dry_runs import ChannelDryRuns
-from tidings.delivery.preparation.preparer import Preparation
+from tidings.delivery.preparation.preparer import MessagePreparer
 from tidings.kit.errors import Conflict, Unavailable
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.security.auth import only_services, requires
@@ -29,13 +29,13 @@ from tidings.kit.security.auth import only_services, requires
     opt=READS_ONLY,
 )
 async def show_content(
-    data: JSONBody[DeliveryMessage], preparation: NamedDependency[Preparation[object, object]]
+    data: JSONBody[DeliveryMessage], preparation: NamedDependency[MessagePreparer[object, object]]
 ) -> NotificationContent:
     """A past notification, composed again. Nothing is sent, and files are named, but not downloaded."""
     parts = data.email
     if parts is not None:
         data = msgspec.structs.replace(data, email=msgspec.structs.replace(parts, attachments=[]))
-    found = await preparation.show(data)
+    found = await preparation.preview_content(data)
     match found:
         case Failed():
             raise Conflict(f"The content cannot be rendered again: {found.detail}", code="content_lost")

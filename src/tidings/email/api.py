@@ -14,7 +14,7 @@ from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact, Preferences
 from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.outcome import Held, ProviderAccepted
-from tidings.delivery.preparation.lookups import service_down
+from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.delivery.worker import ChannelRuntime
 from tidings.email.composed_email import ComposedEmail
 from tidings.email.senders.sender import EmailSender, EmailSenders, SenderLookup
@@ -54,7 +54,7 @@ async def send_test_email(
     try:
         found = await users.category(category)
     except (RemoteUnavailable, RemoteProblem) as error:
-        return TestResult(sent=False, provider="none", detail=service_down("users", error).detail)
+        return TestResult(sent=False, provider="none", detail=retry_for_service_outage("users", error).detail)
     sender = await SenderLookup(own_senders, users).of(options, found)
     if not isinstance(sender, EmailSender):
         return TestResult(sent=False, provider="none", detail=sender.detail)

@@ -17,7 +17,7 @@ from tidings.contracts.users import Contact, SuppressionReason, sender_key
 from tidings.delivery.channel import AddedValues, DeliveryChannel
 from tidings.delivery.outcome import Failed, Refused, Retry
 from tidings.delivery.preparation.consent import sender_of
-from tidings.delivery.preparation.lookups import service_down
+from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.email.attachments import Attachments
 from tidings.email.composed_email import LARGE_BYTES, ComposedEmail, OutboundEmail, reader_of
 from tidings.email.mailbox_providers import mailbox_provider_of
@@ -152,7 +152,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         try:
             found = await self.users.check_addresses(copies)
         except (RemoteUnavailable, RemoteProblem) as error:
-            return service_down("users", error)
+            return retry_for_service_outage("users", error)
         category = self.users.categories.get(category_id)
         switches = {
             None: Reason.CHANNEL_SWITCHED_OFF,

@@ -21,7 +21,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.channel import AddedValues, DeliveryChannel
 from tidings.delivery.outcome import Outcome, Refused, Retry, Suppressed, is_unsent
 from tidings.delivery.preparation.consent import sender_of
-from tidings.delivery.preparation.lookups import service_down
+from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.kit.formats.gsm import without_typography
 from tidings.kit.formats.phone_numbers import country_of
 from tidings.rendering.bounded import BoundedRenderer
@@ -70,7 +70,7 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         try:
             sender = await self.users.sender(sender_id)
         except RemoteUnavailable as error:
-            return service_down("users", error)
+            return retry_for_service_outage("users", error)
         return ComposedSms(sms, sender.sms if sender else {})
 
     def shown(

@@ -107,7 +107,7 @@ async def test_released_claim_can_be_cancelled(ledger: Ledger, gateway: CancelLe
         await ledger.claim(one, "email", "smtp")
     await ledger.release(released, "email")
     await ledger.record(sent, "email", TAKEN)
-    await ledger.release(unsure, "email", unsure=UnconfirmedSend("smtp", 1))
+    await ledger.release(unsure, "email", unconfirmed=UnconfirmedSend("smtp", 1))
     assert await gateway.bar([released, sent, unsure]) == {released: True, sent: False, unsure: False}
     assert await ledger.history(released) == Cancelled()
 
@@ -116,7 +116,7 @@ async def test_cancelled_notification_takes_no_place_under_a_cap(redis, ledger, 
     """A worker checks the cap before its claim finds the cancel. Another notification passes meanwhile."""
     caps, user, cap, cancelled = FrequencyCaps(redis), uuid4(), [FrequencyCap(most=1, per="day")], uuid4()
     assert await decided(gateway, cancelled)
-    verdicts = [await caps.verdict(user, Channel.EMAIL, one, cap) for one in (cancelled, uuid4(), uuid4())]
+    verdicts = [await caps.check(user, Channel.EMAIL, one, cap) for one in (cancelled, uuid4(), uuid4())]
     assert verdicts == [Verdict.PASSED, Verdict.PASSED, Verdict.STOPPED]
     assert await ledger.claim(cancelled, "email", "smtp") is Claim.CANCELLED
 

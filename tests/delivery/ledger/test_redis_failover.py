@@ -11,14 +11,14 @@ from support.valkeys import running_valkeys
 from tidings.contracts.codes import Channel, Verdict
 from tidings.contracts.ledger import LEASES, LEDGER_TAG, WORKERS_HERE, ledger_key
 from tidings.contracts.users import FrequencyCap
-from tidings.delivery.ledger.entries import Abandoned, Claim, UnconfirmedSend
+from tidings.delivery.ledger.entries import AbandonedClaim, Claim, UnconfirmedSend
 from tidings.delivery.ledger.store import (
-    Change,
+    ClaimRequest,
+    EntryChange,
     Ledger,
     LedgerUnavailable,
-    WantedClaim,
+    entry_key_of,
     open_ledger,
-    place_of,
 )
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.preparation.frequency_caps import FrequencyCaps
@@ -71,7 +71,7 @@ async def full(node):
 async def test_ledger_during_a_failover(servers):
     """Claims wait for the new primary, cancels still count, and entries that it lacks are written again."""
     cancelled, sent, new = created_together(3)
-    async with open_redis(servers.url) as redis, open_ledger(redis, patience=600) as ledger:
+    async with open_redis(servers.url) as redis, open_ledger(redis, outage_timeout=600) as ledger:
         gateway, primary = CancelLedger(redis), await servers.primary_of(key_of(redis, sent))
         assert await gateway.bar([cancelled]) == {cancelled: True}
         replica = await servers.stop_replication(primary)
@@ -108,7 +108,7 @@ async def test_idle_worker_notices_a_planned_failover(servers):
 async def test_claims_give_up_if_no_replica_takes_over(servers):
     """After its patience, a claim reports the outage, so that first deliveries continue."""
     (one,) = created_together(1)
-    async with open_redis(servers.url) as redis, open_ledger(redis, patience=0.2) as ledger:
+    async with open_redis(servers.url) as redis, open_ledger(redis, outage_timeout=0.2) as ledger:
         await servers.kill(await servers.primary_of(key_of(redis, one)))
         with pytest.raises(LedgerUnavailable):
             await ledger.claim(one, "email", "smtp")
@@ -147,7 +147,7 @@ async def test_ledger_while_its_slot_moves(cluster):
         redis = await stack.enter_async_context(open_redis(cluster.url))
         first, second = [await stack.enter_async_context(open_ledger(redis)) for _ in range(2)]
         gateway = CancelLedger(redis)
-        await first.exchange([Change(place_of(one, "email"), TAKEN) for one in sent])
+        await first.record_and_claim([EntryChange(entry_key_of(one, "email"), TAKEN) for one in sent])
         await first.claim(held, "email", "smtp")
         async with open_ledger(redis) as ended:
             await ended.claim(dead, "email", "smtp")
@@ -156,10 +156,21 @@ async def test_ledger_while_its_slot_moves(cluster):
             for one in (sent[0], held, cancelled[0]):
                 await move(key_of(redis, one))
             assert list((await gateway.bar([*sent, held, unwanted])).values()) == [False, False, False, True]
-            claims = await second.exchange((), [WantedClaim(place_of(one, "email"), "smtp") for one in ids])
+            claims = await second.record_and_claim(
+                (), [ClaimRequest(entry_key_of(one, "email"), "smtp") for one in ids]
+            )
             assert await first.history(sent[0]) == await first.history(sent[1]) == {"email": TAKEN}
         barred = Claim.CANCELLED
-        assert claims == [TAKEN, TAKEN, Claim.BUSY, Abandoned("smtp"), barred, barred, Claim.GRANTED, barred]
+        assert claims == [
+            TAKEN,
+            TAKEN,
+            Claim.BUSY,
+            AbandonedClaim("smtp"),
+            barred,
+            barred,
+            Claim.GRANTED,
+            barred,
+        ]
         assert await first.claim(new, "email", "smtp") is Claim.BUSY
 
 
@@ -168,10 +179,10 @@ async def test_frequency_cap_waits_for_its_slot(cluster):
     user, cap = uuid4(), [FrequencyCap(most=1, per="day")]
     async with open_redis(cluster.url.replace("socket_timeout=5.0", "socket_timeout=600")) as redis:
         caps, source = FrequencyCaps(redis), await cluster.primary_of(str(user))
-        assert await caps.verdict(user, Channel.EMAIL, uuid4(), cap) is Verdict.PASSED
+        assert await caps.check(user, Channel.EMAIL, uuid4(), cap) is Verdict.PASSED
         await source.config_resetstat()
         async with cluster.moving(str(user)):
-            verdict = asyncio.create_task(caps.verdict(user, Channel.EMAIL, uuid4(), cap))
+            verdict = asyncio.create_task(caps.check(user, Channel.EMAIL, uuid4(), cap))
 
             async def has_tried():
                 return "errorstat_TRYAGAIN" in await source.info("errorstats")
@@ -189,8 +200,8 @@ async def test_list_of_claims_needs_few_scripts(cluster):
 
     async with open_redis(cluster.url) as redis:
         ledger, before = Ledger(redis), await scripts()
-        await ledger.exchange(
-            (), [WantedClaim(place_of(one, "email"), "smtp") for one in created_together(90)]
+        await ledger.record_and_claim(
+            (), [ClaimRequest(entry_key_of(one, "email"), "smtp") for one in created_together(90)]
         )
         assert await scripts() - before < 10
 
@@ -202,7 +213,7 @@ async def claims_after_doubts(servers, redis, healthy, failing):
         for one in ids[:2]:
             await ended.claim(one, "email", "ses")
         await ended.release(ids[0], "email", UnconfirmedSend("ses", 1))
-    return [WantedClaim(place_of(one, "email"), "smtp") for one in ids]
+    return [ClaimRequest(entry_key_of(one, "email"), "smtp") for one in ids]
 
 
 async def test_failover_keeps_doubts_on_other_nodes():
@@ -210,10 +221,10 @@ async def test_failover_keeps_doubts_on_other_nodes():
     async with running_valkeys("cluster") as servers, open_redis(servers.url) as redis:
         healthy, failing, _ = await primaries_of(servers)
         wanted = await claims_after_doubts(servers, redis, healthy, failing)
-        async with open_ledger(redis, patience=600) as ledger:
+        async with open_ledger(redis, outage_timeout=600) as ledger:
             replica = await servers.replica_of(failing)
             await servers.kill(failing)
-            claims = asyncio.create_task(ledger.exchange((), wanted))
+            claims = asyncio.create_task(ledger.record_and_claim((), wanted))
 
             async def is_claimed():
                 entry = await healthy.hget(tagged(redis, wanted[0].place[0], LEDGER_TAG), "email")
@@ -221,7 +232,7 @@ async def test_failover_keeps_doubts_on_other_nodes():
 
             await eventually(is_claimed)
             await servers.promote(replica)
-            assert await claims == [UnconfirmedSend("ses", 1), Abandoned("ses"), Claim.GRANTED]
+            assert await claims == [UnconfirmedSend("ses", 1), AbandonedClaim("ses"), Claim.GRANTED]
 
 
 async def test_failed_list_keeps_doubts_on_other_nodes(cluster):
@@ -231,10 +242,10 @@ async def test_failed_list_keeps_doubts_on_other_nodes(cluster):
         wanted = await claims_after_doubts(cluster, redis, healthy, failing)
         async with open_ledger(redis) as ledger:
             async with full(failing):
-                assert isinstance((await ledger.exchange((), wanted))[-1], LedgerUnavailable)
+                assert isinstance((await ledger.record_and_claim((), wanted))[-1], LedgerUnavailable)
             await ledger.renew_lease()
         async with open_ledger(redis) as ledger:
-            unsure, abandoned, _ = await ledger.exchange((), wanted)
+            unsure, abandoned, _ = await ledger.record_and_claim((), wanted)
     assert (unsure, abandoned.provider) == (UnconfirmedSend("ses", 1), "ses")
 
 

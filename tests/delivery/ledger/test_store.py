@@ -11,14 +11,14 @@ from redis.asyncio import Redis
 from support.polling import eventually
 from support.servers import PATIENCE, ValkeyNode
 from tidings.contracts.ledger import KEPT_SECONDS, LEDGER_TAG
-from tidings.delivery.ledger.entries import Abandoned, Claim, UnconfirmedSend
+from tidings.delivery.ledger.entries import AbandonedClaim, Claim, UnconfirmedSend
 from tidings.delivery.ledger.store import (
     FAILOVER_SECONDS,
-    Change,
+    EntryChange,
     Ledger,
     LedgerUnavailable,
+    entry_key_of,
     open_ledger,
-    place_of,
 )
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.kit.ids import now
@@ -118,7 +118,7 @@ async def test_claim_of_dead_owner_is_abandoned(redis: Redis, ledgers: list[Ledg
         await dead.claim(notification_id, "email", "smtp")
         assert await ledgers[0].claim(notification_id, "email", "smtp") is Claim.BUSY
     claims = await asyncio.gather(*(ledger.claim(notification_id, "email", "smtp") for ledger in ledgers))
-    assert claims.count(Abandoned("smtp")) == 1
+    assert claims.count(AbandonedClaim("smtp")) == 1
     assert claims.count(Claim.BUSY) == 2
 
 
@@ -128,16 +128,16 @@ async def test_abandoned_claim_names_provider_after_failover(redis: Redis, ledge
     dead = Ledger(redis)
     await dead.renew_lease()
     await dead.claim(notification_id, "email", "first")
-    await dead.exchange([Change(place_of(notification_id, "email"), "second")])
+    await dead.record_and_claim([EntryChange(entry_key_of(notification_id, "email"), "second")])
     await dead.end_lease()
-    assert await ledgers[0].claim(notification_id, "email", "first") == Abandoned("second")
+    assert await ledgers[0].claim(notification_id, "email", "first") == AbandonedClaim("second")
 
 
 async def test_unknown_outcome_does_not_prevent_next_claim(ledgers: list[Ledger]) -> None:
     """All workers see which provider did not respond. The next claim is granted, and names it, too."""
     notification_id = uuid4()
     await ledgers[0].claim(notification_id, "email", "smtp")
-    await ledgers[0].release(notification_id, "email", unsure=UnconfirmedSend("smtp", 2))
+    await ledgers[0].release(notification_id, "email", unconfirmed=UnconfirmedSend("smtp", 2))
     assert await ledgers[1].history(notification_id) == {"email": UnconfirmedSend("smtp", 2)}
     assert await ledgers[1].claim(notification_id, "email", "other") == UnconfirmedSend("smtp", 2)
     assert await ledgers[0].claim(notification_id, "email", "smtp") is Claim.BUSY
@@ -175,7 +175,7 @@ async def test_ledger_is_unavailable_without_redis(on_own_valkey: Ledger, own_va
 
 async def test_claim_waits_for_restart_of_redis(own_valkey: ValkeyNode) -> None:
     """A send during a restart of Redis waits for it, and is then claimed."""
-    async with open_redis(own_valkey.url) as redis, open_ledger(redis, patience=PATIENCE) as ledger:
+    async with open_redis(own_valkey.url) as redis, open_ledger(redis, outage_timeout=PATIENCE) as ledger:
         own_valkey.stop()
         claim = asyncio.create_task(ledger.claim(uuid4(), "email", "smtp"))
         await asyncio.to_thread(own_valkey.start)

@@ -18,8 +18,8 @@ from tidings.delivery.outcome import (
     Retry,
     Sent,
 )
-from tidings.delivery.pipeline.provider_outcomes import combine
-from tidings.delivery.pipeline.settlement import RetrySchedule, conclude
+from tidings.delivery.pipeline.provider_outcomes import combine_outcomes
+from tidings.delivery.pipeline.settlement import RetrySchedule, plan_settlement
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Message, Reject, Settlement
 from tidings.kit.ids import now
 
@@ -38,9 +38,9 @@ def concluded(
     """The events and settlement for a notification whose devices are named by letters."""
     targets = dict(zip("abcdef", outcomes, strict=False))
     delivery = Delivery("push.queue", Message(str(uuid4()), b""), attempt, redelivered)
-    result = Attempt(combine(outcomes), targets if len(outcomes) > 1 else {})
+    result = Attempt(combine_outcomes(outcomes), targets if len(outcomes) > 1 else {})
     message = msgspec.structs.replace(new_message(Channel.PUSH), expires_at=expires_at)
-    return conclude(message, delivery, result, SCHEDULE)
+    return plan_settlement(message, delivery, result, SCHEDULE)
 
 
 def steps(events: list[StatusEvent]) -> list[tuple[str | None, Status, Reason | None]]:

@@ -20,7 +20,7 @@ from tidings.contracts.users import (
     SuppressionReason,
 )
 from tidings.delivery.outcome import Expired, Outcome, Retry, Suppressed
-from tidings.delivery.preparation.consent import refusal
+from tidings.delivery.preparation.consent import check_consent
 
 AT = datetime(2026, 1, 10, 23, tzinfo=UTC)
 MARKETING = Category(id="marketing", name="News")
@@ -37,7 +37,7 @@ def contact(**preferences: object) -> Contact:
 def decide(
     person: Contact, category: Category = MARKETING, channel: Channel = Channel.EMAIL, **message: object
 ) -> Outcome | None:
-    return refusal(new_message(channel, **message), person, category, channel, AT, trace=Trace())
+    return check_consent(new_message(channel, **message), person, category, channel, AT, trace=Trace())
 
 
 def reason(outcome: Outcome | None) -> Reason | None:

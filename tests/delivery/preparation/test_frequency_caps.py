@@ -24,16 +24,16 @@ async def caps(any_valkey_url: str) -> AsyncIterator[FrequencyCaps]:
 async def test_frequency_cap_limits_simultaneous_notifications(caps: FrequencyCaps) -> None:
     """Of many simultaneous notifications, exactly as many are sent as the cap allows."""
     user, cap = uuid4(), [FrequencyCap(most=3, per="day")]
-    verdicts = await asyncio.gather(*(caps.verdict(user, Channel.EMAIL, uuid4(), cap) for _ in range(20)))
+    verdicts = await asyncio.gather(*(caps.check(user, Channel.EMAIL, uuid4(), cap) for _ in range(20)))
     assert Counter(verdicts) == {Verdict.PASSED: 3, Verdict.STOPPED: 17}
 
 
 async def test_frequency_cap_counts_retry_once(caps: FrequencyCaps) -> None:
     """A retried notification does not count twice."""
     user, cap, notification = uuid4(), [FrequencyCap(most=1, per="hour")], uuid4()
-    verdicts = [await caps.verdict(user, Channel.PUSH, notification, cap) for _ in range(3)]
+    verdicts = [await caps.check(user, Channel.PUSH, notification, cap) for _ in range(3)]
     assert verdicts == [Verdict.PASSED] * 3
-    assert await caps.verdict(user, Channel.PUSH, uuid4(), cap) is Verdict.STOPPED
+    assert await caps.check(user, Channel.PUSH, uuid4(), cap) is Verdict.STOPPED
 
 
 async def test_frequency_cap_of_one_channel(caps: FrequencyCaps) -> None:
@@ -41,16 +41,16 @@ async def test_frequency_cap_of_one_channel(caps: FrequencyCaps) -> None:
     user = uuid4()
     push_only = [FrequencyCap(most=0, per="week", channel=Channel.PUSH)]
     both = [FrequencyCap(most=1, per="week")]
-    assert await caps.verdict(user, Channel.PUSH, uuid4(), push_only) is Verdict.STOPPED
-    assert await caps.verdict(user, Channel.EMAIL, uuid4(), push_only) is Verdict.SKIPPED
-    assert await caps.verdict(user, Channel.EMAIL, uuid4(), both) is Verdict.PASSED
-    assert await caps.verdict(user, Channel.PUSH, uuid4(), both) is Verdict.STOPPED
+    assert await caps.check(user, Channel.PUSH, uuid4(), push_only) is Verdict.STOPPED
+    assert await caps.check(user, Channel.EMAIL, uuid4(), push_only) is Verdict.SKIPPED
+    assert await caps.check(user, Channel.EMAIL, uuid4(), both) is Verdict.PASSED
+    assert await caps.check(user, Channel.PUSH, uuid4(), both) is Verdict.STOPPED
 
 
 async def test_frequency_caps_of_users_are_independent(caps: FrequencyCaps) -> None:
     """One user's notifications do not count for another."""
     cap = [FrequencyCap(most=1, per="day")]
-    verdicts = [await caps.verdict(uuid4(), Channel.EMAIL, uuid4(), cap) for _ in range(3)]
+    verdicts = [await caps.check(uuid4(), Channel.EMAIL, uuid4(), cap) for _ in range(3)]
     assert verdicts == [Verdict.PASSED] * 3
 
 
@@ -58,16 +58,16 @@ async def test_dry_run_does_not_count_for_frequency_cap(caps: FrequencyCaps) -> 
     """Without counting, the cap always gives the same result, however often it is checked."""
     user, cap = uuid4(), [FrequencyCap(most=1, per="day")]
     for _ in range(3):
-        assert await caps.verdict(user, Channel.EMAIL, uuid4(), cap, counts=False) is Verdict.PASSED
-    assert await caps.verdict(user, Channel.EMAIL, uuid4(), cap) is Verdict.PASSED
-    assert await caps.verdict(user, Channel.EMAIL, uuid4(), cap, counts=False) is Verdict.STOPPED
+        assert await caps.check(user, Channel.EMAIL, uuid4(), cap, counts=False) is Verdict.PASSED
+    assert await caps.check(user, Channel.EMAIL, uuid4(), cap) is Verdict.PASSED
+    assert await caps.check(user, Channel.EMAIL, uuid4(), cap, counts=False) is Verdict.STOPPED
 
 
 async def test_frequency_cap_counts_test_keys_separately(caps: FrequencyCaps) -> None:
     """Notifications from test keys are also limited, but have their own count."""
     user, cap = uuid4(), [FrequencyCap(most=1, per="day")]
     for sandbox in (True, False):
-        verdicts = [await caps.verdict(user, Channel.EMAIL, uuid4(), cap, sandbox=sandbox) for _ in range(2)]
+        verdicts = [await caps.check(user, Channel.EMAIL, uuid4(), cap, sandbox=sandbox) for _ in range(2)]
         assert verdicts == [Verdict.PASSED, Verdict.STOPPED]
 
 
@@ -77,5 +77,5 @@ async def test_frequency_cap_is_ignored_without_redis() -> None:
     async with open_redis(node.url) as redis:
         node.stop()
         cap = [FrequencyCap(most=0, per="day")]
-        verdict = await FrequencyCaps(redis).verdict(uuid4(), Channel.EMAIL, uuid4(), cap)
+        verdict = await FrequencyCaps(redis).check(uuid4(), Channel.EMAIL, uuid4(), cap)
         assert verdict is Verdict.UNKNOWN

@@ -6,7 +6,7 @@ from support.outbound_messages import new_message
 from tidings.contracts.codes import Channel
 from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.contracts.secrets import HIDDEN
-from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
+from tidings.delivery.reporting.quoted_secrets import SecretRedactor
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
 
@@ -34,7 +34,7 @@ async def shown(quotes, message, detail):
         provider="relay",
         detail=detail,
     )
-    (hidden,) = await quotes.hidden([report])
+    (hidden,) = await quotes.redact([report])
     return hidden.detail.replace(HIDDEN, "*")
 
 
@@ -58,8 +58,8 @@ async def shown(quotes, message, detail):
 )
 async def test_quoted_secrets_are_hidden(redis, secret, detail, expected):
     """Only the secret is hidden, in reports about its own notification, also after a change of the key."""
-    message, later = with_secret(secret), QuotedSecrets(redis, ["new key", "old key"])
-    await QuotedSecrets(redis, ["old key"]).remember(message)
+    message, later = with_secret(secret), SecretRedactor(redis, ["new key", "old key"])
+    await SecretRedactor(redis, ["old key"]).remember(message)
     assert await shown(later, message, detail) == expected
     assert await shown(later, with_secret(secret), detail) == detail
 
@@ -68,7 +68,7 @@ async def test_codes_and_links_are_hidden_without_redis(own_valkey):
     """While Redis is down, sending continues, and reports lose the words that could be secrets."""
     async with open_redis(own_valkey.url) as redis:
         own_valkey.stop()
-        quotes, message = QuotedSecrets(redis, ["key"]), with_secret("835112")
+        quotes, message = SecretRedactor(redis, ["key"]), with_secret("835112")
         await quotes.remember(message)
         assert await shown(quotes, message, f"550-5.7.1 835112 and {LINK} fail") == "550-5.7.1 * and * fail"
 

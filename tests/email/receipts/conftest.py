@@ -39,7 +39,7 @@ from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.publisher import PublishReceipts, receipts_publisher
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import ReceiptsConsumer
-from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
+from tidings.delivery.reporting.quoted_secrets import SecretRedactor
 from tidings.delivery.reporting.reporter import Reporter
 from tidings.email.app import EMAIL_RECEIPTS
 from tidings.email.providers.mailgun.provider import MailgunConfig
@@ -256,7 +256,7 @@ async def consumer(
     broker: Broker, redis: Redis, users: UsersClient, ledger: Ledger, reports: Reports
 ) -> AsyncIterator[Reports]:
     """Applies receipts while the suite runs. Returns the reports about them."""
-    quotes = QuotedSecrets(redis, [SERVICE_SECRET])
+    quotes = SecretRedactor(redis, [SERVICE_SECRET])
     handler = ReceiptsConsumer(EMAIL_RECEIPTS, ReceiptMemory(redis), users, ledger, Reporter(broker), quotes)
     async with handler.running(broker, ["smtp"], limit=5):
         yield reports

@@ -121,7 +121,7 @@ async def test_event_of_copy_sent_apart_proves_only_that_copy(
     notification_id, doubt = uuid4(), UnconfirmedSend(name, 2)
     for key in ("email", "cc[0]", "cc[1]"):
         await ledger.claim(notification_id, key, name)
-        await ledger.release(notification_id, key, unsure=doubt)
+        await ledger.release(notification_id, key, unconfirmed=doubt)
     await report(name, ReceiptKind.DELIVERED, write_reference(notification_id, None, paths, "cc[1]"), address)
     step, history = await consumer.next_of(notification_id), await ledger.history(notification_id)
     assert (step.status, step.attempt, step.target) == (Status.SENT, 2, "cc[1]")

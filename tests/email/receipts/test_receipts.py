@@ -22,7 +22,7 @@ from tidings.delivery.ledger.entries import UnconfirmedSend
 from tidings.delivery.ledger.store import Ledger
 from tidings.delivery.outcome import Cancelled, ProviderAccepted
 from tidings.delivery.receipts.publisher import PublishEvents, PublishReceipts
-from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
+from tidings.delivery.reporting.quoted_secrets import SecretRedactor
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
@@ -80,7 +80,7 @@ async def test_bounce_does_not_show_a_secret(
     bounce = receipt(HARD, address, detail="550 5.1.1 no such user for: 835112 is your code")
     message = new_message(Channel.EMAIL, variables={"code": "835112"}, secrets=[["variables", "code"]])
     sent = structs.replace(message, notification_id=bounce.notification_id)
-    await QuotedSecrets(redis, [SERVICE_SECRET]).remember(sent)
+    await SecretRedactor(redis, [SERVICE_SECRET]).remember(sent)
     await apply(bounce)
     ((_, source),) = await suppressed(world, address)
     for shown in (source, (await consumer.next_of(bounce.notification_id)).detail or ""):
@@ -254,7 +254,7 @@ async def test_receipt_confirms_ambiguous_send(
     """Every receipt proves that the email was accepted, so a waiting retry does not send it again."""
     given = receipt(kind, fresh_address(), provider_ref="their-id")
     await ledger.claim(given.notification_id, "email", "relay")
-    await ledger.release(given.notification_id, "email", unsure=UnconfirmedSend("relay", 1))
+    await ledger.release(given.notification_id, "email", unconfirmed=UnconfirmedSend("relay", 1))
     await publish([given])
     proven = ProviderAccepted(provider="relay", provider_ref="their-id", at=given.at)
 
@@ -273,7 +273,7 @@ async def test_accepted_message_is_reported_as_sent(
     for one in (doubted, copied, sending, sent, last):
         await ledger.claim(one.notification_id, "email", "relay")
     for one in (doubted, copied, last):
-        await ledger.release(one.notification_id, "email", unsure=UnconfirmedSend("relay", 1))
+        await ledger.release(one.notification_id, "email", unconfirmed=UnconfirmedSend("relay", 1))
     await ledger.record(sent.notification_id, "email", ProviderAccepted(provider="relay", at=sent.at))
     await publish([doubted, copied, sending, sent])
     await publish([last])

@@ -32,7 +32,7 @@ from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.publisher import receipts_publisher
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import ReceiptsConsumer
-from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
+from tidings.delivery.reporting.quoted_secrets import SecretRedactor
 from tidings.delivery.reporting.reporter import Reporter
 from tidings.email.app import EMAIL_RECEIPTS
 from tidings.kit.broker import open_broker
@@ -82,7 +82,7 @@ async def lost_users() -> AsyncIterator[UsersClient]:
 
 def consumer_on(redis: Redis, users: UsersClient, ledger: Ledger, broker: Broker) -> ReceiptsConsumer:
     """A consumer of email receipts."""
-    memory, quotes = ReceiptMemory(redis), QuotedSecrets(redis, [SERVICE_SECRET])
+    memory, quotes = ReceiptMemory(redis), SecretRedactor(redis, [SERVICE_SECRET])
     return ReceiptsConsumer(EMAIL_RECEIPTS, memory, users, ledger, Reporter(broker), quotes=quotes)
 
 
@@ -127,7 +127,7 @@ async def test_accepted_receipts_of_previous_release(
     """A receipt in the field `accepted` proves a send that had no response."""
     receipt = bounce(address, kind=ReceiptKind.ACCEPTED)
     await ledger.claim(receipt.notification_id, "email", "relay")
-    await ledger.release(receipt.notification_id, "email", unsure=UnconfirmedSend("relay", 1))
+    await ledger.release(receipt.notification_id, "email", unconfirmed=UnconfirmedSend("relay", 1))
     body = msgspec.json.encode({"schema": 1, "receipts": [], "accepted": [receipt]})
     report = Delivery(RECEIPTS_QUEUES[Channel.EMAIL], Message("id", body), attempt=1, redelivered=False)
     assert await consumer_on(redis, users, ledger, broker)(report) == Acknowledge()

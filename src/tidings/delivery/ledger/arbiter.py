@@ -16,10 +16,23 @@ from tidings.contracts.claims import NewClaim
 from tidings.contracts.codes import Priority
 from tidings.contracts.ledger import CANCELLED
 from tidings.contracts.messages import DeliveryMessage
-from tidings.delivery.ledger.entries import Claim, ClaimResponse, UnconfirmedSend, doubt_in, is_granted
+from tidings.delivery.ledger.entries import (
+    Claim,
+    ClaimResponse,
+    UnconfirmedSend,
+    is_granted,
+    unconfirmed_send_in,
+)
 from tidings.delivery.ledger.gateway_claims import GatewayClaims
 from tidings.delivery.ledger.halted_broadcasts import HaltedBroadcasts
-from tidings.delivery.ledger.store import Change, Ledger, LedgerUnavailable, Place, WantedClaim, history_in
+from tidings.delivery.ledger.store import (
+    ClaimRequest,
+    EntryChange,
+    EntryKey,
+    Ledger,
+    LedgerUnavailable,
+    parse_history,
+)
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.delivery.reporting.messages import DeliveryKind
 from tidings.kit.jobs import Jobs
@@ -27,7 +40,7 @@ from tidings.kit.jobs import Jobs
 log = structlog.get_logger(__name__)
 
 
-class WantedSend(WantedClaim, frozen=True, kw_only=True):
+class SendClaimRequest(ClaimRequest, frozen=True, kw_only=True):
     """A claim, with the facts that say where it has to be made."""
 
     message: DeliveryMessage
@@ -42,7 +55,7 @@ class WantedSend(WantedClaim, frozen=True, kw_only=True):
     def may_have_begun(self) -> bool:
         """Whether an earlier delivery may have made this send. A retry can be due to another recipient."""
         if self.kind is DeliveryKind.RETRY:
-            _, target = self.place
+            _, target = self.entry_key
             return target != self.message.channel or bool(self.message.email and self.message.email.copies)
         return self.kind is DeliveryKind.REDELIVERY
 
@@ -69,37 +82,37 @@ class ClaimArbiter:
         for target, entry in stored.items():
             if target not in entries or entry.startswith(b"sent "):
                 entries[target] = entry
-        return history_in(entries)
+        return parse_history(entries)
 
-    async def exchange(
-        self, changes: Sequence[Change], wanted: Sequence[WantedSend] = ()
+    async def record_and_claim(
+        self, changes: Sequence[EntryChange], wanted: Sequence[SendClaimRequest] = ()
     ) -> Sequence[ClaimResponse | LedgerUnavailable]:
         """Change entries and claim sends. Returns the response to each claim."""
-        has_ended = self._gateway.note_ends(changes)
-        responses = list(await self.ledger.exchange(changes, wanted))
+        has_ended = self._gateway.queue_ended_claims(changes)
+        responses = list(await self.ledger.record_and_claim(changes, wanted))
         if any(send.message.priority is Priority.BULK for send in wanted):
             await self.halted.refresh()
         confirming = {}
         for index, (send, response) in enumerate(zip(wanted, responses, strict=True)):
             if isinstance(response, LedgerUnavailable):
                 if send.may_go_without_redis:
-                    granted = self.ledger.claim_later(send.place, send.provider)
-                    confirming[index] = self._confirm(send, granted, outage=response)
+                    granted = self.ledger.claim_locally(send.entry_key, send.provider)
+                    confirming[index] = self._confirm_claim(send, granted, outage=response)
             elif (send.before or self._needs_database(send)) and is_granted(response):
-                confirming[index] = self._confirm(send, response, outage=None)
+                confirming[index] = self._confirm_claim(send, response, outage=None)
         if confirming:
             for index, response in zip(confirming, await asyncio.gather(*confirming.values()), strict=True):
                 responses[index] = response
         elif has_ended:
-            await self._gateway.try_saving()
+            await self._gateway.try_saving_ended_claims()
         return responses
 
-    def abandon(self, place: Place, unsure: UnconfirmedSend) -> None:
+    def abandon(self, entry_key: EntryKey, unconfirmed: UnconfirmedSend) -> None:
         """See `Ledger.abandon`."""
-        self.ledger.abandon(place, unsure)
-        self._gateway.note_ends([Change(place, unsure)])
+        self.ledger.abandon(entry_key, unconfirmed)
+        self._gateway.queue_ended_claims([EntryChange(entry_key, unconfirmed)])
 
-    def _needs_database(self, send: WantedSend) -> bool:
+    def _needs_database(self, send: SendClaimRequest) -> bool:
         if send.kind is DeliveryKind.REPEAT:
             return False
         if send.at_most_once and send.kind is not DeliveryKind.FIRST:
@@ -108,13 +121,13 @@ class ClaimArbiter:
             return True
         return send.message.begins_at < self.ledger.losses.suspected_at
 
-    async def _confirm(
-        self, send: WantedSend, granted: ClaimResponse, *, outage: LedgerUnavailable | None
+    async def _confirm_claim(
+        self, send: SendClaimRequest, granted: ClaimResponse, *, outage: LedgerUnavailable | None
     ) -> ClaimResponse | LedgerUnavailable:
         """Claim a send in PostgreSQL, too. If that fails, release the claim that the ledger has `granted`."""
         response: ClaimResponse | LedgerUnavailable
         try:
-            may_be_forgotten = await self._may_be_forgotten(send)
+            may_be_forgotten = await self._may_have_lost_claim(send)
             in_doubt = may_be_forgotten or send.before is not None or granted is not Claim.GRANTED
             response = await self._claim_in_database(send, granted, outage, in_doubt=in_doubt)
             if response is Claim.GRANTED and may_be_forgotten:
@@ -122,15 +135,20 @@ class ClaimArbiter:
         except LedgerUnavailable as error:
             response = error
         if isinstance(response, LedgerUnavailable) or not is_granted(response):
-            entry = response if isinstance(response, ProviderAccepted) else doubt_in(granted)
-            await self.exchange([Change(send.place, entry)])
+            entry = response if isinstance(response, ProviderAccepted) else unconfirmed_send_in(granted)
+            await self.record_and_claim([EntryChange(send.entry_key, entry)])
         return response
 
     async def _claim_in_database(
-        self, send: WantedSend, granted: ClaimResponse, outage: LedgerUnavailable | None, *, in_doubt: bool
+        self,
+        send: SendClaimRequest,
+        granted: ClaimResponse,
+        outage: LedgerUnavailable | None,
+        *,
+        in_doubt: bool,
     ) -> ClaimResponse:
         notification_id = send.message.notification_id
-        _, target = send.place
+        _, target = send.entry_key
         try:
             stored = await self._gateway.claim(NewClaim(notification_id, target, send.provider, in_doubt))
         except RemoteUnavailable as error:
@@ -146,7 +164,7 @@ class ClaimArbiter:
             return granted
         return stored
 
-    async def _may_be_forgotten(self, send: WantedSend) -> bool:
+    async def _may_have_lost_claim(self, send: SendClaimRequest) -> bool:
         """Whether the only trace of an earlier send may be lost."""
         if not send.at_most_once or not send.may_have_begun:
             return False

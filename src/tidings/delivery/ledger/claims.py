@@ -11,18 +11,18 @@ from msgspec import structs
 from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
 from tidings.contracts.messages import SENT_AGAIN
 from tidings.delivery.channel import OutboundMessage, Provider
-from tidings.delivery.ledger.arbiter import ClaimArbiter, WantedSend
+from tidings.delivery.ledger.arbiter import ClaimArbiter, SendClaimRequest
 from tidings.delivery.ledger.entries import (
     FORGOTTEN,
     REPLACED_BEFORE,
     STOPPED_IN_DOUBT,
-    Abandoned,
+    AbandonedClaim,
     Claim,
     ClaimResponse,
     UnconfirmedSend,
-    entry_name,
+    provider_label,
 )
-from tidings.delivery.ledger.store import COPIES_FOLLOW, Change, LedgerUnavailable, place_of
+from tidings.delivery.ledger.store import COPIES_FOLLOW, EntryChange, LedgerUnavailable, entry_key_of
 from tidings.delivery.outcome import (
     DETAIL_CHARS,
     Cancelled,
@@ -49,8 +49,8 @@ FAIL_OVER_SECONDS = 5.0
 ALLOW_DUPLICATES = frozenset({WhenAmbiguous.RETRY, WhenAmbiguous.FAIL_OVER})
 """The policies that send a message again without waiting for a receipt."""
 WORKER_DIED = "an earlier worker died while sending"
-NO_ANSWER = "{provider} never answered an earlier attempt"
-_REFUSALS: dict[Claim, Outcome] = {
+NO_RESPONSE = "{provider} never answered an earlier attempt"
+_DENIED_CLAIM_OUTCOMES: dict[Claim, Outcome] = {
     Claim.BUSY: Retry(
         Reason.OUTCOME_UNKNOWN, "Another worker is sending it", after=BUSY_SECONDS, counted=False
     ),
@@ -85,20 +85,20 @@ class SendClaim:
         on_granted: Callable[[], None],
     ) -> None:
         self._on_granted = on_granted
-        self._check, self._checked_at, self._is_tried = check, checked_at, False
+        self._check, self._checked_at, self._is_attempt_unconfirmed = check, checked_at, False
         self._arbiter = arbiter
         self._id, self._key, self._outbound = outbound.message.notification_id, key, outbound
-        self.place = place_of(self._id, key)
+        self.entry_key = entry_key_of(self._id, key)
         self.policy = when_ambiguous
         self._expires_at = outbound.message.expires_at
         self._attempt = attempt
         self._kind = kind
         self._before = before
-        self._doubt: UnconfirmedSend | None = None
+        self._unconfirmed: UnconfirmedSend | None = None
         self._provider: str | None = None
         self._in_batch: dict[str, bool] = {}
         self._claimed = False
-        self._sent_again: str | None = None
+        self._resend_reason: str | None = None
 
     @property
     def may_join_batch(self) -> bool:
@@ -106,54 +106,54 @@ class SendClaim:
 
         A message that may have arrived goes alone, also after a batch: each further batch could add a copy.
         """
-        return self.policy is not WhenAmbiguous.GIVE_UP and (self._doubt or self._before) is None
+        return self.policy is not WhenAmbiguous.GIVE_UP and (self._unconfirmed or self._before) is None
 
     @property
-    def patience(self) -> float:
+    def retry_window(self) -> float:
         """See `Send.patience`. A repetition may be the first request that arrives, so the expiry applies."""
         left = inf if self._expires_at is None else (self._expires_at - now()).total_seconds()
         return min(left, FAIL_OVER_SECONDS) if self.policy is WhenAmbiguous.FAIL_OVER else left
 
-    def is_too_late(self, provider: Provider[Any, Any]) -> bool:
+    def has_expired_for(self, provider: Provider[Any, Any]) -> bool:
         """Whether the message has expired while it waited for this provider."""
         if self._expires_at is None or self._provider == provider.name or self._expires_at > now():
             return False
         # With `fail_over`, the previous provider may have accepted the message.
         return self._provider is None or self.policy is not WhenAmbiguous.FAIL_OVER
 
-    def step_for(
+    def plan_ledger_step(
         self, provider: Provider[Any, Any], *, in_batch: bool
-    ) -> WantedSend | Change | Outcome | None:
+    ) -> SendClaimRequest | EntryChange | Outcome | None:
         """The step in the ledger before `provider` gets the body: a claim, its move, or none.
 
         Returns an outcome if the provider must not get the message.
         """
-        if self.is_too_late(provider):
+        if self.has_expired_for(provider):
             return Expired()
-        if provider.idempotent and (earlier := self._doubt or self._before):
+        if provider.idempotent and (earlier := self._unconfirmed or self._before):
             # The new entry replaces the earlier one, and must not claim that the key covers that send.
             in_batch = in_batch or not earlier.had_key_at(provider.name)
         if self._provider == provider.name and self._in_batch[provider.name] == in_batch:
             return None
         self._in_batch[provider.name] = in_batch
-        name = entry_name(provider.name, in_batch=in_batch)
+        name = provider_label(provider.name, in_batch=in_batch)
         if self._provider is None:
-            return WantedSend(
-                self.place,
+            return SendClaimRequest(
+                self.entry_key,
                 name,
                 self._before,
                 message=self._outbound.message,
                 kind=self._kind,
                 at_most_once=self.policy is WhenAmbiguous.GIVE_UP,
             )
-        if self._doubt and self._provider != provider.name:
-            why = f"{self._doubt.provider} did not confirm an earlier request"
-            if stopped := self._repeat(self._doubt, why, provider):
+        if self._unconfirmed and self._provider != provider.name:
+            why = f"{self._unconfirmed.provider} did not confirm an earlier request"
+            if stopped := self._check_resend_policy(self._unconfirmed, why, provider):
                 return stopped
         self._provider = provider.name
-        return Change(self.place, name)
+        return EntryChange(self.entry_key, name)
 
-    def take(
+    def handle_response(
         self, response: ClaimResponse | LedgerUnavailable, provider: Provider[Any, Any]
     ) -> Outcome | None:
         """Take note of the response to the claim.
@@ -166,78 +166,81 @@ class SendClaim:
             case Claim.GRANTED:
                 pass
             case LedgerUnavailable():
-                return wait_for_ledger(response)
-            case Abandoned(earlier, in_batch):
-                stopped = self._repeat(
+                return retry_for_ledger_outage(response)
+            case AbandonedClaim(earlier, in_batch):
+                stopped = self._check_resend_policy(
                     UnconfirmedSend(earlier, self._attempt, in_batch), WORKER_DIED, provider
                 )
-                if self._sent_again:
+                if self._resend_reason:
                     log.warning("sending_again_after_crash")
             case UnconfirmedSend(earlier):
                 # The report of the earlier send may be lost with the broker, so this one repeats its detail.
-                stopped = self._repeat(response, NO_ANSWER.format(provider=earlier), provider)
+                stopped = self._check_resend_policy(response, NO_RESPONSE.format(provider=earlier), provider)
             case ProviderAccepted():
                 return Sent(response, repeated=True)
             case _:
-                return _REFUSALS[response]
+                return _DENIED_CLAIM_OUTCOMES[response]
         self._provider, self._claimed = provider.name, True
         self._on_granted()
         return stopped
 
-    def is_outdated(self) -> bool:
+    def needs_recheck(self) -> bool:
         """Whether the checks of the message are too old, or a claim has waited for Redis since."""
         return self._checked_at < max(monotonic() - FRESH_SECONDS, self._arbiter.ledger.waited_at)
 
     async def recheck(self) -> Outcome | None:
         """The outcome if the message must not be sent after its wait. The claim then needs a `release`."""
-        if (stopped := await self._check()) and self._is_tried and self._doubt:
+        if (stopped := await self._check()) and self._is_attempt_unconfirmed and self._unconfirmed:
             # This attempt may have arrived, so it counts, and the next one reads the history.
-            return Retry(Reason.OUTCOME_UNKNOWN, NO_ANSWER.format(provider=self._doubt.provider))
+            return Retry(Reason.OUTCOME_UNKNOWN, NO_RESPONSE.format(provider=self._unconfirmed.provider))
         return stopped
 
-    def note(self, refused: Refused) -> None:
+    def note_provider_error(self, refused: Refused) -> None:
         """Take note of a provider's error, after which the message may have arrived."""
         if refused.may_have_arrived or (refused.owner is ErrorOwner.AMBIGUOUS and not refused.of_batch):
-            self._doubt, self._is_tried = self._unconfirmed(refused.provider), True
+            self._unconfirmed, self._is_attempt_unconfirmed = (
+                self._as_unconfirmed_send(refused.provider),
+                True,
+            )
 
-    def record_of(self, answer: ProviderAccepted) -> ProviderAccepted:
+    def finish_accepted(self, answer: ProviderAccepted) -> ProviderAccepted:
         """The record that ends the claim, with additional details for the timeline."""
         self._claimed, detail = False, answer.detail
-        if self._sent_again:
-            remark = f"{SENT_AGAIN}{self._sent_again}, so it may have arrived before]"
+        if self._resend_reason:
+            remark = f"{SENT_AGAIN}{self._resend_reason}, so it may have arrived before]"
             detail = f"{(detail or '')[: DETAIL_CHARS - len(remark) - 1]} {remark}".strip()
         return structs.replace(answer, detail=detail, attempt=self._attempt, apart=self._outbound.apart)
 
-    def changes_for(self, record: ProviderAccepted) -> list[Change]:
+    def changes_for(self, record: ProviderAccepted) -> list[EntryChange]:
         """The entries that store a record in the ledger."""
-        changes = [Change(self.place, record)]
+        changes = [EntryChange(self.entry_key, record)]
         if due := [key for key in record.apart if not isinstance(self._outbound.copies[key], Failed)]:
             second = structs.replace(record, deferred=tuple(due))
-            changes.append(Change(place_of(self._id, COPIES_FOLLOW), second))
+            changes.append(EntryChange(entry_key_of(self._id, COPIES_FOLLOW), second))
         return changes
 
-    async def settle(self, answer: Refused | Held) -> ProviderAccepted | Refused | Held:
+    async def finish_unaccepted(self, answer: Refused | Held) -> ProviderAccepted | Refused | Held:
         """End the claim of a message that no provider has accepted. A receipt may prove that one has."""
         await self.release()
         if isinstance(answer, Refused) and answer.owner is ErrorOwner.AMBIGUOUS:
-            return await self._proof() or answer
+            return await self._find_confirmed_send() or answer
         return answer
 
     async def release(self) -> None:
         """Give the claim back, if there is one. The ledger keeps the doubt about an earlier send."""
         if self._claimed:
             self._claimed = False
-            await self._arbiter.exchange([Change(self.place, self._doubt)])
+            await self._arbiter.record_and_claim([EntryChange(self.entry_key, self._unconfirmed)])
 
     def abandon(self) -> None:
         """Leave the claim as a dead process would: the send broke off, and the body may have arrived."""
         if self._claimed and self._provider is not None:
-            self._arbiter.abandon(self.place, self._unconfirmed(self._provider))
+            self._arbiter.abandon(self.entry_key, self._as_unconfirmed_send(self._provider))
 
-    def _unconfirmed(self, provider: str) -> UnconfirmedSend:
+    def _as_unconfirmed_send(self, provider: str) -> UnconfirmedSend:
         return UnconfirmedSend(provider, self._attempt, self._in_batch.get(provider, False))
 
-    async def _proof(self) -> ProviderAccepted | None:
+    async def _find_confirmed_send(self) -> ProviderAccepted | None:
         """The send, if a receipt has proven it while the provider was not responding."""
         try:
             history = await self._arbiter.ledger.history(self._id)
@@ -246,15 +249,17 @@ class SendClaim:
         known = history.get(self._key) if isinstance(history, dict) else None
         return known if isinstance(known, ProviderAccepted) else None
 
-    def _repeat(self, earlier: UnconfirmedSend, why: str, provider: Provider[Any, Any]) -> Outcome | None:
+    def _check_resend_policy(
+        self, earlier: UnconfirmedSend, why: str, provider: Provider[Any, Any]
+    ) -> Outcome | None:
         """Allow a send after an `earlier` one that may have arrived, unless the template forbids it."""
-        self._doubt = earlier
+        self._unconfirmed = earlier
         if provider.idempotent and earlier.had_key_at(provider.name):
             return None  # the provider itself ignores this send if the earlier one arrived
         # An earlier delivery of this same attempt has not waited for a receipt yet.
         has_waited = self.policy is WhenAmbiguous.WAIT and earlier.attempt < self._attempt
         if has_waited or self.policy in ALLOW_DUPLICATES:
-            self._sent_again = self._sent_again or why
+            self._resend_reason = self._resend_reason or why
             return None
         return unknown_outcome(self.policy, f"It may have arrived: {why}", earlier.provider)
 
@@ -266,7 +271,7 @@ def unknown_outcome(policy: WhenAmbiguous, detail: str, provider: str | None) ->
     return Failed(Reason.OUTCOME_UNKNOWN, f"{detail}. Only a replay sends it again.", provider)
 
 
-def wait_for_ledger(error: LedgerUnavailable) -> Retry:
+def retry_for_ledger_outage(error: LedgerUnavailable) -> Retry:
     """Wait for Redis or the gateway without using up an attempt."""
     detail = f"The delivery ledger cannot tell whether this message may be sent: {error}"
     return Retry(Reason.SERVICE_UNAVAILABLE, detail, after=LEDGER_DOWN_SECONDS, counted=False)

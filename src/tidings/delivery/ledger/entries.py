@@ -37,7 +37,7 @@ class Claim(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Abandoned:
+class AbandonedClaim:
     """The claim is granted, but an earlier owner died while using `provider`: the body may have arrived."""
 
     provider: str
@@ -61,43 +61,43 @@ class UnconfirmedSend:
         return provider == self.provider and not self.in_batch
 
 
-ClaimResponse = Claim | Abandoned | UnconfirmedSend | ProviderAccepted
+ClaimResponse = Claim | AbandonedClaim | UnconfirmedSend | ProviderAccepted
 """The ledger's response to a claim.
 
-`Abandoned` and `UnconfirmedSend` grant it, and name the provider of an earlier send that may have arrived.
+`AbandonedClaim` and `UnconfirmedSend` grant it, and name the provider of an earlier send that may have arrived.
 `ProviderAccepted` rejects it, because the message was sent before.
 """
 
 Entry = ProviderAccepted | UnconfirmedSend | str | None
-"""An entry of a worker: an outcome, the `entry_name` of a current claim, or None after a release."""
+"""An entry of a worker: an outcome, the `provider_label` of a current claim, or None after a release."""
 
 
 def is_granted(response: ClaimResponse) -> bool:
-    return response is Claim.GRANTED or isinstance(response, Abandoned | UnconfirmedSend)
+    return response is Claim.GRANTED or isinstance(response, AbandonedClaim | UnconfirmedSend)
 
 
-def doubt_in(response: ClaimResponse) -> UnconfirmedSend | None:
+def unconfirmed_send_in(response: ClaimResponse) -> UnconfirmedSend | None:
     """The earlier send with an unknown outcome that a claim has met."""
-    if isinstance(response, Abandoned):
+    if isinstance(response, AbandonedClaim):
         return UnconfirmedSend(response.provider, in_batch=response.in_batch)
     return response if isinstance(response, UnconfirmedSend) else None
 
 
-def entry_name(provider: str, *, in_batch: bool) -> str:
+def provider_label(provider: str, *, in_batch: bool) -> str:
     """The provider as entries name it. Workers that know no batches take a batch for another provider."""
     return provider + IN_BATCH if in_batch else provider
 
 
-def text_of(entry: ProviderAccepted | UnconfirmedSend | str, owner: str) -> str:
+def encode_entry(entry: ProviderAccepted | UnconfirmedSend | str, owner: str) -> str:
     """The text of an entry that the worker `owner` writes."""
     if isinstance(entry, ProviderAccepted):
         return "sent " + msgspec.json.encode(entry).decode()
     if isinstance(entry, str):
         return f"sending {owner} {entry}"
-    return f"unsure {entry.attempt} {entry_name(entry.provider, in_batch=entry.in_batch)}"
+    return f"unsure {entry.attempt} {provider_label(entry.provider, in_batch=entry.in_batch)}"
 
 
-def send_in(text: bytes) -> ProviderAccepted | UnconfirmedSend:
+def parse_send(text: bytes) -> ProviderAccepted | UnconfirmedSend:
     """The send in an entry. The send of a current claim is still unconfirmed."""
     if text.startswith(b"sent "):
         return msgspec.json.decode(text.removeprefix(b"sent "), type=ProviderAccepted)
@@ -107,13 +107,13 @@ def send_in(text: bytes) -> ProviderAccepted | UnconfirmedSend:
     return UnconfirmedSend(name.removesuffix(IN_BATCH), number, name.endswith(IN_BATCH))
 
 
-def response_in(answer: bytes) -> ClaimResponse:
+def parse_claim_response(answer: bytes) -> ClaimResponse:
     """The response to a claim, as the script returns it."""
     if not answer:
         return Claim.GRANTED
     if answer.startswith((b"sent ", b"unsure ")):
-        return send_in(answer)
+        return parse_send(answer)
     if answer.startswith(b"abandoned "):
         name = answer.removeprefix(b"abandoned ").decode()
-        return Abandoned(name.removesuffix(IN_BATCH), name.endswith(IN_BATCH))
+        return AbandonedClaim(name.removesuffix(IN_BATCH), name.endswith(IN_BATCH))
     return Claim.__members__.get(answer.partition(b" ")[0].decode().upper(), Claim.GRANTED)

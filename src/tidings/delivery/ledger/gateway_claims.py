@@ -10,14 +10,14 @@ from uuid import UUID
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.claims import CLAIMS_PATH, ClaimsRequest, ClaimsResponse, EndedClaim, NewClaim
-from tidings.delivery.ledger.entries import ClaimResponse, is_granted, response_in, text_of
-from tidings.delivery.ledger.store import MOST_STEPS, Change, Place, place_of
+from tidings.delivery.ledger.entries import ClaimResponse, encode_entry, is_granted, parse_claim_response
+from tidings.delivery.ledger.store import MOST_STEPS, EntryChange, EntryKey, entry_key_of
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.jobs import Job, Wakeup
 
-_Step = NewClaim | UUID | None
+_Operation = NewClaim | UUID | None
 """A claim, the id of a notification whose entries are wanted, or None to store only the noted ends."""
-_Answer = str | dict[str, str] | None
+_Result = str | dict[str, str] | None
 
 
 class GatewayClaims:
@@ -30,24 +30,30 @@ class GatewayClaims:
         self._gateway = gateway
         self._owner: Final = secrets.token_hex(8)
         self._calls = count(1)
-        self._open: dict[Place, NewClaim] = {}
-        self._ended: dict[Place, EndedClaim] = {}
-        self._requests: Batcher[_Step, _Answer] = Batcher(self._exchange, max_size=MOST_STEPS)
+        self._open: dict[EntryKey, NewClaim] = {}
+        self._ended: dict[EntryKey, EndedClaim] = {}
+        self._requests: Batcher[_Operation, _Result] = Batcher(self._send_batch, max_size=MOST_STEPS)
         self._unsaved = Wakeup()
 
     def job(self) -> Job:
         """The job that stores the ends of claims which the gateway has missed."""
-        return Job("claims", self._save, wakeup=self._unsaved, flush=self._save, waits="claims_wait")
+        return Job(
+            "claims",
+            self._save_ended_claims,
+            wakeup=self._unsaved,
+            flush=self._save_ended_claims,
+            waits="claims_wait",
+        )
 
     async def claim(self, wanted: NewClaim) -> ClaimResponse | None:
         """Claim a send. Returns None without a gateway that decides claims."""
-        place = place_of(wanted.notification_id, wanted.target)
+        entry_key = entry_key_of(wanted.notification_id, wanted.target)
         # The claim also needs its end if only the response is lost.
-        self._open[place] = wanted
+        self._open[entry_key] = wanted
         answer = await self._requests.add(wanted)
-        response = response_in(answer.encode()) if isinstance(answer, str) else None
+        response = parse_claim_response(answer.encode()) if isinstance(answer, str) else None
         if response is None or not is_granted(response):
-            del self._open[place]
+            del self._open[entry_key]
         return response
 
     async def entries(self, notification_id: UUID) -> dict[str, bytes]:
@@ -55,39 +61,39 @@ class GatewayClaims:
         found = await self._requests.add(notification_id)
         return {target: entry.encode() for target, entry in found.items()} if isinstance(found, dict) else {}
 
-    def note_ends(self, changes: Sequence[Change]) -> bool:
+    def queue_ended_claims(self, changes: Sequence[EntryChange]) -> bool:
         """Note the changes that end claims in PostgreSQL. Returns whether there are any."""
         has_ended = False
         for change in changes if self._open else ():
             is_move = isinstance(change.entry, str)
-            if not is_move and (claim := self._open.pop(change.place, None)):
-                earlier = self._ended.get(change.place)
-                entry = text_of(change.entry, self._owner) if change.entry else None
+            if not is_move and (claim := self._open.pop(change.entry_key, None)):
+                earlier = self._ended.get(change.entry_key)
+                entry = encode_entry(change.entry, self._owner) if change.entry else None
                 entry = entry or (earlier.entry if earlier else None)
-                self._ended[change.place] = EndedClaim(claim.notification_id, claim.target, entry)
+                self._ended[change.entry_key] = EndedClaim(claim.notification_id, claim.target, entry)
                 self._unsaved.wake_in(1)
                 has_ended = True
         return has_ended
 
-    async def try_saving(self) -> None:
+    async def try_saving_ended_claims(self) -> None:
         """Store the noted ends now, unless the gateway is not responding."""
         with suppress(RemoteUnavailable):
-            await self._save()
+            await self._save_ended_claims()
 
-    async def _save(self) -> bool:
+    async def _save_ended_claims(self) -> bool:
         if self._ended:
             await self._requests.add(None)
         return bool(self._ended)
 
-    async def _exchange(self, steps: list[_Step]) -> Sequence[_Answer | RemoteUnavailable]:
+    async def _send_batch(self, steps: list[_Operation]) -> Sequence[_Result | RemoteUnavailable]:
         claims = [step for step in steps if isinstance(step, NewClaim)]
         histories = [step for step in steps if isinstance(step, UUID)]
         # The end of an earlier claim must not arrive after a new claim of the same send.
-        places = [
-            *(place_of(one.notification_id, one.target) for one in claims),
+        entry_keys = [
+            *(entry_key_of(one.notification_id, one.target) for one in claims),
             *islice(self._ended, MOST_STEPS),
         ]
-        ended = {place: self._ended[place] for place in places if place in self._ended}
+        ended = {entry_key: self._ended[entry_key] for entry_key in entry_keys if entry_key in self._ended}
         request = ClaimsRequest(
             owner=self._owner,
             call=next(self._calls),
@@ -95,20 +101,20 @@ class GatewayClaims:
             claims=claims,
             histories=histories,
         )
-        response = await self._post(request) if ended or claims or histories else None
+        response = await self._post_request(request) if ended or claims or histories else None
         if response is None:
             # During an upgrade, the next request may reach a gateway that can store the ends.
             unsaved = RemoteUnavailable("The gateway cannot store claims") if ended else None
             return [unsaved if step is None else None for step in steps]
-        for place, saved in ended.items():
-            if self._ended[place] is saved:
-                del self._ended[place]
-        answers: dict[_Step, _Answer] = {}
+        for entry_key, saved in ended.items():
+            if self._ended[entry_key] is saved:
+                del self._ended[entry_key]
+        answers: dict[_Operation, _Result] = {}
         answers.update(zip(claims, response.claims, strict=True))
         answers.update(zip(histories, response.histories, strict=True))
         return [answers.get(step) for step in steps]
 
-    async def _post(self, request: ClaimsRequest) -> ClaimsResponse | None:
+    async def _post_request(self, request: ClaimsRequest) -> ClaimsResponse | None:
         if self._gateway is None:
             return None
         try:

@@ -33,7 +33,9 @@ class HaltedBroadcasts:
 
     def job(self) -> Job:
         """The job that loads the list."""
-        return Job("halted_broadcasts", self._load, wakeup=self._wakeup, waits="halted_broadcasts_wait")
+        return Job(
+            "halted_broadcasts", self._load_request_ids, wakeup=self._wakeup, waits="halted_broadcasts_wait"
+        )
 
     async def refresh(self) -> None:
         """Have the list loaded again, at most once a second. Only wait for it if it is outdated."""
@@ -47,7 +49,7 @@ class HaltedBroadcasts:
         if monotonic() < self._wait_until:
             await is_set_within(self._is_loaded, self._wait_until - monotonic())
 
-    async def _load(self) -> None:
+    async def _load_request_ids(self) -> None:
         if self._gateway is not None:
             with suppress(RemoteUnavailable, RemoteProblem):  # a gateway of release 1.0 lacks the route
                 response = await self._gateway.call("GET", CLAIMS_PATH + HALTED_PATH)

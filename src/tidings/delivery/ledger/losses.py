@@ -17,9 +17,9 @@ from tidings.kit.ids import now
 from tidings.kit.redis.cluster import Cluster
 from tidings.kit.redis.hash_slots import tagged
 
-INTERVAL: Final = timedelta(minutes=1)
-WATCHED_INTERVAL: Final = timedelta(seconds=1)
-RETURN_TIME: Final = timedelta(seconds=5)
+CHECK_INTERVAL: Final = timedelta(minutes=1)
+FAST_CHECK_INTERVAL: Final = timedelta(seconds=1)
+RECONNECT_TIME: Final = timedelta(seconds=5)
 """How long a living worker may need to find a new server."""
 SAVING_TIME: Final = timedelta(hours=1)
 """After this time, even Redis's default snapshots contain the entries of a worker that has died."""
@@ -59,7 +59,7 @@ return {read('began_at'), read('changed_at'), read('lost_at'), absent_since}
 """
 
 
-class LedgerLosses:
+class LedgerLossDetector:
     """The last losses of one Redis, as the worker `owner` sees them. They concern the messages due before."""
 
     def __init__(self, redis: Redis, owner: str) -> None:
@@ -70,25 +70,25 @@ class LedgerLosses:
         """When Redis last may have lost a cancel."""
         self.seen_empty_at = _NEVER
         """When this process last noticed that Redis had lost all its data."""
-        self._read_again_at = _NEVER
+        self._next_check_at = _NEVER
 
     @property
-    def needs_reading(self) -> bool:
-        return self._read_again_at <= now()
+    def is_check_due(self) -> bool:
+        return self._next_check_at <= now()
 
-    def suspect(self) -> None:
+    def suspect_loss(self) -> None:
         """Note that Redis may have lost writes just now."""
         self.suspected_at = max(self.suspected_at, now())
-        self._read_again_at = _NEVER
+        self._next_check_at = _NEVER
 
-    async def read(self) -> datetime | None:
+    async def check_for_losses(self) -> datetime | None:
         """Ask each primary. Returns when one of them last may have lost a claim that no worker remembers.
 
         Returns None while other workers may still be writing their entries again.
         """
-        primaries = await primaries_by_mark(self._redis)
-        servers = {mark: await _describe(server) for mark, server in primaries.items()}
-        times = [await self._compare(mark, server) for mark, server in servers.items()]
+        primaries = await primaries_by_presence_key(self._redis)
+        servers = {mark: await _read_server_info(server) for mark, server in primaries.items()}
+        times = [await self._update_loss_record(mark, server) for mark, server in servers.items()]
         began_at, changed_at, lost_at, absent_since = (max(one[place] for one in times) for place in range(4))
         if self._began_at is None:
             self.suspected_at = changed_at
@@ -97,16 +97,16 @@ class LedgerLosses:
         self._began_at = began_at
         self.suspected_at = max(self.suspected_at, changed_at)
         is_watched = any(map(_can_lose_unnoticed, servers.values()))
-        self._read_again_at = now() + (WATCHED_INTERVAL if is_watched else INTERVAL)
-        return max(lost_at, absent_since) if absent_since + RETURN_TIME < now() else None
+        self._next_check_at = now() + (FAST_CHECK_INTERVAL if is_watched else CHECK_INTERVAL)
+        return max(lost_at, absent_since) if absent_since + RECONNECT_TIME < now() else None
 
-    async def sign_off(self) -> None:
+    async def deregister_worker(self) -> None:
         """Note that this worker stops, and that Redis has all its entries."""
-        for mark in await primaries_by_mark(self._redis):
+        for mark in await primaries_by_presence_key(self._redis):
             await self._redis.hdel(losses_key(mark), self._field)
 
-    async def _compare(self, mark: str, server: dict[str, Any]) -> list[datetime]:
-        # Workers of release 1.0 write the mark but no hash. So at a start, a mark alone means no lost data.
+    async def _update_loss_record(self, mark: str, server: dict[str, Any]) -> list[datetime]:
+        # Workers of release 1.0 only wrote the mark, so a missing hash beside it is no loss.
         may_inherit = self._began_at is None
         moment = now().isoformat()
         times = await self._redis.eval(
@@ -124,7 +124,7 @@ class LedgerLosses:
         return [datetime.fromisoformat(one.decode()) for one in times]
 
 
-async def primaries_by_mark(redis: Redis) -> dict[str, Redis]:
+async def primaries_by_presence_key(redis: Redis) -> dict[str, Redis]:
     """Each primary, by the key with which workers show their presence there."""
     if type(redis) is not Cluster:
         return {WORKERS_HERE: redis}
@@ -132,7 +132,7 @@ async def primaries_by_mark(redis: Redis) -> dict[str, Redis]:
     return {f"{WORKERS_HERE}:{tagged(redis, key)}": server for key, server in primaries.items()}
 
 
-async def _describe(server: Redis) -> dict[str, Any]:
+async def _read_server_info(server: Redis) -> dict[str, Any]:
     with suppress(ResponseError):  # the user may not run INFO
         return dict(await server.info())
     return {}

@@ -67,20 +67,20 @@ return answers
 """
 
 
-class Step(msgspec.Struct):
+class LedgerStep(msgspec.Struct):
     """A change of one entry: the `target` in the hash `key`.
 
     The `text` of a `claim` is the provider, and that of `record`, `finish` and `write` the new entry.
     `finish` records the end of a claim, whose expiry stays. `forget` deletes a claim of this worker. `write`
     and `forget` do not replace entries that may be newer. `bar` only writes if the hash has no other field.
-    In a cluster, a step may run although its call fails. `met` keeps its answer, which a repeat cannot give.
+    In a cluster, a step may run although its call fails. `earlier_send` keeps its answer, which a repeat cannot give.
     """
 
     verb: Literal["claim", "record", "finish", "write", "forget", "bar"]
     key: str
     target: str
     text: str = ""
-    met: bytes = b""
+    earlier_send: bytes = b""
 
 
 class LedgerScript:
@@ -92,25 +92,25 @@ class LedgerScript:
         constants = f"'{KEPT_SECONDS}', '{CANCELLED}', '{REPLACED}', '{STOPPED}', '{LEASE_SECONDS}'"
         self._script = ListScript(redis, _APPLY.replace("@CONSTANTS@", constants))
 
-    async def __call__(self, steps: Sequence[Step]) -> tuple[list[bytes], int]:
+    async def __call__(self, steps: Sequence[LedgerStep]) -> tuple[list[bytes], int]:
         """Apply the steps in their order.
 
         Returns the response to each step, and the number of calls that Redis remembers. The response is
         empty, unless a claim has met an earlier entry or a cancel.
         """
-        *answers, calls = await self._run(steps)
+        *answers, calls = await self._run_steps(steps)
         # In a cluster, the script cannot see other leases, so it only names the owner of a claim.
         met = enumerate(answers) if any(answers) else ()
         if held := {index: one[5:].decode() for index, one in met if one.startswith(b"busy ")}:
             leases = await self._redis.mget([LEASES + owner for owner in held.values()])
             if again := [index for index, lease in zip(held, leases, strict=True) if lease is None]:
                 dead = {held[index] for index in again}
-                *found, _ = await self._run([steps[index] for index in again], dead)
+                *found, _ = await self._run_steps([steps[index] for index in again], dead)
                 for index, answer in zip(again, found, strict=True):
                     answers[index] = answer
         return answers, calls
 
-    async def _run(self, steps: Sequence[Step], dead: Collection[str] = ()) -> list[Any]:
+    async def _run_steps(self, steps: Sequence[LedgerStep], dead: Collection[str] = ()) -> list[Any]:
         keys, own = [], list[str]()
         for step in steps:
             keys.append(step.key)
@@ -126,4 +126,4 @@ class LedgerScript:
         finally:
             for step, answer in zip(steps, answers, strict=False):
                 if answer and answer.startswith((b"unsure ", b"abandoned ")):
-                    step.met = answer
+                    step.earlier_send = answer

@@ -39,14 +39,14 @@ from tidings.delivery.ledger.entries import (
     ClaimResponse,
     Entry,
     UnconfirmedSend,
-    doubt_in,
+    encode_entry,
     is_granted,
-    response_in,
-    send_in,
-    text_of,
+    parse_claim_response,
+    parse_send,
+    unconfirmed_send_in,
 )
-from tidings.delivery.ledger.losses import LedgerLosses, primaries_by_mark
-from tidings.delivery.ledger.script import LEASE_SECONDS, LedgerScript, Step
+from tidings.delivery.ledger.losses import LedgerLossDetector, primaries_by_presence_key
+from tidings.delivery.ledger.script import LEASE_SECONDS, LedgerScript, LedgerStep
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.concurrency.background import background
 from tidings.kit.concurrency.batching import Batcher
@@ -59,7 +59,7 @@ from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 RENEW_SECONDS = 1.5
 TIME_TO_RESTORE = timedelta(seconds=2)
 """How long cancels wait after Redis was emptied, so that the other workers can write their entries too."""
-LOOK_CLOSELY_SECONDS = 0.1
+FAST_RENEW_SECONDS = 0.1
 """The interval while Redis lacks entries or may lose some, because this process has the only safe copy."""
 AT_RISK_SECONDS = 4.0
 """How long Redis can still lose an entry. Redis may write to the disk 2 s later, and replicas lag."""
@@ -67,9 +67,9 @@ REDIS_TIMEOUT = 3.0
 """How long Redis may block, for example for a snapshot, or be down, before sends continue without it."""
 FAILOVER_SECONDS = 40.0
 """How long sends wait for a replica to take over. By default, that takes Sentinel 30 s and a cluster 15 s."""
-LOOK_SECONDS = 0.1
+CLAIM_RETRY_SECONDS = 0.1
 """How often a send that waits for its claim checks whether Redis is back."""
-REMEMBERED = 10_000
+MAX_REMEMBERED_ENTRIES = 10_000
 """Entries that a process remembers, which takes 5 MB. While Redis is down, sends exist only there."""
 MOST_STEPS = 100
 """Steps in one call. More would block Redis for too long."""
@@ -78,9 +78,9 @@ COPIES_FOLLOW: Final = "to"
 
 It lists them as deferred. Such a worker finds no address for this field, so it retries and sends nothing.
 """
-_SILENT = (RedisTimeoutError, TimeoutError)
-_AWAY = (RedisConnectionError, OSError)
-_VISIT = f"return {{redis.call('SET', KEYS[1], '1', 'EX', '{LEASE_SECONDS}', 'GET') and 1 or 0}}"
+_TIMEOUT_ERRORS = (RedisTimeoutError, TimeoutError)
+_CONNECTION_ERRORS = (RedisConnectionError, OSError)
+_RENEW_CANARY = f"return {{redis.call('SET', KEYS[1], '1', 'EX', '{LEASE_SECONDS}', 'GET') and 1 or 0}}"
 
 T = TypeVar("T")
 
@@ -91,39 +91,39 @@ class LedgerUnavailable(ConnectionError):
     """Redis or the gateway is not responding, so the history of this message is unknown."""
 
 
-Place = tuple[str, str]
+EntryKey = tuple[str, str]
 """The key of a notification's hash, and the field of an address or device."""
 
 
-def place_of(notification_id: UUID, target: str) -> Place:
-    """The place of a send in the ledger."""
+def entry_key_of(notification_id: UUID, target: str) -> EntryKey:
+    """The key of a send in the ledger."""
     return ledger_key(notification_id), target
 
 
-def history_in(
+def parse_history(
     entries: Mapping[str, bytes],
 ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
     """The sends among the entries of a notification; without any, what bars them."""
     marks = {COPIES_FOLLOW, CANCELLED, REPLACED}
     # A send that was not claimed in Redis can stand beside a cancel. In that case, the cancel came too late.
-    if sends := {target: send_in(entry) for target, entry in entries.items() if target not in marks}:
+    if sends := {target: parse_send(entry) for target, entry in entries.items() if target not in marks}:
         return sends
     if CANCELLED in entries:
         return Cancelled()
     return REPLACED_BEFORE if REPLACED in entries else {}
 
 
-class Change(msgspec.Struct, frozen=True):
+class EntryChange(msgspec.Struct, frozen=True):
     """A new entry for a send that this process has claimed: its outcome, another provider, or None."""
 
-    place: Place
+    entry_key: EntryKey
     entry: Entry
 
 
-class WantedClaim(msgspec.Struct, frozen=True):
+class ClaimRequest(msgspec.Struct, frozen=True):
     """A send whose body is about to leave. `before` is the entry in its `history`."""
 
-    place: Place
+    entry_key: EntryKey
     provider: str
     before: UnconfirmedSend | None = None
 
@@ -136,23 +136,25 @@ class Ledger:
     """
 
     def __init__(
-        self, redis: Redis, *, steps_redis: Redis | None = None, patience: float | None = None
+        self, redis: Redis, *, steps_redis: Redis | None = None, outage_timeout: float | None = None
     ) -> None:
         self._redis = redis
         self._fails_over = fails_over(redis)
-        self._patience = patience or (FAILOVER_SECONDS if self._fails_over else REDIS_TIMEOUT)
+        self._outage_timeout = outage_timeout or (FAILOVER_SECONDS if self._fails_over else REDIS_TIMEOUT)
         self._owner: Final = secrets.token_hex(8)
         self._script = LedgerScript(steps_redis or redis, self._owner)
-        self._steps: Batcher[Sequence[Step], Sequence[bytes]] = Batcher(self._apply, max_size=MOST_STEPS)
-        self._histories: Batcher[UUID, dict[bytes, bytes]] = Batcher(self._read, max_size=MOST_STEPS)
-        self._sending: set[Place] = set()
-        self._own: OrderedDict[Place, Entry] = OrderedDict()
-        self._calls = self._new_servers = 0
-        self._changed_at = self._present_at = -inf
-        self._is_behind = False
-        self._is_silent = False
-        self._away_since: float | None = None
-        self.losses = LedgerLosses(redis, self._owner)
+        self._steps: Batcher[Sequence[LedgerStep], Sequence[bytes]] = Batcher(
+            self._apply_batch, max_size=MOST_STEPS
+        )
+        self._histories: Batcher[UUID, dict[bytes, bytes]] = Batcher(self._read_hashes, max_size=MOST_STEPS)
+        self._sending: set[EntryKey] = set()
+        self._own_entries: OrderedDict[EntryKey, Entry] = OrderedDict()
+        self._call_count = self._new_servers = 0
+        self._changed_at = self._announced_at = -inf
+        self._needs_restore = False
+        self._is_unresponsive = False
+        self._down_since: float | None = None
+        self.losses = LedgerLossDetector(redis, self._owner)
         self.waited_at = -inf
         """When a claim last waited for Redis. Checks before that time may have had to do without it."""
 
@@ -160,69 +162,76 @@ class Ledger:
         self, notification_id: UUID
     ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
         """All confirmed and unconfirmed sends, by the key of the address or device; or what bars them."""
-        return history_in(await self.entries(notification_id))
+        return parse_history(await self.entries(notification_id))
 
     async def entries(self, notification_id: UUID) -> dict[str, bytes]:
         """The fields of a notification's hash."""
-        answer = await self._ask(lambda: self._histories.add(notification_id))
+        answer = await self._call_redis(lambda: self._histories.add(notification_id))
         return {field.decode(): entry for field, entry in answer.items()}
 
     async def last_lost_at(self) -> datetime:
         """When Redis last may have lost a claim that no worker remembers."""
-        if (lost_at := await self._ask(self.losses.read)) is None:
+        if (lost_at := await self._call_redis(self.losses.check_for_losses)) is None:
             raise LedgerUnavailable("Redis has restarted, and some workers have not found it yet")
         return lost_at
 
-    async def bar_replaced(self, digest_id: UUID) -> bool:
+    async def mark_replaced(self, digest_id: UUID) -> bool:
         """Bar a digest that is to be replaced. Returns False if a send or a cancel was first.
 
         Raises:
             LedgerUnavailable: Redis is not responding.
         """
-        place, entry = place_of(digest_id, REPLACED), UnconfirmedSend(REPLACED)
-        (is_late,) = await self._ask_for((), [Step("bar", *place, text_of(entry, self._owner))])
+        entry_key, entry = entry_key_of(digest_id, REPLACED), UnconfirmedSend(REPLACED)
+        (is_late,) = await self._submit_steps(
+            (), [LedgerStep("bar", *entry_key, encode_entry(entry, self._owner))]
+        )
         if not is_late:
-            self._remember(place, entry)
+            self._remember_entry(entry_key, entry)
         return not is_late
 
-    async def _read(self, notification_ids: list[UUID]) -> Sequence[dict[bytes, bytes]]:
+    async def _read_hashes(self, notification_ids: list[UUID]) -> Sequence[dict[bytes, bytes]]:
         async with self._redis.pipeline(transaction=False) as pipe:
             for one in notification_ids:
                 pipe.hgetall(tagged(self._redis, ledger_key(one), LEDGER_TAG))
             return cast("list[dict[bytes, bytes]]", await pipe.execute())
 
-    async def exchange(
-        self, changes: Sequence[Change], wanted: Sequence[WantedClaim] = ()
+    async def record_and_claim(
+        self, changes: Sequence[EntryChange], wanted: Sequence[ClaimRequest] = ()
     ) -> Sequence[ClaimResponse | LedgerUnavailable]:
         """Change entries and claim sends, in one call. Returns the response to each claim.
 
         While Redis is not responding, the changes are only remembered.
         """
-        steps = list(map(self._changed, changes))
+        steps = list(map(self._stage_change, changes))
         responses: list[ClaimResponse | LedgerUnavailable] = []
-        asked: list[tuple[int, Step, UnconfirmedSend | None]] = []
+        asked: list[tuple[int, LedgerStep, UnconfirmedSend | None]] = []
         for one in wanted:
-            place = one.place
-            known = self._own.get(place, one.before)
-            if not isinstance(known, ProviderAccepted) and place not in self._sending:
-                self._sending.add(place)
+            entry_key = one.entry_key
+            known = self._own_entries.get(entry_key, one.before)
+            if not isinstance(known, ProviderAccepted) and entry_key not in self._sending:
+                self._sending.add(entry_key)
                 doubt = known if isinstance(known, UnconfirmedSend) else None
-                asked.append((len(responses), Step("claim", *place, one.provider), doubt))
+                asked.append((len(responses), LedgerStep("claim", *entry_key, one.provider), doubt))
             responses.append(known if isinstance(known, ProviderAccepted) else Claim.BUSY)
         try:
-            answers = await self._ask_for(steps, [claim for _, claim, _ in asked]) if steps or asked else ()
+            answers = (
+                await self._submit_steps(steps, [claim for _, claim, _ in asked]) if steps or asked else ()
+            )
         except BaseException as error:
             # Perhaps only the response was lost. Other workers would wait for these claims.
             for _, claim, doubt in asked:
-                self._end((claim.key, claim.target), doubt_in(response_in(claim.met)) or doubt)
-                self._is_behind = True
+                self._end_claim(
+                    (claim.key, claim.target),
+                    unconfirmed_send_in(parse_claim_response(claim.earlier_send)) or doubt,
+                )
+                self._needs_restore = True
             if not isinstance(error, LedgerUnavailable):
                 raise
             for index, _, _ in asked:
                 responses[index] = error
         else:
             for (index, claim, doubt), answer in zip(asked, answers, strict=True):
-                responses[index] = self._response(claim, answer, doubt)
+                responses[index] = self._resolve_claim(claim, answer, doubt)
         return responses
 
     async def claim(self, notification_id: UUID, target: str, provider: str) -> ClaimResponse:
@@ -231,49 +240,59 @@ class Ledger:
         Raises:
             LedgerUnavailable: Redis is not responding.
         """
-        (response,) = await self.exchange((), [WantedClaim(place_of(notification_id, target), provider)])
+        (response,) = await self.record_and_claim(
+            (), [ClaimRequest(entry_key_of(notification_id, target), provider)]
+        )
         if isinstance(response, LedgerUnavailable):
             raise response
         return response
 
     async def record(self, notification_id: UUID, target: str, taken: ProviderAccepted) -> None:
         """Record that a provider accepted one message."""
-        await self.exchange([Change(place_of(notification_id, target), taken)])
+        await self.record_and_claim([EntryChange(entry_key_of(notification_id, target), taken)])
 
     async def release(
-        self, notification_id: UUID, target: str, unsure: UnconfirmedSend | None = None
+        self, notification_id: UUID, target: str, unconfirmed: UnconfirmedSend | None = None
     ) -> None:
-        """Release one claim. The body has not arrived, except perhaps by the send `unsure`."""
-        await self.exchange([Change(place_of(notification_id, target), unsure)])
+        """Release one claim. The body has not arrived, except perhaps by the send `unconfirmed`."""
+        await self.record_and_claim([EntryChange(entry_key_of(notification_id, target), unconfirmed)])
 
-    def _changed(self, change: Change) -> Step:
-        place, entry = change.place, change.entry
-        self._remember(place, entry)
+    def _stage_change(self, change: EntryChange) -> LedgerStep:
+        entry_key, entry = change.entry_key, change.entry
+        self._remember_entry(entry_key, entry)
         if isinstance(entry, ProviderAccepted):
             # Unlike an entry that is written again, a new record is the latest.
-            step = Step("finish" if place in self._sending else "record", *place, text_of(entry, self._owner))
+            step = LedgerStep(
+                "finish" if entry_key in self._sending else "record",
+                *entry_key,
+                encode_entry(entry, self._owner),
+            )
         else:
-            step = self._step(place, entry)
+            step = self._guarded_write_step(entry_key, entry)
         if not isinstance(entry, str):
-            self._sending.discard(place)
+            self._sending.discard(entry_key)
         return step
 
-    def _response(self, claim: Step, answer: bytes, doubt: UnconfirmedSend | None) -> ClaimResponse:
-        answer = claim.met if claim.met and answer in {b"", b"kept"} else answer
-        place, response = (claim.key, claim.target), response_in(answer)
-        if response is Claim.GRANTED and doubt and (answer == b"kept" or place in self._own):
+    def _resolve_claim(
+        self, claim: LedgerStep, answer: bytes, doubt: UnconfirmedSend | None
+    ) -> ClaimResponse:
+        answer = claim.earlier_send if claim.earlier_send and answer in {b"", b"kept"} else answer
+        entry_key, response = (claim.key, claim.target), parse_claim_response(answer)
+        if response is Claim.GRANTED and doubt and (answer == b"kept" or entry_key in self._own_entries):
             response = doubt
         if is_granted(response):
-            self._remember(place, claim.text)
+            self._remember_entry(entry_key, claim.text)
         else:
-            self._sending.discard(place)
+            self._sending.discard(entry_key)
         return response
 
-    async def _ask_for(self, changes: Sequence[Step], claims: Sequence[Step]) -> Sequence[bytes]:
+    async def _submit_steps(
+        self, changes: Sequence[LedgerStep], claims: Sequence[LedgerStep]
+    ) -> Sequence[bytes]:
         """The answers to the claims. Only claims wait for Redis to come back."""
         while True:
             try:
-                answers = await self._ask(partial(self._steps.add, [*changes, *claims]))
+                answers = await self._call_redis(partial(self._steps.add, [*changes, *claims]))
             except LedgerUnavailable as error:
                 for step in changes:
                     about = step.key.rpartition(":")[2]
@@ -281,103 +300,111 @@ class Ledger:
                 if not claims or not self._may_be_back_soon:
                     raise
                 changes, self.waited_at = (), monotonic()
-                await asyncio.sleep(LOOK_SECONDS)
+                await asyncio.sleep(CLAIM_RETRY_SECONDS)
             else:
                 return answers[len(changes) :]
 
     @property
     def _may_be_back_soon(self) -> bool:
         """Whether Redis has been down only for a moment, for example because it restarts."""
-        return self._away_since is not None and monotonic() - self._away_since < self._patience
+        return self._down_since is not None and monotonic() - self._down_since < self._outage_timeout
 
-    def claim_later(self, place: Place, provider: str) -> ClaimResponse:
+    def claim_locally(self, entry_key: EntryKey, provider: str) -> ClaimResponse:
         """Grant a claim that Redis could not decide, in this process. Redis gets it when it is back."""
-        known = self._own.get(place)
-        self._sending.add(place)
-        self._remember(place, provider)
+        known = self._own_entries.get(entry_key)
+        self._sending.add(entry_key)
+        self._remember_entry(entry_key, provider)
         return known if isinstance(known, UnconfirmedSend) else Claim.GRANTED
 
-    def abandon(self, place: Place, unsure: UnconfirmedSend) -> None:
+    def abandon(self, entry_key: EntryKey, unconfirmed: UnconfirmedSend) -> None:
         """Leave a claim as a dead process would: the send was interrupted, and the body may have arrived."""
-        self._end(place, unsure)
+        self._end_claim(entry_key, unconfirmed)
         # Redis still has the claim, which would make other workers wait.
-        self._is_behind = True
+        self._needs_restore = True
 
-    def _end(self, place: Place, entry: Entry) -> None:
-        self._sending.discard(place)
-        self._remember(place, entry)
+    def _end_claim(self, entry_key: EntryKey, entry: Entry) -> None:
+        self._sending.discard(entry_key)
+        self._remember_entry(entry_key, entry)
 
-    def _remember(self, place: Place, entry: Entry) -> None:
-        self._own[place] = entry
-        self._own.move_to_end(place)
-        if len(self._own) > REMEMBERED:
-            self._own.popitem(last=False)
+    def _remember_entry(self, entry_key: EntryKey, entry: Entry) -> None:
+        self._own_entries[entry_key] = entry
+        self._own_entries.move_to_end(entry_key)
+        if len(self._own_entries) > MAX_REMEMBERED_ENTRIES:
+            self._own_entries.popitem(last=False)
 
-    async def _ask(self, call: Callable[[], Awaitable[T]]) -> T:
-        if self._is_silent:
-            self._is_behind = True
+    async def _call_redis(self, call: Callable[[], Awaitable[T]]) -> T:
+        if self._is_unresponsive:
+            self._needs_restore = True
             raise LedgerUnavailable("Redis did not respond, and has not since")
         try:
             answer = await call()
         except UNREACHABLE as error:
-            self._is_behind = True
-            is_silent = isinstance(error, _SILENT)
+            self._needs_restore = True
+            is_silent = isinstance(error, _TIMEOUT_ERRORS)
             # A full Redis rejects writes for a long time, but still responds to reads. Do not wait for it.
-            is_away = self._fails_over if is_silent else isinstance(error, _AWAY)
-            self._is_silent = is_silent or (is_away and self._fails_over)
-            self._away_since = (self._away_since or monotonic()) if is_away else None
+            is_away = self._fails_over if is_silent else isinstance(error, _CONNECTION_ERRORS)
+            self._is_unresponsive = is_silent or (is_away and self._fails_over)
+            self._down_since = (self._down_since or monotonic()) if is_away else None
             raise LedgerUnavailable(redis_reason(error)) from error
-        if not self._is_silent:  # another node of a cluster may have failed meanwhile
-            self._away_since = None
+        if not self._is_unresponsive:  # another node of a cluster may have failed meanwhile
+            self._down_since = None
         return answer
 
-    async def _apply(self, changes: list[Sequence[Step]]) -> Sequence[Sequence[bytes]]:
-        answers = iter(await self._call(list(chain.from_iterable(changes))))
+    async def _apply_batch(self, changes: list[Sequence[LedgerStep]]) -> Sequence[Sequence[bytes]]:
+        answers = iter(await self._run_script(list(chain.from_iterable(changes))))
         self._changed_at = monotonic() if any(changes) else self._changed_at
-        if self._is_behind:
-            self.losses.suspect()
+        if self._needs_restore:
+            self.losses.suspect_loss()
             with suppress(*UNREACHABLE):
-                await self._restore()
+                await self._restore_entries()
         return [list(islice(answers, len(steps))) for steps in changes]
 
-    async def _call(self, steps: Sequence[Step]) -> list[bytes]:
+    async def _run_script(self, steps: Sequence[LedgerStep]) -> list[bytes]:
         try:
             answers, calls = await self._script(steps)
-        except _AWAY:
+        except _CONNECTION_ERRORS:
             # The idle connections of the pool are lost, too, but would fail at their next use.
             with suppress(*UNREACHABLE):
                 await self._redis.connection_pool.disconnect(inuse_connections=False)
             raise
-        self._is_behind = self._is_behind or calls <= self._calls
-        self._calls = calls
+        self._needs_restore = self._needs_restore or calls <= self._call_count
+        self._call_count = calls
         if type(self._redis) is Cluster and self._redis.new_servers != self._new_servers:
-            self._is_behind, self._new_servers = True, self._redis.new_servers
+            self._needs_restore, self._new_servers = True, self._redis.new_servers
         return answers
 
-    async def _restore(self) -> None:
+    async def _restore_entries(self) -> None:
         """Write the entries of this process again, the newest first, because Redis may lack them.
 
         This happens during a call, so no other step of this process can change an entry before it is written.
         """
-        self._is_behind, self._present_at = False, -inf
-        places = list(reversed(self._own))
+        self._needs_restore, self._announced_at = False, -inf
+        entry_keys = list(reversed(self._own_entries))
         try:
-            for start in range(0, len(places), MOST_STEPS):
-                some = places[start : start + MOST_STEPS]
-                await self._call([self._step(one, self._own[one]) for one in some if self._is_known(one)])
+            for start in range(0, len(entry_keys), MOST_STEPS):
+                some = entry_keys[start : start + MOST_STEPS]
+                await self._run_script(
+                    [
+                        self._guarded_write_step(one, self._own_entries[one])
+                        for one in some
+                        if self._can_restore(one)
+                    ]
+                )
         except BaseException:
-            self._is_behind = True
+            self._needs_restore = True
             raise
-        log.info("ledger_restored", entries=len(places))
+        log.info("ledger_restored", entries=len(entry_keys))
 
-    def _is_known(self, place: Place) -> bool:
+    def _can_restore(self, entry_key: EntryKey) -> bool:
         """Whether the entry is known. While a claim waits for its response, only the one before it is."""
-        return place in self._own and (place not in self._sending or isinstance(self._own[place], str))
+        return entry_key in self._own_entries and (
+            entry_key not in self._sending or isinstance(self._own_entries[entry_key], str)
+        )
 
-    def _step(self, place: Place, entry: Entry) -> Step:
+    def _guarded_write_step(self, entry_key: EntryKey, entry: Entry) -> LedgerStep:
         if entry is None:
-            return Step("forget", *place)
-        return Step("write", *place, text_of(entry, self._owner))
+            return LedgerStep("forget", *entry_key)
+        return LedgerStep("write", *entry_key, encode_entry(entry, self._owner))
 
     async def ping(self) -> None:
         """Raise unless Redis accepts writes."""
@@ -389,66 +416,68 @@ class Ledger:
             marks = None
             with suppress(ResponseError):  # a full Redis responds, so nothing waits for it
                 await self._steps.submit([])
-                marks = await self._visit(self._redis) if type(self._redis) is Cluster else []
-            self._is_silent, self._away_since = False, None
+                marks = await self._check_primaries(self._redis) if type(self._redis) is Cluster else []
+            self._is_unresponsive, self._down_since = False, None
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
-            if marks is not None and not self._is_behind:
-                await self._show_presence(marks)
+            if marks is not None and not self._needs_restore:
+                await self._announce_presence(marks)
 
-    async def _show_presence(self, marks: Sequence[str]) -> None:
+    async def _announce_presence(self, marks: Sequence[str]) -> None:
         """Let gateways decide cancels in this Redis. A missing key only returns after its loss is noted."""
         values = {**dict.fromkeys(marks, "1"), WORKERS_HERE: " ".join(marks) or "1"}
         missing = [key for key, value in values.items() if not await self._redis.set(key, value, xx=True)]
-        if missing or self.losses.needs_reading:
-            await self.losses.read()
+        if missing or self.losses.is_check_due:
+            await self.losses.check_for_losses()
         if now() - self.losses.seen_empty_at > TIME_TO_RESTORE:
             for key in missing:
                 await self._redis.set(key, values[key])
-        self._present_at = monotonic()
+        self._announced_at = monotonic()
 
-    async def _visit(self, cluster: Cluster) -> list[str]:
+    async def _check_primaries(self, cluster: Cluster) -> list[str]:
         """Renew a key on each primary, since the lease only shows losses of one. Returns a mark for each."""
-        marks = list(await primaries_by_mark(cluster))
+        marks = list(await primaries_by_presence_key(cluster))
         found: list[int | None] = [None] * len(marks)
         try:
-            await ListScript(cluster, _VISIT)([f"{one}:{self._owner}" for one in marks], (), (), found)
+            await ListScript(cluster, _RENEW_CANARY)([f"{one}:{self._owner}" for one in marks], (), (), found)
         finally:
-            self._is_behind = self._is_behind or 0 in found
-        if self._is_behind:
+            self._needs_restore = self._needs_restore or 0 in found
+        if self._needs_restore:
             await self._steps.submit([])
         return marks
 
     async def keep_lease(self) -> None:
         """Renew the lease until this is cancelled."""
         while True:
-            looks_closely = self._is_behind or monotonic() - self._changed_at < AT_RISK_SECONDS
-            await asyncio.sleep(LOOK_CLOSELY_SECONDS if looks_closely or self._is_silent else RENEW_SECONDS)
+            looks_closely = self._needs_restore or monotonic() - self._changed_at < AT_RISK_SECONDS
+            await asyncio.sleep(
+                FAST_RENEW_SECONDS if looks_closely or self._is_unresponsive else RENEW_SECONDS
+            )
             # Each call renews the lease and compares the count, so a busy worker needs few further ones.
-            while not self._is_behind and (seconds := self._until_renewal()) > 0:  # noqa: ASYNC110 - no event
+            while not self._needs_restore and (seconds := self._seconds_until_renewal()) > 0:  # noqa: ASYNC110 - no event
                 await asyncio.sleep(seconds)
             await self.renew_lease()
 
-    def _until_renewal(self) -> float:
-        return min(self._changed_at + LOOK_CLOSELY_SECONDS, self._present_at + RENEW_SECONDS) - monotonic()
+    def _seconds_until_renewal(self) -> float:
+        return min(self._changed_at + FAST_RENEW_SECONDS, self._announced_at + RENEW_SECONDS) - monotonic()
 
     async def end_lease(self) -> None:
         """End the lease of this process, so that its claims are free immediately."""
         with suppress(*UNREACHABLE):
             await self._steps.join()  # each call renews the lease
             await self._redis.delete(LEASES + self._owner)
-            if not self._is_behind:
-                await self.losses.sign_off()
+            if not self._needs_restore:
+                await self.losses.deregister_worker()
 
 
 @asynccontextmanager
-async def open_ledger(redis: Redis, *, patience: float | None = None) -> AsyncIterator[Ledger]:
+async def open_ledger(redis: Redis, *, outage_timeout: float | None = None) -> AsyncIterator[Ledger]:
     """A ledger whose lease is renewed for as long as the block runs.
 
-    If Redis cannot be reached, a send waits for at most `patience` seconds; by default, as long as a
+    If Redis cannot be reached, a send waits for at most `outage_timeout` seconds; by default, as long as a
     restart or a failover takes.
     """
     async with own_connection(redis) as steps_redis:
-        ledger = Ledger(redis, steps_redis=steps_redis, patience=patience)
+        ledger = Ledger(redis, steps_redis=steps_redis, outage_timeout=outage_timeout)
         await ledger.renew_lease()
         try:
             async with background(ledger.keep_lease()):

@@ -1,13 +1,13 @@
 """Delivers the lists of messages that the broker hands to a worker. One message is a list of one.
 
-    gate, places          `_let_in`               as many messages as can be sent soon
-    contacts              `_start`                one look-up
+    gate, slots          `_admit_jobs`               as many messages as can be sent soon
+    contacts              `_start_jobs`                one look-up
     history, prepare      `Pipeline.deliver`      each message
     admit                 `FailoverRouter.send`   each send: share, sender, breaker, budget
     hand over             `Dispatcher`            one list for each provider; failover is the next list
     claim, body, record   `Provider.send_all`     with `Turns`, its only way to the ledger
     finish                `Pipeline.deliver`      each message: release its frequency caps
-    report, settle        `_report`               one report, confirmed before its messages are settled
+    report, settle        `_report_and_settle`               one report, confirmed before its messages are settled
 
 Each message is a task, so one that has to wait falls behind its list and continues at the same step.
 """
@@ -31,11 +31,11 @@ from tidings.contracts.secrets import without_secrets
 from tidings.contracts.users import Contact
 from tidings.delivery.concurrency import ConcurrencyLimit, in_small_groups
 from tidings.delivery.outcome import Attempt, Expired, Failed, Retry
-from tidings.delivery.pipeline.jobs import DeliveryJob, Finish, FinishedJobs
-from tidings.delivery.pipeline.provider_outcomes import parked
+from tidings.delivery.pipeline.jobs import DeliveryJob, FinishedJobs, FinishJob
+from tidings.delivery.pipeline.provider_outcomes import as_parked_retry
 from tidings.delivery.pipeline.settlement import RetrySchedule
 from tidings.delivery.pipeline.steps import Pipeline
-from tidings.delivery.preparation.lookups import Directory
+from tidings.delivery.preparation.lookups import LookupClient
 from tidings.delivery.reporting.messages import read_message
 from tidings.delivery.reporting.reporter import Reporter
 from tidings.delivery.routing.backpressure import Backpressure, Entry
@@ -51,8 +51,8 @@ UNREPORTED = Delay(BROKER_DOWN_SECONDS, counted=False, redelivered=True)
 """The settlement of a message whose events could not be reported."""
 BACKPRESSURE_TIMEOUT = 300.0
 """How long a message waits for a provider in its worker, before it waits in the broker."""
-PLACE_SECONDS: Final = 0.004
-"""How long a list waits for each place that it lacks, before a part of it starts."""
+SLOT_WAIT_SECONDS: Final = 0.004
+"""How long a list waits for each slot that it lacks, before a part of it starts."""
 YIELD_SECONDS: Final = 0.001
 """How long a list waits for each message in work, unless providers are slow."""
 
@@ -61,38 +61,39 @@ log = structlog.get_logger(__name__)
 
 @dataclass(eq=False, repr=False)
 class DeliveryConsumer:
-    """The handler of a channel's work queues. For each priority, at most `places` messages are in work."""
+    """The handler of a channel's work queues. For each priority, at most `slots` messages are in work."""
 
     pipeline: Pipeline[Any, Any]
-    directory: Directory
+    lookups: LookupClient
     dispatcher: Dispatcher
     routes: Routes[Any, Any]
     backpressure: Backpressure
     reporter: Reporter
     schedule: RetrySchedule
-    places: Mapping[Priority, int]
+    slots: Mapping[Priority, int]
 
     def __post_init__(self) -> None:
         self._limits = {
-            lane: ConcurrencyLimit(most, partial(self._patience, most)) for lane, most in self.places.items()
+            lane: ConcurrencyLimit(most, partial(self._slot_wait_seconds, most))
+            for lane, most in self.slots.items()
         }
 
-    def _patience(self, most: int, wanted: int, free: int) -> float:
-        """Seconds that a list waits for more places.
+    def _slot_wait_seconds(self, most: int, wanted: int, free: int) -> float:
+        """Seconds that a list waits for more slots.
 
         The sends to a quick provider end before the next list is prepared, which would delay their records. A
         slow provider gets further messages while it works on half of them. Smaller parts cost more CPU time.
         """
         if self.dispatcher.turns.are_slow:
-            return max(0, min(wanted, most // 2) - free) * 2 * PLACE_SECONDS
-        return max((wanted - free) * PLACE_SECONDS, (most - free) * YIELD_SECONDS)
+            return max(0, min(wanted, most // 2) - free) * 2 * SLOT_WAIT_SECONDS
+        return max((wanted - free) * SLOT_WAIT_SECONDS, (most - free) * YIELD_SECONDS)
 
     async def __call__(self, deliveries: Sequence[Delivery], settle: Settle) -> None:
         """Deliver a list. Each message is settled after its report, without waiting long for the others."""
         alike: dict[tuple[Priority, bool], list[DeliveryJob]] = defaultdict(list)
         for delivery in deliveries:
             # The calls for a list of one are logged with the ids of its message.
-            job = _read(delivery) if len(deliveries) == 1 else copy_context().run(_read, delivery)
+            job = _read_job(delivery) if len(deliveries) == 1 else copy_context().run(_read_job, delivery)
             if isinstance(job, Reject):
                 settle(delivery, job)
             else:
@@ -101,48 +102,48 @@ class DeliveryConsumer:
         try:
             async with asyncio.TaskGroup() as tasks:
                 for jobs in alike.values():
-                    tasks.create_task(self._let_in(jobs, tasks, finished.add))
-                bugs = await self._report_all(finished, settle)
+                    tasks.create_task(self._admit_jobs(jobs, tasks, finished.add))
+                bugs = await self._report_finished_jobs(finished, settle)
         except asyncio.CancelledError:
             if self.backpressure.is_stopping:
                 for job in chain(*alike.values()):
-                    self._hand_back(job, settle)
+                    self._return_to_broker(job, settle)
             raise
         finally:
             for job in chain(*alike.values()):
-                job.release_place()
+                job.release_slot()
         if bugs:
             raise bugs[0]
 
-    async def _let_in(self, jobs: list[DeliveryJob], tasks: asyncio.TaskGroup, finish: Finish) -> None:
-        """Start jobs of one priority, as soon as they have places and a provider can be tried."""
+    async def _admit_jobs(self, jobs: list[DeliveryJob], tasks: asyncio.TaskGroup, finish: FinishJob) -> None:
+        """Start jobs of one priority, as soon as they have slots and a provider can be tried."""
         gives_up_at = now() + timedelta(seconds=BACKPRESSURE_TIMEOUT)
         lane, gate, count = jobs[0].message.priority, self.backpressure, len(jobs)
-        places, sandbox = self._limits[lane], jobs[0].message.sandbox
+        slots, sandbox = self._limits[lane], jobs[0].message.sandbox
 
         def is_open() -> bool:
             return not gate.is_stopping and (sandbox or gate.is_open(lane))  # the sandbox needs no provider
 
         while jobs and not gate.is_stopping:
             if is_open():
-                taken = await places.enter(len(jobs), ahead=len(jobs) < count)
+                taken = await slots.enter(len(jobs), ahead=len(jobs) < count)
                 if not is_open():
-                    places.leave(taken)
+                    slots.leave(taken)
                     continue
-                await self._start(jobs[:taken], tasks, finish, places.leave)
+                await self._start_jobs(jobs[:taken], tasks, finish, slots.leave)
                 jobs = jobs[taken:]
                 continue
             ends_at = min(gives_up_at, *(job.message.expires_at or gives_up_at for job in jobs))
             entry = await gate.enter(lane, (ends_at - now()).total_seconds(), len(jobs))
             if entry is Entry.IN_TURN:
-                await self._start([jobs.pop(0)], tasks, finish, gate.leave)
+                await self._start_jobs([jobs.pop(0)], tasks, finish, gate.leave)
             elif entry is Entry.HELD:
-                jobs = self._still_waiting(jobs, finish, ends_at, gives_up=ends_at == gives_up_at)
+                jobs = self._expire_or_park_jobs(jobs, finish, ends_at, gives_up=ends_at == gives_up_at)
         for job in jobs:
             finish(job, None)
 
-    def _still_waiting(
-        self, jobs: list[DeliveryJob], finish: Finish, at: datetime, *, gives_up: bool
+    def _expire_or_park_jobs(
+        self, jobs: list[DeliveryJob], finish: FinishJob, at: datetime, *, gives_up: bool
     ) -> list[DeliveryJob]:
         """End the jobs that have expired `at` the gate, or park all. Returns the others."""
         routes, waiting = self.routes.by_lane[jobs[0].message.priority].values(), []
@@ -150,57 +151,65 @@ class DeliveryConsumer:
             if gives_up or (job.message.expires_at is not None and job.message.expires_at <= at):
                 for route in routes:
                     job.trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skipped())
-                finish(job, Attempt(parked(self.routes.held(routes)) if gives_up else Expired()))
+                finish(job, Attempt(as_parked_retry(self.routes.held(routes)) if gives_up else Expired()))
             else:
                 waiting.append(job)
         return waiting
 
-    async def _start(
-        self, jobs: Sequence[DeliveryJob], tasks: asyncio.TaskGroup, finish: Finish, leave: Callable[[], None]
+    async def _start_jobs(
+        self,
+        jobs: Sequence[DeliveryJob],
+        tasks: asyncio.TaskGroup,
+        finish: FinishJob,
+        leave: Callable[[], None],
     ) -> None:
-        """Look up the contacts and start the attempts. Each job calls `leave` when it needs no place."""
+        """Look up the contacts and start the attempts. Each job calls `leave` when it needs no slot."""
         for job in jobs:
             job.leave, job.trace.read_at = leave, monotonic()
         try:
-            contacts = await self.directory.contacts([job.message for job in jobs])
-        except Exception as error:  # noqa: BLE001 - see `_after_bug`
+            contacts = await self.lookups.get_contacts([job.message for job in jobs])
+        except Exception as error:  # noqa: BLE001 - see `_retry_after_bug`
             for job in jobs:
-                finish(job, job.context.run(_after_bug, job.message, error))
+                finish(job, job.context.run(_retry_after_bug, job.message, error))
             return
         with self.dispatcher.collecting(jobs[0].message.priority):
             async for some in in_small_groups(list(zip(jobs, contacts, strict=True))):
                 for job, contact in some:
-                    tasks.create_task(self._attempt(job, contact, finish), context=job.context)
+                    tasks.create_task(self._run_attempt(job, contact, finish), context=job.context)
 
-    async def _attempt(self, job: DeliveryJob, contact: Contact | Failed | Retry, finish: Finish) -> None:
+    async def _run_attempt(
+        self, job: DeliveryJob, contact: Contact | Failed | Retry, finish: FinishJob
+    ) -> None:
         try:
             attempt = await self.pipeline.deliver(
-                job.message, contact, job.trace, attempt=job.delivery.attempt, kind=job.begin()
+                job.message, contact, job.trace, attempt=job.delivery.attempt, kind=job.begin_attempt()
             )
         except (Exception, asyncio.CancelledError) as error:
             # If only a future inside the attempt was cancelled, the list would wait for this job without end.
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 raise
-            attempt = _after_bug(job.message, error)
+            attempt = _retry_after_bug(job.message, error)
         finish(job, attempt)
 
-    async def _report_all(self, finished: FinishedJobs, settle: Settle) -> list[Exception]:
+    async def _report_finished_jobs(self, finished: FinishedJobs, settle: Settle) -> list[Exception]:
         """Report the jobs of a list as they finish. Returns the errors of reports that failed."""
         bugs = []
-        while results := await finished.take():
+        while results := await finished.next_batch():
             try:
-                await self._report(results, settle)
+                await self._report_and_settle(results, settle)
             except Exception as error:  # noqa: BLE001 - to cancel the other sends would cause duplicates
                 bugs.append(error)
         return bugs
 
-    async def _report(self, results: Sequence[tuple[DeliveryJob, Attempt | None]], settle: Settle) -> None:
+    async def _report_and_settle(
+        self, results: Sequence[tuple[DeliveryJob, Attempt | None]], settle: Settle
+    ) -> None:
         events, settlements = [], []
         for job, attempt in results:
             if attempt is None:
-                self._hand_back(job, settle)
+                self._return_to_broker(job, settle)
             else:
-                own, settlement = job.context.run(job.conclude, attempt, self.schedule)
+                own, settlement = job.context.run(job.conclude_attempt, attempt, self.schedule)
                 events += own
                 settlements.append((job.delivery, settlement))
         # While enough messages wait here, the broker does not have to send more yet.
@@ -212,7 +221,7 @@ class DeliveryConsumer:
         for delivery, settlement in settlements:
             settle(delivery, settlement)
 
-    def _hand_back(self, job: DeliveryJob, settle: Settle) -> None:
+    def _return_to_broker(self, job: DeliveryJob, settle: Settle) -> None:
         """Return a message to the broker, unless it is settled, because this worker stops.
 
         A requeued message keeps its order, which paced destinations need, but looks as if its worker had
@@ -225,7 +234,7 @@ class DeliveryConsumer:
             settle(delivery, UNTOUCHED)
 
 
-def _read(delivery: Delivery) -> DeliveryJob | Reject:
+def _read_job(delivery: Delivery) -> DeliveryJob | Reject:
     span_under_way.set(delivery.span)
     current_source.set(delivery.message.headers.get(SOURCE))
     message = read_message(delivery, DeliveryMessage)
@@ -235,7 +244,7 @@ def _read(delivery: Delivery) -> DeliveryJob | Reject:
     return DeliveryJob(delivery, message)
 
 
-def _after_bug(message: DeliveryMessage, error: BaseException) -> Attempt:
+def _retry_after_bug(message: DeliveryMessage, error: BaseException) -> Attempt:
     """The result after a bug in our code. The notification still has to end in a recorded state."""
     log.error("delivery_raised", exc_info=error)
     text = without_secrets(f"An unexpected error: {error!r}", message)

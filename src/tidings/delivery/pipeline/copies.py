@@ -9,10 +9,10 @@ from tidings.contracts.codes import Reason
 from tidings.contracts.messages import DeliveryMessage
 from tidings.delivery.channel import Content, OutboundMessage, Target
 from tidings.delivery.outcome import Attempt, Expired, Failed, Outcome, Retry, Sent, Suppressed
-from tidings.delivery.pipeline.provider_outcomes import combine
+from tidings.delivery.pipeline.provider_outcomes import combine_outcomes
 
 
-def open_copies(
+def remaining_copies(
     outbound: OutboundMessage[Content, Target], sent: Sent
 ) -> Iterator[tuple[str, OutboundMessage[Content, Target] | Outcome]]:
     """Each copy that was not `sent` with its message: the message to send now, otherwise its outcome."""
@@ -28,14 +28,14 @@ def open_copies(
         yield key, Failed(Reason.RECIPIENT_REFUSED, detail, taken.provider)
 
 
-def stopped_after(
+def stop_remaining_sends(
     message: DeliveryMessage, sent: Mapping[str, Sent], tried: Container[str], why: Outcome
 ) -> Attempt:
     """The result if a message was `sent` before, and is stopped now. Its open copies wait or fail.
 
     `tried` contains the keys of all sends in the ledger, also those with an unknown outcome.
     """
-    why, own = as_copy(why), sent.get(message.channel)
+    why, own = as_copy_outcome(why), sent.get(message.channel)
     keys = (key for one in sent.values() for key in (*one.taken.apart, *one.taken.deferred))
     copies = {key: why for key in keys if key not in sent}
     # A record that a receipt has written does not say which copies went with the message.
@@ -49,10 +49,10 @@ def stopped_after(
         copies |= dict.fromkeys(unknown, Failed(Reason.OUTCOME_UNKNOWN, detail))
     # Without a record of its own, it has devices or destinations, and the ledger lists none that still wait.
     is_open = copies or unknown or own is None
-    return Attempt(combine([*sent.values(), why] if is_open else [*sent.values()]), copies)
+    return Attempt(combine_outcomes([*sent.values(), why] if is_open else [*sent.values()]), copies)
 
 
-def as_copy(outcome: Outcome) -> Outcome:
+def as_copy_outcome(outcome: Outcome) -> Outcome:
     """The outcome as the steps of a copy show it: a copy that is not sent has failed."""
     if isinstance(outcome, Suppressed):
         return Failed(outcome.reason, outcome.detail)

@@ -11,8 +11,12 @@ from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact
 from tidings.delivery.channel import Content, Target
 from tidings.delivery.outcome import Expired, Held, Outcome, Retry
-from tidings.delivery.pipeline.provider_outcomes import combine, outcome_of, parked
-from tidings.delivery.preparation.preparer import Preparation, Prepared
+from tidings.delivery.pipeline.provider_outcomes import (
+    as_parked_retry,
+    combine_outcomes,
+    outcome_of_rejection,
+)
+from tidings.delivery.preparation.preparer import MessagePreparer, PreparedSends
 from tidings.delivery.routing.failover import FailoverRouter
 
 
@@ -20,7 +24,7 @@ from tidings.delivery.routing.failover import FailoverRouter
 class ChannelDryRuns(Generic[Content, Target]):
     """Runs messages through the pipeline up to the first provider."""
 
-    preparation: Preparation[Content, Target]
+    preparation: MessagePreparer[Content, Target]
     router: FailoverRouter[Content, Target]
 
     async def predict(
@@ -32,27 +36,29 @@ class ChannelDryRuns(Generic[Content, Target]):
         """
         trace = Trace()
         prepared = await self.preparation.prepare(message, trace, at=at, counts=False, contact=contact)
-        if isinstance(prepared, Prepared):
-            ending = await self._before_providers(prepared, trace)
+        if isinstance(prepared, PreparedSends):
+            ending = await self._predict_routing(prepared, trace)
         else:
             ending = prepared
-        return _prediction(ending, trace, at)
+        return _build_prediction(ending, trace, at)
 
-    async def _before_providers(self, prepared: Prepared[Content, Target], trace: Trace) -> Outcome | None:
+    async def _predict_routing(
+        self, prepared: PreparedSends[Content, Target], trace: Trace
+    ) -> Outcome | None:
         """The outcome before any provider is called; None if one would be called for at least one device."""
         endings: list[Outcome] = []
         for outbound in prepared.outbound_messages.values():
             own = Trace()
             answer = await self.router.dry_run(outbound, own)
             if isinstance(answer, Held):
-                endings.append(parked(answer))
+                endings.append(as_parked_retry(answer))
             elif answer:
-                endings.append(outcome_of(answer, WhenAmbiguous.RETRY))
+                endings.append(outcome_of_rejection(answer, WhenAmbiguous.RETRY))
             trace.take_in(own)
-        return combine(endings) if len(endings) == len(prepared.outbound_messages) else None
+        return combine_outcomes(endings) if len(endings) == len(prepared.outbound_messages) else None
 
 
-def _prediction(ending: Outcome | None, trace: Trace, at: datetime) -> ChannelDryRun:
+def _build_prediction(ending: Outcome | None, trace: Trace, at: datetime) -> ChannelDryRun:
     reason, detail = getattr(ending, "reason", None), getattr(ending, "detail", None)
     if isinstance(ending, Expired):
         reason = Reason.EXPIRED

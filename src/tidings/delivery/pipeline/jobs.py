@@ -15,15 +15,15 @@ from tidings.contracts.codes import Status
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, StatusEvent
 from tidings.contracts.tracing import Trace
 from tidings.delivery.outcome import Attempt, Outcome, Retry, Sent
-from tidings.delivery.pipeline.settlement import RetrySchedule, conclude
+from tidings.delivery.pipeline.settlement import RetrySchedule, plan_settlement
 from tidings.delivery.reporting.messages import DeliveryKind
 from tidings.kit.broker.port import Delay, Delivery, Settlement
 from tidings.kit.ids import now
 
 REPORT_SECONDS: Final = 0.2
 """How long a finished message waits for the others of its list, so that they share a report."""
-_UNTROUBLED = frozenset({Status.SENT, Status.SUPPRESSED, Status.EXPIRED, Status.CANCELLED})
-_AGES = (0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 7200, 86400)
+_INFO_STATUSES = frozenset({Status.SENT, Status.SUPPRESSED, Status.EXPIRED, Status.CANCELLED})
+_AGE_BUCKETS = (0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 7200, 86400)
 
 OUTCOMES = Counter(
     "tidings_delivery_outcomes_total", "Attempts by outcome", ["channel", "provider", "status", "reason"]
@@ -32,13 +32,13 @@ QUEUE_WAIT = Histogram(
     "tidings_queue_wait_seconds",
     "From acceptance, or the time it was for, until the first attempt",
     ["channel"],
-    buckets=_AGES,
+    buckets=_AGE_BUCKETS,
 )
 ACCEPTED_TO_SENT = Histogram(
     "tidings_accepted_to_sent_seconds",
     "From acceptance, or the time it was for, until a provider took it",
     ["channel", "provider"],
-    buckets=_AGES,
+    buckets=_AGE_BUCKETS,
 )
 
 # Looking up a metric by its labels costs more than counting.
@@ -58,39 +58,41 @@ class DeliveryJob:
     context: Context = field(default_factory=copy_context)
     trace: Trace = field(default_factory=Trace)
     leave: Callable[[], None] | None = None
-    """Releases its place, while it has one."""
+    """Releases its slot, while it has one."""
 
-    def release_place(self) -> None:
+    def release_slot(self) -> None:
         """Let another job start."""
         leave, self.leave = self.leave, None
         if leave is not None:
             leave()
 
-    def begin(self) -> DeliveryKind:
+    def begin_attempt(self) -> DeliveryKind:
         """Start the attempt."""
         kind = DeliveryKind.of(self.delivery)
         if kind.is_first:
             _queue_wait(self.message.channel).observe((now() - self.message.begins_at).total_seconds())
         return kind
 
-    def conclude(self, attempt: Attempt, schedule: RetrySchedule) -> tuple[list[StatusEvent], Settlement]:
+    def conclude_attempt(
+        self, attempt: Attempt, schedule: RetrySchedule
+    ) -> tuple[list[StatusEvent], Settlement]:
         """The events to report, and the settlement after that. The events are also logged and counted."""
         message, trace = self.message, self.trace
-        events, settlement = conclude(message, self.delivery, attempt, schedule)
+        events, settlement = plan_settlement(message, self.delivery, attempt, schedule)
         is_unchecked = self.delivery.redelivered and not trace.has_claimed
         if is_unchecked and isinstance(attempt.outcome, Retry) and isinstance(settlement, Delay):
             settlement = replace(settlement, redelivered=True)  # only a claim rules out a dead worker's send
         if events:  # the first event is the notification's own, unless that was reported before
-            recipient = None if events[0].target else _recipient(message, attempt.outcome, trace)
+            recipient = None if events[0].target else _recipient_to_report(message, attempt.outcome, trace)
             events[0] = msgspec.structs.replace(
                 events[0], trace=trace.decisions, recipient=recipient, labels=trace.labels
             )
         for event in events:
-            _note(message, event, attempt.outcome)
+            _log_and_count_event(message, event, attempt.outcome)
         return events, settlement
 
 
-Finish = Callable[[DeliveryJob, Attempt | None], None]
+FinishJob = Callable[[DeliveryJob, Attempt | None], None]
 """Ends a job with the result of its attempt; None if the worker stops before the attempt."""
 
 
@@ -104,8 +106,8 @@ class FinishedJobs:
         self._timer: asyncio.TimerHandle | None = None
 
     def add(self, job: DeliveryJob, attempt: Attempt | None) -> None:
-        """The `Finish` of the list."""
-        job.release_place()
+        """The `FinishJob` of the list."""
+        job.release_slot()
         self._results.append((job, attempt))
         self._open -= 1
         if not self._open:
@@ -113,7 +115,7 @@ class FinishedJobs:
         elif self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(REPORT_SECONDS, self._is_due.set)
 
-    async def take(self) -> list[tuple[DeliveryJob, Attempt | None]]:
+    async def next_batch(self) -> list[tuple[DeliveryJob, Attempt | None]]:
         """The results that are due for a report. Empty when all have been taken."""
         if self._open:
             await self._is_due.wait()
@@ -124,16 +126,18 @@ class FinishedJobs:
         return results
 
 
-def _recipient(message: DeliveryMessage, outcome: Outcome, trace: Trace) -> RecordedRecipient | None:
+def _recipient_to_report(
+    message: DeliveryMessage, outcome: Outcome, trace: Trace
+) -> RecordedRecipient | None:
     """The recipient to report. If another worker made the send, the user's address may have changed since."""
     if isinstance(outcome, Sent) and outcome.repeated:
         return msgspec.structs.replace(trace.recipient or RecordedRecipient(), address=message.address)
     return trace.recipient
 
 
-def _note(message: DeliveryMessage, event: StatusEvent, outcome: Outcome) -> None:
+def _log_and_count_event(message: DeliveryMessage, event: StatusEvent, outcome: Outcome) -> None:
     provider = event.provider or ""
-    level = log.info if event.status in _UNTROUBLED else log.warning
+    level = log.info if event.status in _INFO_STATUSES else log.warning
     level(
         "delivery",
         status=event.status,

@@ -37,7 +37,7 @@ REASONS = {
 """The reason that timelines show for each owner of an error."""
 
 
-def outcome_of(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float = 0.0) -> Outcome:
+def outcome_of_rejection(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float = 0.0) -> Outcome:
     """The outcome of a message after a rejection. `waited` is the age of the message in seconds."""
     reason, provider, detail = REASONS[refused.owner], refused.provider, refused.detail
     match refused.owner:
@@ -59,28 +59,28 @@ def outcome_of(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float
             return Retry(reason, detail, provider, after=refused.retry_after)
 
 
-def parked(held: Held) -> Retry:
+def as_parked_retry(held: Held) -> Retry:
     """Wait for a provider without using up an attempt."""
     return Retry(held.reason, held.detail, held.provider, held.after, counted=False, is_turn=held.is_turn)
 
 
-def combine(outcomes: Sequence[Outcome]) -> Outcome:
+def combine_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     """Combine the outcomes of several devices. The best one wins, and `Sent.again` contains the rest."""
-    best = min(outcomes, key=_rank)
+    best = min(outcomes, key=_rank_outcome)
     waits = [one for one in outcomes if isinstance(one, Retry)]
     if isinstance(best, Sent):
-        return structs.replace(best, again=_shared_wait(waits)) if waits else best
+        return structs.replace(best, again=_combine_retries(waits)) if waits else best
     # The other devices would also find that it is cancelled.
-    return _shared_wait(waits) if waits and not isinstance(best, Cancelled) else best
+    return _combine_retries(waits) if waits and not isinstance(best, Cancelled) else best
 
 
-def _rank(outcome: Outcome) -> tuple[int, float]:
+def _rank_outcome(outcome: Outcome) -> tuple[int, float]:
     """The best outcome has the lowest rank. The first of several sends is best, so repeated reports agree."""
     ranked = (Sent, Cancelled, Retry, Suppressed, Expired, Failed)
     return ranked.index(type(outcome)), outcome.taken.at.timestamp() if isinstance(outcome, Sent) else 0.0
 
 
-def _shared_wait(waits: Sequence[Retry]) -> Retry:
+def _combine_retries(waits: Sequence[Retry]) -> Retry:
     """The wait of the whole message.
 
     If each target has a turn of its own, the earliest one counts, and the message is at the attempt of the

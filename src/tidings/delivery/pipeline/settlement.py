@@ -56,14 +56,14 @@ class RetrySchedule:
         return step * (1 + JITTER * _random.random())
 
 
-def conclude(
+def plan_settlement(
     message: DeliveryMessage, delivery: Delivery, attempt: Attempt, schedule: RetrySchedule
 ) -> tuple[list[StatusEvent], Settlement]:
     """The events to report, starting with the notification's own, and the settlement."""
-    return _Conclusion(message, delivery, schedule).of(attempt)
+    return _SettlementPlanner(message, delivery, schedule).plan(attempt)
 
 
-class _Conclusion:
+class _SettlementPlanner:
     def __init__(self, message: DeliveryMessage, delivery: Delivery, schedule: RetrySchedule) -> None:
         self._message = message
         self._attempt = delivery.attempt
@@ -71,70 +71,70 @@ class _Conclusion:
         self._queued_at = _queued_at(delivery) if delivery.attempt == 1 else None
         self._schedule = schedule
 
-    def of(self, attempt: Attempt) -> tuple[list[StatusEvent], Settlement]:
-        own, settlement = self._settle(attempt.outcome)
+    def plan(self, attempt: Attempt) -> tuple[list[StatusEvent], Settlement]:
+        own, settlement = self._plan_outcome(attempt.outcome)
         if not attempt.targets:
-            return [own, *self._unsent_copies(own, attempt)], settlement
+            return [own, *self._unsent_copy_events(own, attempt)], settlement
         outcomes = (attempt.outcome, *attempt.targets.values())
         is_untried = all(getattr(one, "reason", None) is Reason.PACED for one in outcomes)
         if self._attempt == 1 and not is_untried and isinstance(settlement, Delay) and not settlement.counted:
             settlement = replace(settlement, redelivered=True)  # so the next delivery reads sends and waits
-        others = list(self._of_targets(attempt, settlement))
-        return others if self._reported_before(attempt.outcome) else [own, *others], settlement
+        others = list(self._target_events(attempt, settlement))
+        return others if self._was_reported_before(attempt.outcome) else [own, *others], settlement
 
-    def _settle(self, outcome: Outcome) -> tuple[StatusEvent, Settlement]:
+    def _plan_outcome(self, outcome: Outcome) -> tuple[StatusEvent, Settlement]:
         match outcome:
             case Sent():
-                return self._sent(outcome), self._rest_of(outcome)
+                return self._sent_event(outcome), self._plan_remaining_targets(outcome)
             case Failed(reason, detail, provider):
-                failed = self._event(Status.FAILED, reason=reason, detail=detail, provider=provider)
+                failed = self._build_event(Status.FAILED, reason=reason, detail=detail, provider=provider)
                 return failed, Reject(reason, detail[:DETAIL_CHARS])
             case Suppressed(reason, detail):
-                return self._event(Status.SUPPRESSED, reason=reason, detail=detail), _ACKNOWLEDGE
+                return self._build_event(Status.SUPPRESSED, reason=reason, detail=detail), _ACKNOWLEDGE
             case Expired():
-                return self._event(Status.EXPIRED, reason=Reason.EXPIRED), _ACKNOWLEDGE
+                return self._build_event(Status.EXPIRED, reason=Reason.EXPIRED), _ACKNOWLEDGE
             case Cancelled():
                 # This uses the id of the gateway's own event, so the timeline contains it only once.
-                return self._event(Status.CANCELLED, attempt=0), _ACKNOWLEDGE
+                return self._build_event(Status.CANCELLED, attempt=0), _ACKNOWLEDGE
             case Retry():
-                return self._try_again(outcome)
+                return self._plan_retry(outcome)
 
-    def _rest_of(self, sent: Sent) -> Settlement:
+    def _plan_remaining_targets(self, sent: Sent) -> Settlement:
         """The settlement for other devices and copies. A sent notification never becomes a dead letter."""
-        if sent.again is None or self._exhausted(sent.again):
+        if sent.again is None or self._is_out_of_attempts(sent.again):
             return _ACKNOWLEDGE
-        delay = self._delay(sent.again)
+        delay = self._broker_delay(sent.again)
         # Once the ledger has forgotten the send, another attempt would repeat it.
         age = (now() - sent.taken.at).total_seconds() + delay.seconds
         return delay if age < KEPT_SECONDS - QUEUE_SECONDS else _ACKNOWLEDGE
 
-    def _try_again(self, retry: Retry) -> tuple[StatusEvent, Settlement]:
-        if self._exhausted(retry):
-            given_up = self._given_up(Status.DEAD_LETTERED, retry)
+    def _plan_retry(self, retry: Retry) -> tuple[StatusEvent, Settlement]:
+        if self._is_out_of_attempts(retry):
+            given_up = self._exhausted_event(Status.DEAD_LETTERED, retry)
             return given_up, Reject(Reason.ATTEMPTS_EXHAUSTED, given_up.detail or "")
-        delay = self._delay(retry)
-        return self._waiting(retry, delay), delay
+        delay = self._broker_delay(retry)
+        return self._retry_event(retry, delay), delay
 
-    def _of_targets(self, attempt: Attempt, settlement: Settlement) -> Iterator[StatusEvent]:
+    def _target_events(self, attempt: Attempt, settlement: Settlement) -> Iterator[StatusEvent]:
         for key, outcome in attempt.targets.items():
             match outcome:
-                case Sent() if not self._reported_before(outcome):
-                    yield self._sent(outcome, target=key)
+                case Sent() if not self._was_reported_before(outcome):
+                    yield self._sent_event(outcome, target=key)
                 case Failed(reason, detail, provider):
-                    yield self._event(
+                    yield self._build_event(
                         Status.FAILED, reason=reason, detail=detail, provider=provider, target=key
                     )
                 case Retry() as retry:
                     known = {"target": key, "attempt": retry.attempt or None}
-                    if isinstance(settlement, Delay) and not self._exhausted(retry):
-                        delay = self._delay(retry) if retry.is_turn else settlement
-                        yield self._waiting(retry, delay, **known)
+                    if isinstance(settlement, Delay) and not self._is_out_of_attempts(retry):
+                        delay = self._broker_delay(retry) if retry.is_turn else settlement
+                        yield self._retry_event(retry, delay, **known)
                     else:
-                        yield self._given_up(Status.FAILED, retry, **known)
+                        yield self._exhausted_event(Status.FAILED, retry, **known)
                 case _:
                     pass
 
-    def _unsent_copies(self, own: StatusEvent, attempt: Attempt) -> Iterator[StatusEvent]:
+    def _unsent_copy_events(self, own: StatusEvent, attempt: Attempt) -> Iterator[StatusEvent]:
         """A step for each copy, if the notification has ended without being sent."""
         outcome = attempt.outcome
         if self._message.email is None or not own.status.settled or isinstance(outcome, Sent):
@@ -143,21 +143,23 @@ class _Conclusion:
         doubt = "It may have arrived, together with the email to the main recipient"
         for key in self._message.email.copies:
             if isinstance(outcome, Failed) and key in outcome.accepted_copies:
-                yield self._event(Status.SENT, provider=outcome.provider, target=key)
+                yield self._build_event(Status.SENT, provider=outcome.provider, target=key)
             elif (attempt.in_doubt or not is_unsent(outcome)) and key not in attempt.apart:
-                yield self._event(Status.FAILED, reason=Reason.OUTCOME_UNKNOWN, detail=doubt, target=key)
+                yield self._build_event(
+                    Status.FAILED, reason=Reason.OUTCOME_UNKNOWN, detail=doubt, target=key
+                )
             else:
                 reason = None if own.reason is Reason.OUTCOME_UNKNOWN else own.reason  # the copy's is known
-                yield self._event(Status.FAILED, reason=reason, detail=detail, target=key)
+                yield self._build_event(Status.FAILED, reason=reason, detail=detail, target=key)
 
-    def _reported_before(self, outcome: Outcome) -> bool:
+    def _was_reported_before(self, outcome: Outcome) -> bool:
         # The message may only be delayed after the report of this attempt is durable.
         return isinstance(outcome, Sent) and outcome.repeated and self._attempt > 1 and not self._redelivered
 
-    def _exhausted(self, retry: Retry) -> bool:
+    def _is_out_of_attempts(self, retry: Retry) -> bool:
         return retry.counted and self._schedule.exhausted(retry.attempt or self._attempt)
 
-    def _delay(self, retry: Retry) -> Delay:
+    def _broker_delay(self, retry: Retry) -> Delay:
         # A target that still waits after an earlier attempt has not used this one.
         counted = retry.counted and not 0 < retry.attempt < self._attempt
         # Until an attempt is reported, the next delivery has to look for an earlier send.
@@ -169,9 +171,9 @@ class _Conclusion:
             seconds = min(seconds, left)
         return Delay(seconds, counted=counted, redelivered=unreported)
 
-    def _sent(self, sent: Sent, target: str | None = None) -> StatusEvent:
+    def _sent_event(self, sent: Sent, target: str | None = None) -> StatusEvent:
         taken = sent.taken
-        return self._event(
+        return self._build_event(
             Status.SENT,
             at=taken.at,
             # A copy of this message may have been sent at another attempt. With the same attempt, the
@@ -183,9 +185,9 @@ class _Conclusion:
             target=target,
         )
 
-    def _waiting(self, retry: Retry, delay: Delay, **known: Any) -> StatusEvent:  # noqa: ANN401 - as for _event
+    def _retry_event(self, retry: Retry, delay: Delay, **known: Any) -> StatusEvent:  # noqa: ANN401 - see _build_event
         at = now()
-        return self._event(
+        return self._build_event(
             Status.RETRYING if retry.counted else Status.PARKED,
             at=at,
             reason=retry.reason,
@@ -195,14 +197,14 @@ class _Conclusion:
             **known,
         )
 
-    def _given_up(self, status: Status, retry: Retry, **known: Any) -> StatusEvent:  # noqa: ANN401 - as for _event
+    def _exhausted_event(self, status: Status, retry: Retry, **known: Any) -> StatusEvent:  # noqa: ANN401 - see _build_event
         attempts = "1 attempt" if (used := retry.attempt or self._attempt) == 1 else f"{used} attempts"
         detail = f"Failed permanently after {attempts} ({retry.reason}). The last response: {retry.detail}"
-        return self._event(
+        return self._build_event(
             status, reason=Reason.ATTEMPTS_EXHAUSTED, detail=detail, provider=retry.provider, **known
         )
 
-    def _event(
+    def _build_event(
         self,
         status: Status,
         *,

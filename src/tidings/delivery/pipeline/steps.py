@@ -18,7 +18,7 @@ from tidings.contracts.users import Contact
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Target
 from tidings.delivery.concurrency import ConcurrencyLimit
 from tidings.delivery.ledger.arbiter import ClaimArbiter
-from tidings.delivery.ledger.claims import NO_ANSWER, SendClaim, wait_for_ledger
+from tidings.delivery.ledger.claims import NO_RESPONSE, SendClaim, retry_for_ledger_outage
 from tidings.delivery.ledger.entries import STOPPED_IN_DOUBT, UnconfirmedSend
 from tidings.delivery.ledger.store import LedgerUnavailable
 from tidings.delivery.outcome import (
@@ -34,19 +34,23 @@ from tidings.delivery.outcome import (
     Suppressed,
     is_unsent,
 )
-from tidings.delivery.pipeline.copies import as_copy, open_copies, stopped_after
-from tidings.delivery.pipeline.provider_outcomes import combine, outcome_of, parked
+from tidings.delivery.pipeline.copies import as_copy_outcome, remaining_copies, stop_remaining_sends
+from tidings.delivery.pipeline.provider_outcomes import (
+    as_parked_retry,
+    combine_outcomes,
+    outcome_of_rejection,
+)
 from tidings.delivery.pipeline.target_waits import TargetWaits
-from tidings.delivery.preparation.lookups import service_down
-from tidings.delivery.preparation.preparer import Preparation, Prepared
+from tidings.delivery.preparation.lookups import retry_for_service_outage
+from tidings.delivery.preparation.preparer import MessagePreparer, PreparedSends
 from tidings.delivery.reporting.messages import DeliveryKind
-from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
+from tidings.delivery.reporting.quoted_secrets import SecretRedactor
 from tidings.delivery.routing.failover import FailoverRouter, Stopped
 from tidings.kit.ids import now
 
 CANCELLED = "it was cancelled"
 EXPIRED = "it has expired"
-COPIES_AT_ONCE = 4
+MAX_CONCURRENT_COPIES = 4
 """Copies with large files go one by one, because memory is reserved for only one encoded email."""
 
 History = Mapping[str, ProviderAccepted | UnconfirmedSend]
@@ -56,21 +60,21 @@ History = Mapping[str, ProviderAccepted | UnconfirmedSend]
 class Pipeline(Generic[Content, Target]):
     """Runs one channel's deliveries. Between messages, it stores nothing.
 
-    For each priority, at most `at_once` sends run at the same time, however many devices the users have.
+    For each priority, at most `slots` sends run at the same time, however many devices the users have.
     """
 
     channel: DeliveryChannel[Content, Target]
-    preparation: Preparation[Content, Target]
+    preparation: MessagePreparer[Content, Target]
     router: FailoverRouter[Content, Target]
     arbiter: ClaimArbiter
-    at_once: Mapping[Priority, int]
-    quotes: QuotedSecrets
+    slots: Mapping[Priority, int]
+    quotes: SecretRedactor
     waits: Callable[[UUID, int], TargetWaits]
 
     def __post_init__(self) -> None:
         # A send that has not started cannot time out while it waits for a connection. If this process dies,
         # its outcome is known.
-        self._sending = {lane: ConcurrencyLimit(most) for lane, most in self.at_once.items()}
+        self._send_limits = {lane: ConcurrencyLimit(most) for lane, most in self.slots.items()}
 
     async def deliver(
         self,
@@ -88,53 +92,59 @@ class Pipeline(Generic[Content, Target]):
                 found = await self.arbiter.history(message.notification_id)
             except LedgerUnavailable as error:
                 trace.note(Step.LEDGER, Verdict.WAITS, "it is not responding")
-                return Attempt(wait_for_ledger(error))
+                return Attempt(retry_for_ledger_outage(error))
             if not isinstance(found, dict):
-                trace.note(Step.LEDGER, Verdict.STOPPED, _handled(found))
+                trace.note(Step.LEDGER, Verdict.STOPPED, _describe_stop(found))
                 return Attempt(found)
             is_stopped, history = found.pop(STOPPED, None), found
-            _note_history(trace, history)
+            _trace_history(trace, history)
             if is_stopped:
-                return _after(message, history, Attempt(STOPPED_IN_DOUBT))
+                return _merge_with_history(message, history, Attempt(STOPPED_IN_DOUBT))
         prepared = await self.preparation.prepare(
             message, trace, at=now(), looked_up=contact, is_begun=bool(history)
         )
         if isinstance(prepared, Suppressed) and prepared.reason is Reason.DIGESTED and not history:
             # Otherwise another delivery of this message could send it beside its replacement.
             try:
-                if not await self.arbiter.ledger.bar_replaced(message.notification_id):
+                if not await self.arbiter.ledger.mark_replaced(message.notification_id):
                     return await self.deliver(
                         message, contact, trace, attempt=attempt, kind=DeliveryKind.REDELIVERY
                     )
             except LedgerUnavailable as error:
-                prepared = wait_for_ledger(error)
-        if isinstance(prepared, Prepared):
+                prepared = retry_for_ledger_outage(error)
+        if isinstance(prepared, PreparedSends):
             await self.quotes.remember(message)
             is_single = self.channel.name in prepared.outbound_messages
             waits = None if is_single else self.waits(message.notification_id, attempt)
-            outcomes = await self._send_all(prepared, trace, history, waits, attempt=attempt, kind=kind)
+            outcomes = await self._send_to_targets(
+                prepared, trace, history, waits, attempt=attempt, kind=kind
+            )
             await self.channel.taken(prepared.outbound_messages, outcomes)
-            made, counted = self._result(prepared, outcomes), prepared.contact
+            made, counted = self._summarise_attempt(prepared, outcomes), prepared.contact
             is_counted_in_vain = all(map(is_unsent, outcomes.values()))
         else:
             # A worker may have died after it had counted the message.
             made, counted, is_counted_in_vain = Attempt(prepared), None, not kind.is_first and not history
         if is_counted_in_vain:
-            await self.preparation.release(message, counted)
-        return _after(message, history, made) if history else made
+            await self.preparation.release_frequency_caps(message, counted)
+        return _merge_with_history(message, history, made) if history else made
 
     async def send_again(self, message: DeliveryMessage, key: str, *, after: str) -> Outcome:
         """Send to one device again, because the send with the provider's id `after` did not arrive."""
         prepared = await self.preparation.prepare(message, Trace(), at=now(), is_begun=True)
-        if not isinstance(prepared, Prepared):
+        if not isinstance(prepared, PreparedSends):
             return prepared
         if key not in prepared.outbound_messages:
             return Failed(self.channel.no_target, "The user does not have this device any more")
         own = f"{key}:{after}"
         alone = replace(prepared, outbound_messages={own: prepared.outbound_messages[key]})
-        return (await self._send_all(alone, Trace(), {}, None, attempt=1, kind=DeliveryKind.REPEAT))[own]
+        return (await self._send_to_targets(alone, Trace(), {}, None, attempt=1, kind=DeliveryKind.REPEAT))[
+            own
+        ]
 
-    def _result(self, prepared: Prepared[Content, Target], outcomes: Mapping[str, Outcome]) -> Attempt:
+    def _summarise_attempt(
+        self, prepared: PreparedSends[Content, Target], outcomes: Mapping[str, Outcome]
+    ) -> Attempt:
         """The result of an attempt, from the outcomes for its addresses or devices."""
         targets = {**prepared.left_out, **outcomes}
         if len(targets) == 1:
@@ -143,11 +153,11 @@ class Pipeline(Generic[Content, Target]):
             return Attempt(only, apart=apart)
         # The user's only address has the channel's name as its key. Its outcome is that of the notification.
         others = {key: outcome for key, outcome in targets.items() if key != self.channel.name}
-        return Attempt(combine(list(outcomes.values())), others)
+        return Attempt(combine_outcomes(list(outcomes.values())), others)
 
-    async def _send_all(
+    async def _send_to_targets(
         self,
-        prepared: Prepared[Content, Target],
+        prepared: PreparedSends[Content, Target],
         trace: Trace,
         history: History,
         waits: TargetWaits | None,
@@ -174,10 +184,14 @@ class Pipeline(Generic[Content, Target]):
                 on_granted=trace.note_claim,
             )
             doubt = before.provider if before and not before.in_batch else None
-            sending = self._send(outbound, claim, own_trace, doubt)
-            return self._with_own_wait(sending, waits, key, outbound) if waits else sending
+            sending = self._send_to_target(outbound, claim, own_trace, doubt)
+            return self._send_and_schedule_retry(sending, waits, key, outbound) if waits else sending
 
-        sent, left, read_at = _sent_in(history) if history else {}, prepared.outbound_messages, trace.read_at
+        sent, left, read_at = (
+            _confirmed_sends(history) if history else {},
+            prepared.outbound_messages,
+            trace.read_at,
+        )
         skipped: Mapping[str, Outcome] = sent
         if waits and not kind.is_first:
             skipped = {**{key: one for key, one in (await waits.load()).items() if key in left}, **sent}
@@ -187,36 +201,36 @@ class Pipeline(Generic[Content, Target]):
             ((key, outbound),) = left.items()
             outcomes = {key: await send(key, outbound, trace), **skipped}
         else:
-            outcomes = {**await _side_by_side(send, left, trace), **skipped}
+            outcomes = {**await _send_concurrently(send, left, trace), **skipped}
         if waits:
             await waits.save(outcomes)
         for key, outbound in prepared.outbound_messages.items():
             if outbound.copies and isinstance(outcome := outcomes[key], Sent):
-                copies = {copy: one for copy, one in open_copies(outbound, outcome) if copy not in sent}
+                copies = {copy: one for copy, one in remaining_copies(outbound, outcome) if copy not in sent}
                 due = [(copy, one) for copy, one in copies.items() if isinstance(one, OutboundMessage)]
                 tried: dict[str, Outcome] = {}
-                step = 1 if outbound.is_large else COPIES_AT_ONCE
+                step = 1 if outbound.is_large else MAX_CONCURRENT_COPIES
                 for start in range(0, len(due), step):
-                    tried |= await _side_by_side(send, dict(due[start : start + step]), trace)
+                    tried |= await _send_concurrently(send, dict(due[start : start + step]), trace)
                 for copy, one in copies.items():
-                    outcomes[copy] = as_copy(tried[copy]) if isinstance(one, OutboundMessage) else one
+                    outcomes[copy] = as_copy_outcome(tried[copy]) if isinstance(one, OutboundMessage) else one
         return outcomes
 
-    async def _with_own_wait(
+    async def _send_and_schedule_retry(
         self, sending: Awaitable[Outcome], waits: TargetWaits, key: str, to: OutboundMessage[Content, Target]
     ) -> Outcome:
         """The outcome for one target, with its own wait. Its place is kept before the other sends end."""
         if not isinstance(outcome := await sending, Retry):
             return outcome
-        wait = waits.begin(key, outcome)
+        wait = waits.schedule_retry(key, outcome)
         if self.channel.pacer and not outcome.is_turn and not to.message.sandbox:
             await self.channel.pacer.keep_place(to, wait.after or 0)
         return wait
 
-    async def _send(
+    async def _send_to_target(
         self, outbound: OutboundMessage[Content, Target], claim: SendClaim, trace: Trace, doubt: str | None
     ) -> Outcome:
-        place = self._sending[outbound.message.priority]
+        place = self._send_limits[outbound.message.priority]
         await place.enter()
         try:
             answer = await self.router.send(
@@ -225,7 +239,9 @@ class Pipeline(Generic[Content, Target]):
         except Stopped as stopped:
             await claim.release()
             waits = isinstance(stopped.outcome, Retry)
-            trace.note(Step.CLAIM, Verdict.WAITS if waits else Verdict.STOPPED, _handled(stopped.outcome))
+            trace.note(
+                Step.CLAIM, Verdict.WAITS if waits else Verdict.STOPPED, _describe_stop(stopped.outcome)
+            )
             return stopped.outcome
         except BaseException:  # a bug, or this process is stopping
             claim.abandon()
@@ -233,22 +249,22 @@ class Pipeline(Generic[Content, Target]):
         finally:
             place.leave()
         if not isinstance(answer, ProviderAccepted):  # otherwise the ledger has the record
-            answer = await claim.settle(answer)
+            answer = await claim.finish_unaccepted(answer)
         if isinstance(answer, ProviderAccepted):
             return Sent(answer)
         if isinstance(answer, Held):
-            return parked(answer)
+            return as_parked_retry(answer)
         if answer.owner is ErrorOwner.RECIPIENT:
             try:
                 await self.channel.recipient_refused(outbound, answer)
             except RemoteUnavailable as error:
                 # The provider will reject the address again, and then it can be stored.
-                return service_down("users", error)
+                return retry_for_service_outage("users", error)
         waited = (now() - outbound.message.begins_at).total_seconds()
-        return outcome_of(answer, claim.policy, waited=waited)
+        return outcome_of_rejection(answer, claim.policy, waited=waited)
 
 
-async def _side_by_side(
+async def _send_concurrently(
     send: Callable[[str, OutboundMessage[Content, Target], Trace], Awaitable[Outcome]],
     outbound_messages: Mapping[str, OutboundMessage[Content, Target]],
     trace: Trace,
@@ -261,35 +277,35 @@ async def _side_by_side(
     return dict(zip(traces, outcomes, strict=True))
 
 
-def _after(message: DeliveryMessage, history: History, made: Attempt) -> Attempt:
+def _merge_with_history(message: DeliveryMessage, history: History, made: Attempt) -> Attempt:
     """The result of an attempt, given the sends of earlier ones."""
-    if (sent := _sent_in(history)) and not isinstance(made.outcome, Sent):
-        return stopped_after(message, sent, history, made.outcome)
+    if (sent := _confirmed_sends(history)) and not isinstance(made.outcome, Sent):
+        return stop_remaining_sends(message, sent, history, made.outcome)
     doubt = next((known for known in history.values() if isinstance(known, UnconfirmedSend)), None)
     if doubt is not None and isinstance(made.outcome, Cancelled):
         return Attempt(STOPPED_IN_DOUBT, in_doubt=True)
     if doubt is not None and isinstance(made.outcome, Expired | Suppressed):
-        return Attempt(_maybe_sent(doubt, made.outcome))
+        return Attempt(_fail_as_unknown(doubt, made.outcome))
     return replace(made, in_doubt=doubt is not None)
 
 
-def _sent_in(history: History) -> dict[str, Sent]:
+def _confirmed_sends(history: History) -> dict[str, Sent]:
     return {
         key: Sent(one, repeated=True) for key, one in history.items() if isinstance(one, ProviderAccepted)
     }
 
 
-def _maybe_sent(doubt: UnconfirmedSend, outcome: Expired | Suppressed) -> Failed:
+def _fail_as_unknown(doubt: UnconfirmedSend, outcome: Expired | Suppressed) -> Failed:
     """The outcome of a message that must not be sent again, although an earlier send may have arrived.
 
     Unlike the other outcomes, a later receipt can still correct this one.
     """
     why = "it has expired since" if isinstance(outcome, Expired) else outcome.detail
-    text = f"It may have arrived: {NO_ANSWER.format(provider=doubt.provider)}. It is not sent again: {why}"
+    text = f"It may have arrived: {NO_RESPONSE.format(provider=doubt.provider)}. It is not sent again: {why}"
     return Failed(Reason.OUTCOME_UNKNOWN, text, doubt.provider)
 
 
-def _note_history(trace: Trace, history: History) -> None:
+def _trace_history(trace: Trace, history: History) -> None:
     if not history:
         trace.note(Step.LEDGER, Verdict.PASSED, "nothing was sent before")
     for known in history.values():
@@ -299,7 +315,7 @@ def _note_history(trace: Trace, history: History) -> None:
             trace.note(Step.LEDGER, Verdict.UNKNOWN, f"{known.provider} may have already accepted it")
 
 
-def _handled(outcome: Outcome) -> str | None:
+def _describe_stop(outcome: Outcome) -> str | None:
     if isinstance(outcome, Sent):
         return f"{outcome.taken.provider} has already accepted it"
     if isinstance(outcome, Expired):

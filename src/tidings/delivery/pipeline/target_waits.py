@@ -53,7 +53,7 @@ class TargetWaits:
         _, last = self._stored.get(key, (0, None))
         return max(self._attempt, last.attempt + last.counted if last else 0)
 
-    def begin(self, key: str, retry: Retry) -> Retry:
+    def schedule_retry(self, key: str, retry: Retry) -> Retry:
         """The exact wait of a target for this retry. After its last attempt, the wait is infinite."""
         attempt = self.attempt_of(key)
         after = retry.after if retry.is_turn else self._delay(attempt, retry.after)

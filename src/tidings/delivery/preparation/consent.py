@@ -32,7 +32,7 @@ def sender_of(message: DeliveryMessage, category: Category | None) -> SenderChoi
     return choose_sender(options.sender, category.sender if category else None, options.key_senders)
 
 
-def refusal(
+def check_consent(
     message: DeliveryMessage,
     contact: Contact,
     category: Category,
@@ -52,21 +52,21 @@ def refusal(
         trace.note(Step.ADDRESS, Verdict.STOPPED, "an external id has taken over the user")
         return Suppressed(Reason.USER_TAKEN_OVER, text)
     unknown = f". {NO_CATEGORY}{category.id}" if isinstance(category, UnknownCategory) else ""
-    if listed := _suppression(contact, category, channel, trace):
+    if listed := _check_suppression_list(contact, category, channel, trace):
         why = f"{listed}{unknown}" if listed is SuppressionReason.UNSUBSCRIBE else listed
         return Suppressed(Reason.ADDRESS_SUPPRESSED, f"The address is on the suppression list: {why}")
     if category.required:
         trace.decisions += _SKIPPED_IF_REQUIRED
         return None
-    if turned_off := _turned_off(message, contact, category, channel, trace):
+    if turned_off := _check_preferences(message, contact, category, channel, trace):
         return Suppressed(turned_off.reason, f"{turned_off.detail}{unknown}")
     if message.priority is Priority.CRITICAL:
         trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, "it is critical")
         return None
-    return _wait_for_quiet_to_end(message, contact, channel, at, trace)
+    return _check_quiet_hours(message, contact, channel, at, trace)
 
 
-def _turned_off(
+def _check_preferences(
     message: DeliveryMessage, contact: Contact, category: Category, channel: Channel, trace: Trace
 ) -> Suppressed | None:
     """The user's choice that stops the message: about its channel, its category or its topic."""
@@ -90,7 +90,7 @@ def _turned_off(
     return None
 
 
-def _suppression(
+def _check_suppression_list(
     contact: Contact, category: Category, channel: Channel, trace: Trace
 ) -> SuppressionReason | None:
     """The reason why the address is suppressed, if it applies to this category."""
@@ -107,7 +107,7 @@ def _suppression(
     return listed
 
 
-def _wait_for_quiet_to_end(
+def _check_quiet_hours(
     message: DeliveryMessage, contact: Contact, channel: Channel, at: datetime, trace: Trace
 ) -> Outcome | None:
     end = end_of_quiet(contact, channel, at)

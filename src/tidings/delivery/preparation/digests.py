@@ -18,7 +18,7 @@ from tidings.contracts.users import Category, Contact
 from tidings.delivery.outcome import Suppressed
 
 
-def judged(
+def check_events(
     message: DeliveryMessage, contact: Contact, category: Category, trace: Trace, *, is_begun: bool
 ) -> DeliveryMessage | Suppressed:
     """The digest to send, or the reason why it is not sent. `contact` has the user's own address.
@@ -33,32 +33,36 @@ def judged(
         if isinstance(one.get("topic"), str) and contact.has_muted(one["topic"], category, message.channel)
     ]
     can_be_replaced = bool(message.of_events) and not is_begun
-    lists_all = _count(message, "count") <= len(events)
+    lists_all = _read_count(message, "count") <= len(events)
     if muted and len(muted) == len(events) and (lists_all or not can_be_replaced):
         trace.note(Step.MUTING, Verdict.STOPPED)
         return Suppressed(Reason.TOPIC_MUTED, "The user has muted the topics of its events")
-    if has_moved(message, contact):
+    if has_outdated_address(message, contact):
         trace.note(Step.ADDRESS, Verdict.STOPPED, "the user has a new address")
-        return replaced("The user has a new address, and only some of its events named the old one")
+        return replacement_outcome(
+            "The user has a new address, and only some of its events named the old one"
+        )
     if muted and can_be_replaced:
         trace.note(Step.MUTING, Verdict.STOPPED)
-        return replaced("The user has muted some of its events. Events that keep its id are not sent")
-    return message if can_be_replaced else _without(message, muted)
+        return replacement_outcome(
+            "The user has muted some of its events. Events that keep its id are not sent"
+        )
+    return message if can_be_replaced else _drop_muted_events(message, muted)
 
 
-def replaced(why: str) -> Suppressed:
+def replacement_outcome(why: str) -> Suppressed:
     """The outcome that makes a gateway replace a digest."""
     return Suppressed(Reason.DIGESTED, why)
 
 
-def shorter(added: Mapping[str, Any]) -> Mapping[str, Any]:
+def drop_oldest_events(added: Mapping[str, Any]) -> Mapping[str, Any]:
     """The variables that a worker has added to a digest, without the oldest quarter of the events."""
     events = added["events"][max(1, len(added["events"]) // 4) :]
     named = [one["actor"] for one in events]
     return {**added, "events": events, "actors": [one for one in added["actors"] if one in named]}
 
 
-def has_moved(message: DeliveryMessage, contact: Contact) -> bool:
+def has_outdated_address(message: DeliveryMessage, contact: Contact) -> bool:
     """Whether the events that named no address would go to one that the user has given up."""
     kind = CHANNELS[message.channel].single_kind
     if not (kind and message.address and message.of_events and message.of_events.some_name_no_address):
@@ -66,19 +70,19 @@ def has_moved(message: DeliveryMessage, contact: Contact) -> bool:
     return kind.key(message.address) != kind.key(getattr(contact, kind.name) or "")
 
 
-def _without(message: DeliveryMessage, muted: list[dict[str, Any]]) -> DeliveryMessage:
+def _drop_muted_events(message: DeliveryMessage, muted: list[dict[str, Any]]) -> DeliveryMessage:
     """The digest without its muted events. It has no `of_events`, so that no later step has it replaced."""
     kept = [one for one in message.listed_events if one not in muted]
     gone = {str(one["actor_id"]) for one in muted if one.get("actor_id")}
     gone -= {str(one.get("actor_id")) for one in kept}
     counts = {
-        "count": _count(message, "count") - len(muted),
-        "actor_count": _count(message, "actor_count") - len(gone),
+        "count": _read_count(message, "count") - len(muted),
+        "actor_count": _read_count(message, "actor_count") - len(gone),
     }
     return replace(message, of_events=UNSET, variables={**message.variables, **counts, "events": kept})
 
 
-def _count(message: DeliveryMessage, name: str) -> int:
+def _read_count(message: DeliveryMessage, name: str) -> int:
     """A count of a digest. The variables of a dead letter can be edited, so it may be missing."""
     count = message.variables.get(name)
     return count if isinstance(count, int) else len(message.listed_events)

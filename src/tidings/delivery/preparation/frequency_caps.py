@@ -53,7 +53,7 @@ class FrequencyCaps:
         self._redis = redis
         self._script = redis.register_script(_ADMIT)
 
-    async def verdict(
+    async def check(
         self,
         user_id: UUID,
         channel: Channel,
@@ -74,7 +74,7 @@ class FrequencyCaps:
         if not binding:
             return Verdict.SKIPPED
         others = [other for other in Channel if other is not channel]
-        keys = [self._key_of(user_id, one, sandbox=sandbox) for one in (channel, *others)]
+        keys = [self._redis_key(user_id, one, sandbox=sandbox) for one in (channel, *others)]
         limits = [
             part
             for cap in binding
@@ -100,8 +100,8 @@ class FrequencyCaps:
     ) -> None:
         """Forget a permitted notification that was not sent."""
         with unless_redis_fails("frequency_unchecked"):
-            await self._redis.zrem(self._key_of(user_id, channel, sandbox=sandbox), str(notification_id))
+            await self._redis.zrem(self._redis_key(user_id, channel, sandbox=sandbox), str(notification_id))
 
-    def _key_of(self, user_id: UUID | str, channel: Channel, *, sandbox: bool) -> str:
+    def _redis_key(self, user_id: UUID | str, channel: Channel, *, sandbox: bool) -> str:
         user = tagged(self._redis, str(user_id))
         return f"{'frequency:sandbox' if sandbox else 'frequency'}:{user}:{channel}"

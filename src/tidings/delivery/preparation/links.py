@@ -17,7 +17,7 @@ class RecipientLinks:
         self._public_url = public_url.rstrip("/")
         self._secret = secret
 
-    def of(
+    def build_links(
         self,
         user_id: UUID,
         category: Category,

@@ -19,40 +19,45 @@ from tidings.delivery.preparation.consent import UnknownCategory
 SERVICE_DOWN_SECONDS = 5.0
 
 
-class Directory:
+class LookupClient:
     """Looks up contacts and templates. Failures are outcomes. A service that is down uses up no attempt."""
 
     def __init__(self, users: UsersClient, templates: TemplatesClient) -> None:
         self._users = users
         self._templates = templates
 
-    async def contact(self, message: DeliveryMessage) -> Contact | Failed | Retry:
+    async def get_contact(self, message: DeliveryMessage) -> Contact | Failed | Retry:
         try:
             contact = await self._users.contact(message.user_id)
         except (RemoteUnavailable, RemoteProblem) as error:
-            return service_down("users", error)
-        return contact or _unknown(message)
+            return retry_for_service_outage("users", error)
+        return contact or _unknown_user_failure(message)
 
-    async def contacts(self, messages: Sequence[DeliveryMessage]) -> Sequence[Contact | Failed | Retry]:
+    async def get_contacts(self, messages: Sequence[DeliveryMessage]) -> Sequence[Contact | Failed | Retry]:
         """What `contact` returns for each message, from one look-up."""
         try:
             contacts = await self._users.contacts([message.user_id for message in messages])
         except (RemoteUnavailable, RemoteProblem) as error:
-            return [service_down("users", error)] * len(messages)
-        return [contact or _unknown(message) for contact, message in zip(contacts, messages, strict=True)]
+            return [retry_for_service_outage("users", error)] * len(messages)
+        return [
+            contact or _unknown_user_failure(message)
+            for contact, message in zip(contacts, messages, strict=True)
+        ]
 
-    async def addressed(self, message: DeliveryMessage, contact: Contact) -> Contact | Failed | Retry:
+    async def get_addressed_contact(
+        self, message: DeliveryMessage, contact: Contact
+    ) -> Contact | Failed | Retry:
         """The contact with the address that the request named, even if the user has another one now."""
         kind, named = CHANNELS[message.channel].single_kind, message.address
         if not (named and kind) or kind.key(named) == kind.key(getattr(contact, kind.name) or ""):
             return contact
         query = AddressedContactQuery(user_id=contact.user_id, **{kind.name: named})
         try:
-            return await self._users.addressed(query) or _unknown(message)
+            return await self._users.addressed(query) or _unknown_user_failure(message)
         except (RemoteUnavailable, RemoteProblem) as error:
-            return service_down("users", error)
+            return retry_for_service_outage("users", error)
 
-    async def template(self, message: DeliveryMessage) -> CompiledTemplate | Failed | Retry:
+    async def get_template(self, message: DeliveryMessage) -> CompiledTemplate | Failed | Retry:
         """The template in the version that the notification names, or the newest.
 
         If the content came with the request, the template contains only the category. A digest has the
@@ -73,29 +78,29 @@ class Directory:
             else:
                 template = await self._templates.version(message.template_id, message.template_version)
         except (RemoteUnavailable, RemoteProblem) as error:
-            return service_down("templates", error)
+            return retry_for_service_outage("templates", error)
         if template is None:
             return Failed(Reason.UNKNOWN_TEMPLATE, f"There is no template {message.template_id}")
         if message.is_digest and isinstance(category := message.variables.get("category"), str):
             return structs.replace(template, category=category)
         return template
 
-    async def category(self, category_id: str) -> Category | Retry:
+    async def get_category(self, category_id: str) -> Category | Retry:
         """A category. If there is no such category, the defaults."""
         # Each look-up of a contact also updates the categories, so only new ones are requested.
         known = self._users.categories.get(category_id)
         try:
             known = known or await self._users.category(category_id)
         except (RemoteUnavailable, RemoteProblem) as error:
-            return service_down("users", error)
+            return retry_for_service_outage("users", error)
         return known or UnknownCategory(id=category_id, name=category_id)
 
 
-def _unknown(message: DeliveryMessage) -> Failed:
+def _unknown_user_failure(message: DeliveryMessage) -> Failed:
     return Failed(Reason.UNKNOWN_USER, f"There is no user {message.user_id}")
 
 
-def service_down(service: str, error: Exception) -> Retry:
+def retry_for_service_outage(service: str, error: Exception) -> Retry:
     """Wait for one of our own services without using up an attempt."""
     detail = f"The {service} service is not responding: {error}"
     return Retry(Reason.SERVICE_UNAVAILABLE, detail, after=SERVICE_DOWN_SECONDS, counted=False)

@@ -24,20 +24,24 @@ from tidings.delivery.outcome import Expired, Failed, Outcome, Retry, Suppressed
 from tidings.delivery.preparation import consent, digests
 from tidings.delivery.preparation.frequency_caps import FrequencyCaps
 from tidings.delivery.preparation.links import RecipientLinks
-from tidings.delivery.preparation.lookups import Directory
-from tidings.delivery.preparation.provided_variables import ProvidedVariables, Variables, with_stand_ins
+from tidings.delivery.preparation.lookups import LookupClient
+from tidings.delivery.preparation.provided_variables import (
+    ProvidedVariables,
+    Variables,
+    variants_with_defaults,
+)
 from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import now
 from tidings.kit.telemetry.tracing.spans import span
 from tidings.rendering import RenderError, UnfitResult, pick_locale
 
-_CAP_WORDS = {Verdict.SKIPPED: "the user has set no limit", Verdict.UNKNOWN: "Redis is not responding"}
-_CHANGED = Retry(Reason.PACED, "The user has changed while the message waited", after=1.0, counted=False)
+_CAP_DETAILS = {Verdict.SKIPPED: "the user has set no limit", Verdict.UNKNOWN: "Redis is not responding"}
+_USER_CHANGED = Retry(Reason.PACED, "The user has changed while the message waited", after=1.0, counted=False)
 
-Ending = TypeVar("Ending", bound=Failed | Retry | Suppressed)
+StopOutcome = TypeVar("StopOutcome", bound=Failed | Retry | Suppressed)
 
 
-class Prepared(msgspec.Struct, Generic[Content, Target], frozen=True):
+class PreparedSends(msgspec.Struct, Generic[Content, Target], frozen=True):
     """The messages to send, by the key of each address or device; at least one.
 
     `left_out` are the devices or addresses that none of the providers can reach.
@@ -50,23 +54,23 @@ class Prepared(msgspec.Struct, Generic[Content, Target], frozen=True):
     category: Category
 
 
-class _Added(msgspec.Struct, frozen=True):
+class _AddedVariables(msgspec.Struct, frozen=True):
     """The values that Tidings adds: `links` and the time zone for each template, `variables` for some."""
 
     links: Mapping[str, str]
     variables: Variables
 
 
-class _Unfit(Failed):
+class _UnsendableContent(Failed):
     """The template works, but gives nothing that the channel can send."""
 
 
 @dataclass(eq=False, repr=False)
-class Preparation(Generic[Content, Target]):
+class MessagePreparer(Generic[Content, Target]):
     """Checks and composes messages: expiry, contact, template, consent, content, address, limits."""
 
     channel: DeliveryChannel[Content, Target]
-    directory: Directory
+    lookups: LookupClient
     caps: FrequencyCaps
     links: RecipientLinks
     provided: ProvidedVariables
@@ -81,7 +85,7 @@ class Preparation(Generic[Content, Target]):
         contact: Contact | None = None,
         looked_up: Contact | Failed | Retry | None = None,
         is_begun: bool = False,
-    ) -> Prepared[Content, Target] | Outcome:
+    ) -> PreparedSends[Content, Target] | Outcome:
         """Compose the messages, or return the reason why nothing may be sent `at` that time.
 
         Frequency caps count the message, unless `counts` is false. `contact` replaces the stored one.
@@ -92,42 +96,46 @@ class Preparation(Generic[Content, Target]):
             trace.note(Step.EXPIRY, Verdict.STOPPED, f"at {written(message.expires_at)}")
             return Expired()
         with span("look up"):
-            found = await self._found(message, trace, contact, looked_up)
+            found = await self._look_up_inputs(message, trace, contact, looked_up)
         if not isinstance(found, tuple):
             return found
         contact, template, category = found
         if message.is_digest:
             own = looked_up if isinstance(looked_up, Contact) else contact
-            judged = digests.judged(message, own, category, trace, is_begun=is_begun)
+            judged = digests.check_events(message, own, category, trace, is_begun=is_begun)
             if isinstance(judged, Suppressed):
                 return judged
             message = judged
-        refused = self._skipped(message, contact, trace) if message.template_channels else None
-        refused = refused or consent.refusal(message, contact, category, self.channel.name, at, trace=trace)
+        refused = (
+            self._skip_unreachable_channel(message, contact, trace) if message.template_channels else None
+        )
+        refused = refused or consent.check_consent(
+            message, contact, category, self.channel.name, at, trace=trace
+        )
         if refused is not None:
             return refused
-        prepared = await self._composed(message, contact, template, category, trace)
-        if not isinstance(prepared, Prepared):
+        prepared = await self._compose_sends(message, contact, template, category, trace)
+        if not isinstance(prepared, PreparedSends):
             return prepared
-        return await self._limited(prepared, message, trace, at=at, counts=counts) or prepared
+        return await self._check_limits(prepared, message, trace, at=at, counts=counts) or prepared
 
     async def recheck(
-        self, prepared: Prepared[Content, Target], message: DeliveryMessage, key: str
+        self, prepared: PreparedSends[Content, Target], message: DeliveryMessage, key: str
     ) -> Outcome | None:
         """The outcome that stops a send after a wait. If its user has changed, it is delivered again."""
         # Limits count a message only once. The contact is read last, because they may wait for Redis.
-        limited = await self._limited(prepared, message, Trace(), at=now(), counts=True)
-        contact = own = await self.directory.contact(message)
+        limited = await self._check_limits(prepared, message, Trace(), at=now(), counts=True)
+        contact = own = await self.lookups.get_contact(message)
         if isinstance(own, Contact) and message.address:
-            contact = await self.directory.addressed(message, own)
+            contact = await self.lookups.get_addressed_contact(message, own)
         if not isinstance(contact, Contact):
-            return contact if isinstance(contact, Retry) else _CHANGED
-        has_moved = isinstance(own, Contact) and digests.has_moved(message, own)
-        if has_moved or _for_target(contact, key) != _for_target(prepared.contact, key):
-            return _CHANGED
+            return contact if isinstance(contact, Retry) else _USER_CHANGED
+        has_moved = isinstance(own, Contact) and digests.has_outdated_address(message, own)
+        if has_moved or _narrow_to_target(contact, key) != _narrow_to_target(prepared.contact, key):
+            return _USER_CHANGED
         return Expired() if message.expires_at and message.expires_at <= now() else limited
 
-    async def release(self, message: DeliveryMessage, contact: Contact | None = None) -> None:
+    async def release_frequency_caps(self, message: DeliveryMessage, contact: Contact | None = None) -> None:
         """Forget a message that was not sent in the frequency caps. Its next attempt is checked again.
 
         With the `contact`, users without caps cost no call to Redis.
@@ -136,17 +144,17 @@ class Preparation(Generic[Content, Target]):
             user_id, channel = message.user_id if contact is None else contact.user_id, self.channel.name
             await self.caps.release(user_id, channel, message.notification_id, sandbox=message.sandbox)
 
-    async def show(self, message: DeliveryMessage) -> NotificationContent | Failed | Retry:
+    async def preview_content(self, message: DeliveryMessage) -> NotificationContent | Failed | Retry:
         """The content of a message, whether or not it may be sent. Its links open no user."""
-        found = await self._found(message, Trace())
+        found = await self._look_up_inputs(message, Trace())
         if not isinstance(found, tuple):
             return found
         contact, template, category = found
         sender = consent.sender_of(message, category).id
-        added = await self._added(template, message, contact, category, sender, inert=True)
+        added = await self._collect_variables(template, message, contact, category, sender, inert=True)
         if isinstance(added, Retry):
             return added
-        content = await self._content(template, message, contact, added)
+        content = await self._render_content(template, message, contact, added)
         if isinstance(content, (Failed, Retry)):
             return content
         link = None if category.required else added.links["unsubscribe_url"]
@@ -154,7 +162,7 @@ class Preparation(Generic[Content, Target]):
         outbound = OutboundMessage(message, contact, targets[0][1], content, link) if targets else None
         return self.channel.shown(template, content, outbound)
 
-    async def _found(
+    async def _look_up_inputs(
         self,
         message: DeliveryMessage,
         trace: Trace,
@@ -163,26 +171,26 @@ class Preparation(Generic[Content, Target]):
     ) -> tuple[Contact, CompiledTemplate, Category] | Failed | Retry:
         # The template is nearly always cached, so waiting for both at the same time would cost more than it
         # saves.
-        contact = looked_up or await self.directory.contact(message)
+        contact = looked_up or await self.lookups.get_contact(message)
         if given is not None and not isinstance(contact, Retry):
             contact = given  # the categories came with the contact
         elif message.address and isinstance(contact, Contact):
-            contact = await self.directory.addressed(message, contact)
+            contact = await self.lookups.get_addressed_contact(message, contact)
         if isinstance(contact, Failed) and contact.reason is Reason.UNKNOWN_USER:
             trace.recipient = RecordedRecipient()  # the user may be erased, so events must name no address
         if not isinstance(contact, Contact):
-            return _noted(trace, Step.CONTACT, contact)
+            return _trace_outcome(trace, Step.CONTACT, contact)
         trace.note(Step.CONTACT, Verdict.PASSED)
         address = CHANNELS[message.channel].address_of(contact)
         trace.recipient = RecordedRecipient(address=address, external_id=contact.external_id)
-        template = await self.directory.template(message)
+        template = await self.lookups.get_template(message)
         if not isinstance(template, CompiledTemplate):
-            return _noted(trace, Step.TEMPLATE, template)
+            return _trace_outcome(trace, Step.TEMPLATE, template)
         if message.content is None:
             trace.note(Step.TEMPLATE, Verdict.PASSED, f"{template.id}, version {template.version}")
         else:
             trace.note(Step.TEMPLATE, Verdict.SKIPPED, "the content came with the request")
-        category = await self.directory.category(template.category)
+        category = await self.lookups.get_category(template.category)
         if isinstance(category, Retry):
             return category
         sender, channel = consent.sender_of(message, category).id, self.channel
@@ -191,7 +199,9 @@ class Preparation(Generic[Content, Target]):
         )
         return contact, template, category
 
-    def _skipped(self, message: DeliveryMessage, contact: Contact, trace: Trace) -> Outcome | None:
+    def _skip_unreachable_channel(
+        self, message: DeliveryMessage, contact: Contact, trace: Trace
+    ) -> Outcome | None:
         """The end of a channel that the template chose, without a dead letter, if it has no address.
 
         If the user has no address on any of the channels, the first one fails, so that this is noticed.
@@ -200,39 +210,45 @@ class Preparation(Generic[Content, Target]):
         channel = self.channel.name
         if channel in reached or (not reached and channel is message.template_channels[0]):
             return None
-        missing = self._no_target(())
+        missing = self._no_target_failure(())
         text = f"{missing.detail}, so this channel of the template is skipped"
-        return _noted(trace, Step.ADDRESS, Suppressed(missing.reason, text))
+        return _trace_outcome(trace, Step.ADDRESS, Suppressed(missing.reason, text))
 
-    async def _composed(
+    async def _compose_sends(
         self,
         message: DeliveryMessage,
         contact: Contact,
         template: CompiledTemplate,
         category: Category,
         trace: Trace,
-    ) -> Prepared[Content, Target] | Failed | Retry | Suppressed:
+    ) -> PreparedSends[Content, Target] | Failed | Retry | Suppressed:
         sender = consent.sender_of(message, category)
         if sender.refusal:
-            return _noted(trace, Step.RENDER, Failed(Reason.SENDER_NOT_ALLOWED, sender.refusal))
-        added = await self._added(template, message, contact, category, sender.id, inert=message.sandbox)
+            return _trace_outcome(trace, Step.RENDER, Failed(Reason.SENDER_NOT_ALLOWED, sender.refusal))
+        added = await self._collect_variables(
+            template, message, contact, category, sender.id, inert=message.sandbox
+        )
         if isinstance(added, Retry):
-            return _noted(trace, Step.RENDER, added)
+            return _trace_outcome(trace, Step.RENDER, added)
         with span("render"):
-            content = await self._content(template, message, contact, added)
+            content = await self._render_content(template, message, contact, added)
             if not isinstance(content, (Failed, Retry)):
                 content = await self.channel.load_files(message, content)
-        if isinstance(content, _Unfit) and message.is_digest and message.of_events:
+        if isinstance(content, _UnsendableContent) and message.is_digest and message.of_events:
             text = f"Its events are sent singly. {content.detail}"
-            return _noted(trace, Step.RENDER, digests.replaced(text))
+            return _trace_outcome(trace, Step.RENDER, digests.replacement_outcome(text))
         if isinstance(content, (Failed, Retry)):
-            return _noted(trace, Step.RENDER, content)
+            return _trace_outcome(trace, Step.RENDER, content)
         trace.note(Step.RENDER, Verdict.PASSED, self.channel.render_detail(content))
         if trace.labels and (parts := self.channel.parts(content)):
             trace.labels = msgspec.structs.replace(trace.labels, parts=parts)
         # Secrets are hidden before rendering, which can change them.
-        shown = await self._content(template, hidden(message), contact, added) if message.secrets else content
-        trace.note(Step.SUBJECT, Verdict.PASSED, self._subject(shown))
+        shown = (
+            await self._render_content(template, hidden(message), contact, added)
+            if message.secrets
+            else content
+        )
+        trace.note(Step.SUBJECT, Verdict.PASSED, self._subject_for_lists(shown))
         link = None if category.required else added.links["unsubscribe_url"]
         is_large = self.channel.has_large_files(content)
         outbound_messages = {
@@ -246,18 +262,18 @@ class Preparation(Generic[Content, Target]):
         for one in reasons:
             trace.note(Step.ADDRESS, Verdict.SKIPPED, one.detail)
         if not outbound_messages:
-            return _noted(trace, Step.ADDRESS, self._no_target(reasons))
+            return _trace_outcome(trace, Step.ADDRESS, self._no_target_failure(reasons))
         count = len(outbound_messages)
         trace.note(Step.ADDRESS, Verdict.PASSED, f"{count} devices" if count > 1 else None)
         policy = self.channel.when_ambiguous(template, content)
-        return Prepared(contact, outbound_messages, policy, left_out, category)
+        return PreparedSends(contact, outbound_messages, policy, left_out, category)
 
-    def _subject(self, shown: Content | Failed | Retry) -> str | None:
+    def _subject_for_lists(self, shown: Content | Failed | Retry) -> str | None:
         """The subject or title for lists."""
         text = None if isinstance(shown, (Failed, Retry)) else self.channel.subject(shown)
         return with_inert_links(text)[:MOST_OF_SUBJECT] if text else None
 
-    def _no_target(self, left_out: Sequence[Failed]) -> Failed:
+    def _no_target_failure(self, left_out: Sequence[Failed]) -> Failed:
         if not left_out:
             reason, kind = self.channel.no_target, CHANNELS[self.channel.name].address
             hint = ", or only suppressed ones" if kind and not kind.is_single else ""
@@ -266,7 +282,7 @@ class Preparation(Generic[Content, Target]):
         detail = "; ".join(one.detail for one in left_out)
         return Failed(left_out[0].reason, detail, providers.pop() if len(providers) == 1 else None)
 
-    async def _added(
+    async def _collect_variables(
         self,
         template: CompiledTemplate,
         message: DeliveryMessage,
@@ -275,56 +291,56 @@ class Preparation(Generic[Content, Target]):
         sender: str,
         *,
         inert: bool,
-    ) -> _Added | Retry:
+    ) -> _AddedVariables | Retry:
         """The values that Tidings adds. Links are only signed if the message can contain them."""
         links = {"recipient_time_zone": contact.time_zone} if contact.time_zone else {}
         named = template.named_links
         if named or not category.required or (message.content and message.content.fill_unsubscribe_url):
             user_id = TEST_USER if inert else contact.user_id
             address = CHANNELS[message.channel].address_of(contact)
-            links |= self.links.of(user_id, category, sender, message, address, named=named)
+            links |= self.links.build_links(user_id, category, sender, message, address, named=named)
         if not template.provided and not message.is_digest:
-            return _Added(links, {})
-        variables = await self.provided.of(template, message, contact, sender)
+            return _AddedVariables(links, {})
+        variables = await self.provided.look_up(template, message, contact, sender)
         if isinstance(variables, Retry):
             return variables
         mute_url = links.pop(MUTE_URL, None)
         if MUTE_URL in named and MUTE_URL not in message.variables:
             variables[MUTE_URL] = mute_url
-        return _Added(links, variables)
+        return _AddedVariables(links, variables)
 
-    async def _content(
-        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: _Added
+    async def _render_content(
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: _AddedVariables
     ) -> Content | Failed | Retry:
         try:
             if message.content is not None and message.content.fill_unsubscribe_url:
                 filled = with_link(message.content, message.channel, added.links["unsubscribe_url"])
                 message = msgspec.structs.replace(message, content=filled)
             if message.is_digest:
-                content = await self._longest_digest(template, message, contact, added)
+                content = await self._render_longest_digest(template, message, contact, added)
             elif added.variables:
-                content = await self._with_variables(template, message, contact, added)
+                content = await self._render_with_variables(template, message, contact, added)
             else:
                 content = await self.channel.compose(template, message, contact, added.links)
         except UnfitText as error:
             text = f"With the link to unsubscribe, $.content.{message.channel}{error.field} cannot be sent"
             return Failed(Reason.RENDER_FAILED, text if message.secrets else f"{text}: {error}")
         except RenderError as error:
-            kind = _Unfit if isinstance(error, UnfitResult) else Failed
+            kind = _UnsendableContent if isinstance(error, UnfitResult) else Failed
             return kind(Reason.RENDER_FAILED, without_quoted_values(str(error), message))
         if content is None:
             text = f"Version {template.version} of {template.id} has no {self.channel.name} form"
-            return _Unfit(Reason.TEMPLATE_LACKS_CHANNEL, text)
+            return _UnsendableContent(Reason.TEMPLATE_LACKS_CHANNEL, text)
         return content
 
-    async def _longest_digest(
-        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: _Added
+    async def _render_longest_digest(
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: _AddedVariables
     ) -> Content | Failed | Retry | None:
         """The content of a digest, with fewer events if the channel cannot send all."""
         while True:
             is_shortest = len(added.variables["events"]) <= 1
             try:
-                content = await self._with_variables(template, message, contact, added)
+                content = await self._render_with_variables(template, message, contact, added)
             except UnfitResult:
                 if is_shortest:
                     raise
@@ -336,11 +352,11 @@ class Preparation(Generic[Content, Target]):
                 if is_shortest:
                     # A digest that cannot be replaced goes to its providers, which may cut the text.
                     text = "The digest is too long for its channel, even with one event"
-                    return _Unfit(Reason.RENDER_FAILED, text) if message.of_events else content
-            added = _Added(added.links, digests.shorter(added.variables))
+                    return _UnsendableContent(Reason.RENDER_FAILED, text) if message.of_events else content
+            added = _AddedVariables(added.links, digests.drop_oldest_events(added.variables))
 
-    async def _with_variables(
-        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: _Added
+    async def _render_with_variables(
+        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: _AddedVariables
     ) -> Content | Failed | Retry | None:
         async def compose(variables: Variables) -> "Content | Failed | Retry | None":
             whole = msgspec.structs.replace(message, variables={**message.variables, **variables})
@@ -351,16 +367,16 @@ class Preparation(Generic[Content, Target]):
         except RenderError as error:
             last = error
         locale = pick_locale(template, message.channel, (message.locale, contact.locale))
-        for variables in with_stand_ins(added.variables, locale or template.default_locale):
+        for variables in variants_with_defaults(added.variables, locale or template.default_locale):
             try:
                 return await compose(variables)
             except RenderError as error:
                 last = error
         raise last
 
-    async def _limited(
+    async def _check_limits(
         self,
-        prepared: Prepared[Content, Target],
+        prepared: PreparedSends[Content, Target],
         message: DeliveryMessage,
         trace: Trace,
         *,
@@ -370,35 +386,35 @@ class Preparation(Generic[Content, Target]):
         """The limit that the notification exceeds: one of the user's, or one of the channel's."""
         contact, category, cap, limited = prepared.contact, prepared.category, Verdict.SKIPPED, None
         if contact.preferences.frequency_caps and not category.required:
-            cap = await self._cap(message, contact, at=at, counts=False)
+            cap = await self._check_frequency_caps(message, contact, at=at, counts=False)
         if cap is not Verdict.STOPPED:
             limited = await self.channel.refusal(prepared.outbound_messages, at, counts=counts)
         if counts and cap is Verdict.PASSED and limited is None:
-            cap = await self._cap(message, contact, at=at, counts=True)
-        trace.note(Step.FREQUENCY_CAP, cap, consent.REQUIRED if category.required else _CAP_WORDS.get(cap))
+            cap = await self._check_frequency_caps(message, contact, at=at, counts=True)
+        trace.note(Step.FREQUENCY_CAP, cap, consent.REQUIRED if category.required else _CAP_DETAILS.get(cap))
         if cap is Verdict.STOPPED:
             text = "The user has received as many notifications as their frequency cap allows"
             return Suppressed(Reason.FREQUENCY_CAPPED, text)
-        return None if limited is None else _noted(trace, Step.LIMITS, limited)
+        return None if limited is None else _trace_outcome(trace, Step.LIMITS, limited)
 
-    async def _cap(
+    async def _check_frequency_caps(
         self, message: DeliveryMessage, contact: Contact, *, at: datetime, counts: bool
     ) -> Verdict:
         """Whether the user's frequency caps allow the message."""
         user_id, channel, caps = contact.user_id, self.channel.name, contact.preferences.frequency_caps
-        return await self.caps.verdict(
+        return await self.caps.check(
             user_id, channel, message.notification_id, caps, at=at, counts=counts, sandbox=message.sandbox
         )
 
 
-def _noted(trace: Trace, step: Step, ending: Ending) -> Ending:
+def _trace_outcome(trace: Trace, step: Step, ending: StopOutcome) -> StopOutcome:
     """Add an outcome to the trace and return it. Its detail is left out, because it may quote a variable."""
     verdict = Verdict.WAITS if isinstance(ending, Retry) else Verdict.STOPPED
     trace.note(step, verdict, ending.reason)
     return ending
 
 
-def _for_target(contact: Contact, key: str) -> Contact:
+def _narrow_to_target(contact: Contact, key: str) -> Contact:
     """A contact without its other devices and destinations, which the same message may have removed."""
     # The key of a repeated push continues after the id.
     tokens = [one for one in contact.tokens if key.startswith(str(one.id))]

@@ -14,7 +14,7 @@ from tidings.contracts.senders import DEFAULT_SENDER, TEMPLATE_FIELDS
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact
 from tidings.delivery.outcome import Retry
-from tidings.delivery.preparation.lookups import service_down
+from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.kit.mail.addresses import NamedAddress
 
 Variables = Mapping[str, Any]
@@ -39,7 +39,7 @@ class ProvidedVariables:
         if own is not None:
             self._default |= {"name": own.name or None, "address": own.address}
 
-    async def of(
+    async def look_up(
         self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, sender_id: str
     ) -> dict[str, Any] | Retry:
         """The people and the sender that the template uses, unless the request has such a variable."""
@@ -47,20 +47,22 @@ class ProvidedVariables:
         if message.is_digest:
             wanted |= {"actors", "events"}
         try:
-            added = await self._people(wanted, message, contact) if wanted & _PEOPLE else {}
+            added = await self._look_up_people(wanted, message, contact) if wanted & _PEOPLE else {}
             if message.is_digest and message.variables.get("count") == len(added["events"]):
                 added["actor_count"] = len(added["actors"])  # the stored count may include erased users
             if "sender" in wanted:
-                added["sender"] = await self._sender(sender_id)
+                added["sender"] = await self._look_up_sender(sender_id)
         except (RemoteUnavailable, RemoteProblem) as error:
-            return service_down("users", error)
+            return retry_for_service_outage("users", error)
         return added
 
-    async def _sender(self, sender_id: str) -> Variables:
+    async def _look_up_sender(self, sender_id: str) -> Variables:
         sender = None if sender_id == DEFAULT_SENDER else await self._users.sender(sender_id)
         return self._default if sender is None else {name: getattr(sender, name) for name in TEMPLATE_FIELDS}
 
-    async def _people(self, wanted: set[str], message: DeliveryMessage, contact: Contact) -> dict[str, Any]:
+    async def _look_up_people(
+        self, wanted: set[str], message: DeliveryMessage, contact: Contact
+    ) -> dict[str, Any]:
         events = message.listed_events
         named = [event.get("actor_id") for event in reversed(events)] or [message.actor_id]
         actor_ids = list(dict.fromkeys(one for one in named if isinstance(one, str)))
@@ -84,7 +86,7 @@ class ProvidedVariables:
         return {name: value for name, value in people.items() if name in wanted}
 
 
-def with_stand_ins(added: Variables, locale: str) -> Iterator[Variables]:
+def variants_with_defaults(added: Variables, locale: str) -> Iterator[Variables]:
     """The variables with stand-ins for their nulls, for a template that has no `default` for them.
 
     A caller cannot prevent these nulls, so they must not cause a dead letter. The fewest stand-ins come

@@ -24,7 +24,7 @@ from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.suppressions import AddressNotes, SuppressionRules, concurrently
 from tidings.delivery.reporting.messages import read_message
-from tidings.delivery.reporting.quoted_secrets import QuotedSecrets
+from tidings.delivery.reporting.quoted_secrets import SecretRedactor
 from tidings.delivery.reporting.reporter import Reporter
 from tidings.kit.broker.port import (
     Acknowledge,
@@ -87,7 +87,7 @@ class ReceiptsConsumer:
     users: UsersClient
     ledger: Ledger
     reporter: Reporter
-    quotes: QuotedSecrets
+    quotes: SecretRedactor
 
     def __post_init__(self) -> None:
         self._addresses = AddressNotes(self.users, self.memory, self.rules.suppressions)
@@ -118,7 +118,7 @@ class ReceiptsConsumer:
         return Acknowledge()
 
     async def _apply(self, receipts: Sequence[Receipt]) -> None:
-        new = await self.quotes.hidden(sorted(await self.memory.unseen(receipts), key=attrgetter("at")))
+        new = await self.quotes.redact(sorted(await self.memory.unseen(receipts), key=attrgetter("at")))
         real = [receipt for receipt in new if receipt.provider != SANDBOX]
         # Use the latest receipt of each send, and prefer the user's to a copy's. Any of them proves that a
         # provider accepted the send.

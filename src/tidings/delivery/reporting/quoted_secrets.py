@@ -25,7 +25,7 @@ LONGEST_VALUE: Final = 300
 """Of a longer text, such as a confidential email, only words that look like codes or links count."""
 MOST_PIECES: Final = 1_000
 
-_BYTES: Final = 4
+_FINGERPRINT_BYTES: Final = 4
 _UNKNOWN: Final = b"?"
 """Stands for fingerprints that are too many to keep, or cannot be read."""
 _KEPT_CHARACTER: Final = re.compile(r"[^\s-]")
@@ -37,7 +37,7 @@ _STATUS: Final = re.compile(r"\W*+(?:[245]\d\d-?)?(?:[245]\.\d{1,3}\.\d{1,3})?\W
 Report = TypeVar("Report", Receipt, StatusEvent)
 
 
-class QuotedSecrets:
+class SecretRedactor:
     """Remembers the secrets of messages with the first of the `keys`, and recognises them with each."""
 
     def __init__(self, redis: Redis, keys: Sequence[str]) -> None:
@@ -46,38 +46,40 @@ class QuotedSecrets:
 
     async def remember(self, message: DeliveryMessage) -> None:
         """Call this before a message is sent, because a report can be faster than the provider's response."""
-        pieces = set(_pieces(secret_texts(message))) if message.secrets else None
+        pieces = set(_split_into_pieces(secret_texts(message))) if message.secrets else None
         if not pieces:
             return
         about, key = message.notification_id, self._keys[0]
         is_many = len(pieces) > MOST_PIECES
-        prints = _UNKNOWN if is_many else b"".join(sorted(_print(key, about, one) for one in pieces))
+        prints = _UNKNOWN if is_many else b"".join(sorted(_fingerprint(key, about, one) for one in pieces))
         with unless_redis_fails("quoted_secrets_unavailable"):
-            await self._redis.set(_name(about), prints, ex=KEPT_SECONDS)
+            await self._redis.set(_redis_key(about), prints, ex=KEPT_SECONDS)
 
-    async def hidden(self, reports: Sequence[Report]) -> list[Report]:
+    async def redact(self, reports: Sequence[Report]) -> list[Report]:
         """The reports with dots instead of secrets. If in doubt, words like codes and links are hidden."""
         ids = list({one.notification_id for one in reports if one.detail})
         found: Sequence[object] = [_UNKNOWN] * len(ids)
         with unless_redis_fails("quoted_secrets_unavailable"):
-            found = await self._redis.mget([_name(one) for one in ids]) if ids else []
+            found = await self._redis.mget([_redis_key(one) for one in ids]) if ids else []
         known = dict(zip(ids, cast("list[bytes | None]", found), strict=True))
         return [
-            structs.replace(one, detail=self._without(one.detail, one.notification_id, prints))
+            structs.replace(one, detail=self._redact_text(one.detail, one.notification_id, prints))
             if one.detail and (prints := known[one.notification_id])
             else one
             for one in reports
         ]
 
-    def _without(self, detail: str, about: UUID, prints: bytes) -> str:
+    def _redact_text(self, detail: str, about: UUID, prints: bytes) -> str:
         if prints == _UNKNOWN:
-            return _WORD.sub(lambda word: HIDDEN if _is_suspect(word[0]) else word[0], detail)
-        wanted = {prints[start : start + _BYTES] for start in range(0, len(prints), _BYTES)}
+            return _WORD.sub(lambda word: HIDDEN if _looks_like_secret(word[0]) else word[0], detail)
+        wanted = {
+            prints[start : start + _FINGERPRINT_BYTES] for start in range(0, len(prints), _FINGERPRINT_BYTES)
+        }
         places = [found.start() for found in _KEPT_CHARACTER.finditer(detail)]
         plain, quoted = "".join(detail[place] for place in places), set[int]()
         for size in range(SHORTEST_PIECE, LONGEST_PIECE + 1):
             for start in range(len(plain) - size + 1):
-                if any(_print(key, about, plain[start : start + size]) in wanted for key in self._keys):
+                if any(_fingerprint(key, about, plain[start : start + size]) in wanted for key in self._keys):
                     quoted.update(range(places[start], places[start + size - 1] + 1))
         return "".join(
             character if place not in quoted else "" if place - 1 in quoted else HIDDEN
@@ -85,26 +87,28 @@ class QuotedSecrets:
         )
 
 
-def _pieces(texts: Iterable[str]) -> Iterator[str]:
+def _split_into_pieces(texts: Iterable[str]) -> Iterator[str]:
     """Every run of 8 characters in the texts, and shorter texts as a whole."""
     for text in texts:
-        for part in [text] if len(text) <= LONGEST_VALUE else filter(_is_suspect, set(_WORD.findall(text))):
+        for part in (
+            [text] if len(text) <= LONGEST_VALUE else filter(_looks_like_secret, set(_WORD.findall(text)))
+        ):
             # In a sentence, a code is quoted without its neighbours, too.
-            for one in {part, *filter(_is_suspect, re.findall(r"\w{4,}", part))}:
+            for one in {part, *filter(_looks_like_secret, re.findall(r"\w{4,}", part))}:
                 plain = "".join(_KEPT_CHARACTER.findall(one))
                 size = max(SHORTEST_PIECE, min(len(plain), LONGEST_PIECE))
                 yield from (plain[start : start + size] for start in range(len(plain) - size + 1))
 
 
-def _is_suspect(word: str) -> bool:
+def _looks_like_secret(word: str) -> bool:
     """Whether a word could be a code or a link, and is not the status of a mail server."""
     return bool(_LIKE_A_SECRET.search(word)) and not _STATUS.fullmatch(word)
 
 
-def _print(key: bytes, notification_id: UUID, piece: str) -> bytes:
+def _fingerprint(key: bytes, notification_id: UUID, piece: str) -> bytes:
     text = piece.casefold().encode(errors="replace")
-    return blake2b(text, key=key, salt=notification_id.bytes, digest_size=_BYTES).digest()
+    return blake2b(text, key=key, salt=notification_id.bytes, digest_size=_FINGERPRINT_BYTES).digest()
 
 
-def _name(notification_id: UUID) -> str:
+def _redis_key(notification_id: UUID) -> str:
     return f"quoted-secrets:{notification_id}"

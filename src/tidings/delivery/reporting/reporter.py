@@ -11,9 +11,9 @@ from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.deadline_timer import Alarm
 
 EVENTS_PER_REPORT = 100
-GATHER_SECONDS = 0.03
+LINGER_SECONDS = 0.03
 """How long a busy worker waits for more events. This makes fewer and larger reports."""
-CROWDED_SECONDS = 0.1
+BACKLOG_LINGER_SECONDS = 0.1
 """How much longer events may wait while the worker has other messages to go on with."""
 
 
@@ -23,11 +23,11 @@ class Reporter:
     def __init__(self, broker: Broker) -> None:
         self._broker = broker
         self._batches: Batcher[Sequence[StatusEvent], None] = Batcher(
-            self._publish, max_size=EVENTS_PER_REPORT, pause=GATHER_SECONDS, size=len
+            self._publish_reports, max_size=EVENTS_PER_REPORT, pause=LINGER_SECONDS, size=len
         )
         self._held = 0
         self._released = asyncio.Event()
-        self._alarm = Alarm(self._release)
+        self._alarm = Alarm(self._release_held_events)
 
     async def report(self, *events: StatusEvent, can_wait: bool = False) -> None:
         """Report events. If they `can_wait`, they are held until the report is nearly full.
@@ -39,19 +39,19 @@ class Reporter:
             return
         if can_wait and self._held + 2 * len(events) <= EVENTS_PER_REPORT:  # another such list would fit
             if not self._held:
-                self._alarm.set(CROWDED_SECONDS)
+                self._alarm.set(BACKLOG_LINGER_SECONDS)
             self._held += len(events)
             await self._released.wait()
         elif self._held:
-            self._release()
+            self._release_held_events()
         await self._batches.submit(events)
 
-    def _release(self) -> None:
+    def _release_held_events(self) -> None:
         self._alarm.close()
         self._released.set()
         self._held, self._released = 0, asyncio.Event()
 
-    async def _publish(self, lists: Sequence[Sequence[StatusEvent]]) -> Sequence[None]:
+    async def _publish_reports(self, lists: Sequence[Sequence[StatusEvent]]) -> Sequence[None]:
         events = [event for some in lists for event in some]
         reports = [
             StatusReport(events=events[start : start + EVENTS_PER_REPORT])

@@ -337,7 +337,7 @@ def _answer_to(send: OpenSend, result: Answer | Outcome | None, trace: Trace) ->
     if send.is_claimed:
         trace.note(Step.CLAIM, Verdict.PASSED, send.provider.name)
     if isinstance(result, Refused) and send.claim is not None:
-        send.claim.note(result)
+        send.claim.note_provider_error(result)
     if isinstance(result, (ProviderAccepted, Refused)) or result is None:
         return result
     raise Stopped(result)

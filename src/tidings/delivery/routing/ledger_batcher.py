@@ -9,9 +9,9 @@ from typing import Any, Final, cast
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Provider, Send
-from tidings.delivery.ledger.arbiter import ClaimArbiter, WantedSend
+from tidings.delivery.ledger.arbiter import ClaimArbiter, SendClaimRequest
 from tidings.delivery.ledger.claims import SendClaim
-from tidings.delivery.ledger.store import Change
+from tidings.delivery.ledger.store import EntryChange
 from tidings.delivery.outcome import Answer, Outcome, ProviderAccepted, Refused
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import Budget
@@ -58,7 +58,7 @@ class OpenSend(Send[Any, Any]):
 
     @property
     def is_stopped(self) -> bool:
-        return self.is_given_up or (self.claim is not None and self.claim.is_too_late(self.provider))
+        return self.is_given_up or (self.claim is not None and self.claim.has_expired_for(self.provider))
 
     @property
     def is_given_up(self) -> bool:
@@ -67,7 +67,7 @@ class OpenSend(Send[Any, Any]):
 
     @property
     def patience(self) -> float:
-        return inf if self.claim is None else self.claim.patience
+        return inf if self.claim is None else self.claim.retry_window
 
     def note_failure(self, refused: Refused) -> None:
         if self.permit is not None:
@@ -91,7 +91,7 @@ class _Round:
     def __init__(self) -> None:
         self.is_due = False
         self.accepted: dict[OpenSend, ProviderAccepted] = {}
-        self.changes: list[Change] = []
+        self.changes: list[EntryChange] = []
         self.following: list[OpenSend] = []
         self.callers: list[asyncio.Future[Exception | None]] = []
 
@@ -123,7 +123,7 @@ class Turns:
             is_quick = at - send.claimed_at < QUICK_SECONDS
             if send.claim is not None and isinstance(answer, ProviderAccepted):
                 self.are_slow = at - send.claimed_at > SLOW_SECONDS
-                own.accepted[send] = record = send.claim.record_of(answer)
+                own.accepted[send] = record = send.claim.finish_accepted(answer)
                 own.changes += send.claim.changes_for(record)
             else:
                 self.resume()  # the breaker counts failures in a row
@@ -176,10 +176,10 @@ class Turns:
         wanted = _wanted_claims(own.following, own.changes)
         if wanted:
             self._awaited = {send for send, _, _ in wanted}
-        responses = await self._arbiter.exchange(own.changes, [claim for _, _, claim in wanted])
+        responses = await self._arbiter.record_and_claim(own.changes, [claim for _, _, claim in wanted])
         in_vain = []
         for (send, claim, _), response in zip(wanted, responses, strict=True):
-            stopped = send.context.copy().run(claim.take, response, send.provider)
+            stopped = send.context.copy().run(claim.handle_response, response, send.provider)
             if send.result.done():
                 in_vain.append(claim)
             elif stopped is not None:
@@ -190,7 +190,7 @@ class Turns:
                 )
         for claim in in_vain:
             await claim.release()
-        if late := [(one, one.claim) for one in own.following if one.claim and one.claim.is_outdated()]:
+        if late := [(one, one.claim) for one in own.following if one.claim and one.claim.needs_recheck()]:
             await asyncio.gather(*(_recheck(send, claim) for send, claim in late))
         at = monotonic()
         for send in own.following:
@@ -205,18 +205,18 @@ async def _recheck(send: OpenSend, claim: SendClaim) -> None:
 
 
 def _wanted_claims(
-    sends: Sequence[OpenSend], changes: list[Change]
-) -> list[tuple[OpenSend, SendClaim, WantedSend]]:
+    sends: Sequence[OpenSend], changes: list[EntryChange]
+) -> list[tuple[OpenSend, SendClaim, SendClaimRequest]]:
     """End the sends that are stopped. Returns the new claims, and adds moved ones to `changes`."""
     wanted = []
     for send in sends:
         if send.is_given_up:
             send.end(None)
         elif send.claim is not None:
-            step = send.claim.step_for(send.provider, in_batch=send.in_batch)
-            if isinstance(step, WantedSend):
+            step = send.claim.plan_ledger_step(send.provider, in_batch=send.in_batch)
+            if isinstance(step, SendClaimRequest):
                 wanted.append((send, send.claim, step))
-            elif isinstance(step, Change):
+            elif isinstance(step, EntryChange):
                 changes.append(step)
             elif step is not None:
                 send.end(step)

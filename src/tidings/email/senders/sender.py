@@ -15,7 +15,7 @@ from tidings.contracts.senders import DEFAULT_SENDER, Sender, choose_sender
 from tidings.contracts.users import Category
 from tidings.delivery.outcome import Failed, Retry
 from tidings.delivery.pipeline.provider_outcomes import CREDENTIAL_SECONDS
-from tidings.delivery.preparation.lookups import service_down
+from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.email.senders.domains import SendingDomain
 from tidings.kit.mail.addresses import NamedAddress, ascii_address, ascii_domain
 from tidings.kit.mail.headers import on_one_line
@@ -90,7 +90,7 @@ class SenderLookup:
         try:
             sender = await self._users.sender(choice.id)
         except RemoteUnavailable as error:
-            return service_down("users", error)
+            return retry_for_service_outage("users", error)
         if sender is None:
             return Failed(Reason.UNKNOWN_SENDER, f"There is no sender {choice.id}")
         found = self._senders.of(sender)

@@ -133,7 +133,7 @@ class TicketsConsumer:
             if isinstance(receipt, Refused) and receipt.dead:
                 await self._remove_device(push.user_id, ticket, receipt)
         events = [event for push in pushes for event in events_of(push, receipts)]
-        await self._reporter.report(*await self._quotes.hidden(events))
+        await self._reporter.report(*await self._quotes.redact(events))
         left = [one for push in pushes if (one := still_open(push, receipts))]
         age = _age(left)
         if left and timedelta(seconds=2 * age) < KEPT:
