@@ -11,15 +11,15 @@ from support.valkeys import running_valkeys
 from tidings.contracts.codes import Channel, Verdict
 from tidings.contracts.ledger import LEASES, LEDGER_TAG, WORKERS_HERE, ledger_key
 from tidings.contracts.users import FrequencyCap
-from tidings.delivery.ledger.entries import AbandonedClaim, Claim, UnconfirmedSend
-from tidings.delivery.ledger.store import (
+from tidings.delivery.ledger.entries import (
+    AbandonedClaim,
+    Claim,
     ClaimRequest,
     EntryChange,
-    Ledger,
-    LedgerUnavailable,
+    UnconfirmedSend,
     entry_key_of,
-    open_ledger,
 )
+from tidings.delivery.ledger.store import Ledger, LedgerUnavailable, open_ledger
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.preparation.frequency_caps import FrequencyCaps
 from tidings.gateway.sending.cancel.ledger import CancelLedger

@@ -11,15 +11,8 @@ from redis.asyncio import Redis
 from support.polling import eventually
 from support.servers import PATIENCE, ValkeyNode
 from tidings.contracts.ledger import KEPT_SECONDS, LEDGER_TAG
-from tidings.delivery.ledger.entries import AbandonedClaim, Claim, UnconfirmedSend
-from tidings.delivery.ledger.store import (
-    FAILOVER_SECONDS,
-    EntryChange,
-    Ledger,
-    LedgerUnavailable,
-    entry_key_of,
-    open_ledger,
-)
+from tidings.delivery.ledger.entries import AbandonedClaim, Claim, EntryChange, UnconfirmedSend, entry_key_of
+from tidings.delivery.ledger.store import FAILOVER_SECONDS, Ledger, LedgerUnavailable, open_ledger
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis

@@ -18,21 +18,18 @@ from tidings.contracts.ledger import CANCELLED
 from tidings.contracts.messages import DeliveryMessage
 from tidings.delivery.ledger.entries import (
     Claim,
+    ClaimRequest,
     ClaimResponse,
+    EntryChange,
+    EntryKey,
     UnconfirmedSend,
     is_granted,
+    parse_history,
     unconfirmed_send_in,
 )
 from tidings.delivery.ledger.gateway_claims import GatewayClaims
 from tidings.delivery.ledger.halted_broadcasts import HaltedBroadcasts
-from tidings.delivery.ledger.store import (
-    ClaimRequest,
-    EntryChange,
-    EntryKey,
-    Ledger,
-    LedgerUnavailable,
-    parse_history,
-)
+from tidings.delivery.ledger.store import Ledger, LedgerUnavailable
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.delivery.reporting.messages import DeliveryKind
 from tidings.kit.jobs import Jobs

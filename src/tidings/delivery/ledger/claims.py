@@ -13,16 +13,19 @@ from tidings.contracts.messages import SENT_AGAIN
 from tidings.delivery.channel import OutboundMessage, Provider
 from tidings.delivery.ledger.arbiter import ClaimArbiter, SendClaimRequest
 from tidings.delivery.ledger.entries import (
+    COPIES_FOLLOW,
     FORGOTTEN,
     REPLACED_BEFORE,
     STOPPED_IN_DOUBT,
     AbandonedClaim,
     Claim,
     ClaimResponse,
+    EntryChange,
     UnconfirmedSend,
+    entry_key_of,
     provider_label,
 )
-from tidings.delivery.ledger.store import COPIES_FOLLOW, EntryChange, LedgerUnavailable, entry_key_of
+from tidings.delivery.ledger.store import LedgerUnavailable
 from tidings.delivery.outcome import (
     DETAIL_CHARS,
     Cancelled,

@@ -1,15 +1,22 @@
 """The entries of the delivery ledger, and their text in Redis."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
+from uuid import UUID
 
 import msgspec
 
 from tidings.contracts.codes import Reason
-from tidings.contracts.ledger import IN_BATCH
-from tidings.delivery.outcome import Failed, ProviderAccepted, Suppressed
+from tidings.contracts.ledger import CANCELLED, IN_BATCH, REPLACED, ledger_key
+from tidings.delivery.outcome import Cancelled, Failed, ProviderAccepted, Suppressed
 
+COPIES_FOLLOW: Final = "to"
+"""The field of a second record of an email, for workers that know no `apart` and would drop those copies.
+
+It lists them as deferred. Such a worker finds no address for this field, so it retries and sends nothing.
+"""
 REPLACED_BEFORE: Final = Suppressed(Reason.DIGESTED, "An earlier attempt found that it has to be replaced")
 STOPPED_IN_DOUBT: Final = Failed(
     Reason.OUTCOME_UNKNOWN, "An earlier attempt may have arrived. It is not sent again: it was withdrawn"
@@ -72,6 +79,30 @@ Entry = ProviderAccepted | UnconfirmedSend | str | None
 """An entry of a worker: an outcome, the `provider_label` of a current claim, or None after a release."""
 
 
+EntryKey = tuple[str, str]
+"""The key of a notification's hash, and the field of an address or device."""
+
+
+def entry_key_of(notification_id: UUID, target: str) -> EntryKey:
+    """The key of a send in the ledger."""
+    return ledger_key(notification_id), target
+
+
+class EntryChange(msgspec.Struct, frozen=True):
+    """A new entry for a send that this process has claimed: its outcome, another provider, or None."""
+
+    entry_key: EntryKey
+    entry: Entry
+
+
+class ClaimRequest(msgspec.Struct, frozen=True):
+    """A send whose body is about to leave. `before` is the entry in its `history`."""
+
+    entry_key: EntryKey
+    provider: str
+    before: UnconfirmedSend | None = None
+
+
 def is_granted(response: ClaimResponse) -> bool:
     return response is Claim.GRANTED or isinstance(response, AbandonedClaim | UnconfirmedSend)
 
@@ -117,3 +148,16 @@ def parse_claim_response(answer: bytes) -> ClaimResponse:
         name = answer.removeprefix(b"abandoned ").decode()
         return AbandonedClaim(name.removesuffix(IN_BATCH), name.endswith(IN_BATCH))
     return Claim.__members__.get(answer.partition(b" ")[0].decode().upper(), Claim.GRANTED)
+
+
+def parse_history(
+    entries: Mapping[str, bytes],
+) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
+    """The sends among the entries of a notification; without any, what bars them."""
+    marks = {COPIES_FOLLOW, CANCELLED, REPLACED}
+    # A send that was not claimed in Redis can stand beside a cancel. In that case, the cancel came too late.
+    if sends := {target: parse_send(entry) for target, entry in entries.items() if target not in marks}:
+        return sends
+    if CANCELLED in entries:
+        return Cancelled()
+    return REPLACED_BEFORE if REPLACED in entries else {}

@@ -10,8 +10,16 @@ from uuid import UUID
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.claims import CLAIMS_PATH, ClaimsRequest, ClaimsResponse, EndedClaim, NewClaim
-from tidings.delivery.ledger.entries import ClaimResponse, encode_entry, is_granted, parse_claim_response
-from tidings.delivery.ledger.store import MOST_STEPS, EntryChange, EntryKey, entry_key_of
+from tidings.delivery.ledger.entries import (
+    ClaimResponse,
+    EntryChange,
+    EntryKey,
+    encode_entry,
+    entry_key_of,
+    is_granted,
+    parse_claim_response,
+)
+from tidings.delivery.ledger.store import MOST_STEPS
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.jobs import Job, Wakeup
 

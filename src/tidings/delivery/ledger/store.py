@@ -15,7 +15,7 @@ number goes back, or a node of a cluster is replaced or emptied, the process wri
 import asyncio
 import secrets
 from collections import OrderedDict
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from datetime import datetime, timedelta
 from functools import partial
@@ -25,24 +25,26 @@ from time import monotonic
 from typing import Final, TypeVar, cast
 from uuid import UUID
 
-import msgspec
 import structlog
 from redis.asyncio import Redis
 from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import ResponseError
 from redis.exceptions import TimeoutError as RedisTimeoutError
 
-from tidings.contracts.ledger import CANCELLED, LEASES, LEDGER_TAG, REPLACED, WORKERS_HERE, ledger_key
+from tidings.contracts.ledger import LEASES, LEDGER_TAG, REPLACED, WORKERS_HERE, ledger_key
 from tidings.delivery.ledger.entries import (
-    REPLACED_BEFORE,
     Claim,
+    ClaimRequest,
     ClaimResponse,
     Entry,
+    EntryChange,
+    EntryKey,
     UnconfirmedSend,
     encode_entry,
+    entry_key_of,
     is_granted,
     parse_claim_response,
-    parse_send,
+    parse_history,
     unconfirmed_send_in,
 )
 from tidings.delivery.ledger.losses import LedgerLossDetector, primaries_by_presence_key
@@ -73,11 +75,6 @@ MAX_REMEMBERED_ENTRIES = 10_000
 """Entries that a process remembers, which takes 5 MB. While Redis is down, sends exist only there."""
 MOST_STEPS = 100
 """Steps in one call. More would block Redis for too long."""
-COPIES_FOLLOW: Final = "to"
-"""The field of a second record of an email, for workers that know no `apart` and would drop those copies.
-
-It lists them as deferred. Such a worker finds no address for this field, so it retries and sends nothing.
-"""
 _TIMEOUT_ERRORS = (RedisTimeoutError, TimeoutError)
 _CONNECTION_ERRORS = (RedisConnectionError, OSError)
 _RENEW_CANARY = f"return {{redis.call('SET', KEYS[1], '1', 'EX', '{LEASE_SECONDS}', 'GET') and 1 or 0}}"
@@ -89,43 +86,6 @@ log = structlog.get_logger(__name__)
 
 class LedgerUnavailable(ConnectionError):
     """Redis or the gateway is not responding, so the history of this message is unknown."""
-
-
-EntryKey = tuple[str, str]
-"""The key of a notification's hash, and the field of an address or device."""
-
-
-def entry_key_of(notification_id: UUID, target: str) -> EntryKey:
-    """The key of a send in the ledger."""
-    return ledger_key(notification_id), target
-
-
-def parse_history(
-    entries: Mapping[str, bytes],
-) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
-    """The sends among the entries of a notification; without any, what bars them."""
-    marks = {COPIES_FOLLOW, CANCELLED, REPLACED}
-    # A send that was not claimed in Redis can stand beside a cancel. In that case, the cancel came too late.
-    if sends := {target: parse_send(entry) for target, entry in entries.items() if target not in marks}:
-        return sends
-    if CANCELLED in entries:
-        return Cancelled()
-    return REPLACED_BEFORE if REPLACED in entries else {}
-
-
-class EntryChange(msgspec.Struct, frozen=True):
-    """A new entry for a send that this process has claimed: its outcome, another provider, or None."""
-
-    entry_key: EntryKey
-    entry: Entry
-
-
-class ClaimRequest(msgspec.Struct, frozen=True):
-    """A send whose body is about to leave. `before` is the entry in its `history`."""
-
-    entry_key: EntryKey
-    provider: str
-    before: UnconfirmedSend | None = None
 
 
 class Ledger:

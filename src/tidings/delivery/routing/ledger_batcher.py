@@ -11,7 +11,7 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Provider, Send
 from tidings.delivery.ledger.arbiter import ClaimArbiter, SendClaimRequest
 from tidings.delivery.ledger.claims import SendClaim
-from tidings.delivery.ledger.store import EntryChange
+from tidings.delivery.ledger.entries import EntryChange
 from tidings.delivery.outcome import Answer, Outcome, ProviderAccepted, Refused
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import Budget
