@@ -3,11 +3,11 @@
 from collections.abc import Callable
 from functools import partial
 
-from tidings.rendering.engine.operators import Present, with_meaning
+from tidings.rendering.engine.operators import CoercionNeeds, add_coercion
 from tidings.rendering.handlebars.translation import translate
-from tidings.rendering.lint.usage import uses_in
+from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.plaintext.conversion import text_from_html
-from tidings.rendering.syntax.tags import readable
+from tidings.rendering.syntax.tags import normalize_source
 
 Shape = Callable[[int], Callable[[], object]]
 
@@ -16,8 +16,8 @@ def _shape(read: Callable[[str], object], part: str, times: int, around: str = "
     return lambda scale: partial(read, around.replace("…", part * times * scale))
 
 
-_repair = partial(readable, markup=True)
-_change = partial(with_meaning, present=Present(zeros=True, cells=True, marks=True))
+_repair = partial(normalize_source, markup=True)
+_change = partial(add_coercion, needs=CoercionNeeds(zeros=True, cells=True, marks=True))
 _convert = partial(translate, dialect="sendgrid", html=True)
 
 SHAPES: dict[str, Shape] = {
@@ -36,7 +36,7 @@ SHAPES: dict[str, Shape] = {
     "chain of aggregates": _shape(_change, "|sort", 240, "{{ a… }}"),
     "long list": _shape(_change, "a, ", 5_000, "{{ […]|max }}"),
     "empty cells": _shape(text_from_html, "<tr><td><td>{{ a }}<td>1", 500, "<table><tr><th>a<th>b<th>c…"),
-    "many names": _shape(uses_in, "{% set a = b.c %}{% if a %}{{ a }}{% endif %}", 1_000),
+    "many names": _shape(find_variable_uses, "{% set a = b.c %}{% if a %}{{ a }}{% endif %}", 1_000),
     "Handlebars blocks": _shape(_convert, "{{#each a}}{{#if b}}{{../c}}{{/if}}{{/each}}", 500),
     "open Handlebars blocks": _shape(_convert, "{{#if a}}", 2_000),
     "open Handlebars tags": _shape(_convert, "{{! a ", 40_000),

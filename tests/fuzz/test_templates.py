@@ -10,10 +10,10 @@ from tidings.contracts.contents import LocalForms
 from tidings.contracts.email import EmailForm
 from tidings.contracts.readings import READINGS
 from tidings.rendering import RenderError, TemplateReader
-from tidings.rendering.engine.operators import lines_without_meaning
+from tidings.rendering.engine.operators import lines_without_coercion
 from tidings.rendering.engine.sandbox import Engine
 from tidings.rendering.handlebars.translation import translate
-from tidings.rendering.syntax.tags import readable
+from tidings.rendering.syntax.tags import normalize_source
 
 SIGNS = [
     "",
@@ -85,7 +85,7 @@ def test_unused_values_change_nothing(source, values):
 @given(source=sources(), values=VALUES)
 def test_cells_count_as_their_values(source, values):
     """Cells in another notation give the text of the values that they mean, or publishing warns."""
-    assume(not lines_without_meaning(source))
+    assume(not lines_without_coercion(source))
     cells = {"vip": str(values["vip"]).upper(), "price": f"{values['price']:.2f}".replace(".", ",")}
     readings = {"vip": {"boolean": values["vip"]}, "price": {"number": values["price"]}}
     with_cells = "{% set vip, price = person.get('vip'), person.price %}" + source
@@ -102,7 +102,7 @@ def test_variables_that_are_read_are_found(source, values):
 @given(source=damaged(sources()), values=VALUES)
 def test_damaged_source_has_only_documented_errors(source, values):
     """A damaged source has faults, or it renders, or it raises `RenderError`."""
-    reader = reader_of(readable(source, markup=True))
+    reader = reader_of(normalize_source(source, markup=True))
     list(reader.warnings())
     reader.sample({})
     if not reader.faults():

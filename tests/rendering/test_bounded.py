@@ -8,7 +8,7 @@ from tidings.contracts.email import RenderedEmail
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import RenderError
 from tidings.rendering.bounded import BoundedRenderer, open_renderer
-from tidings.rendering.weight import light_values
+from tidings.rendering.weight import max_light_bytes
 
 Make = Callable[..., CompiledTemplate]
 
@@ -34,7 +34,7 @@ ROW = "{% for i in items %}<td>{{ i.name|upper }}</td>{% if i.n > 1 %}{{ i.n }}{
 )
 def test_usual_templates_are_light(source: str) -> None:
     """They need no separate process."""
-    assert light_values(source) >= 2_000
+    assert max_light_bytes(source) >= 2_000
 
 
 @pytest.mark.parametrize(
@@ -57,7 +57,7 @@ def test_usual_templates_are_light(source: str) -> None:
 )
 def test_sources_that_could_multiply_are_heavy(source: str) -> None:
     """A source that copies, repeats or collects values is rendered in a process with limits."""
-    assert light_values(source) < 2_000
+    assert max_light_bytes(source) < 2_000
 
 
 async def test_heavy_and_light_templates_render_alike(renderer: BoundedRenderer, make_email: Make) -> None:

@@ -9,7 +9,7 @@ from tidings.contracts.contents import LocalForms
 from tidings.contracts.email import EmailForm, RenderedEmail
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import Renderer
-from tidings.rendering.syntax.tags import readable
+from tidings.rendering.syntax.tags import normalize_source
 
 # `<kind>` stands for an expression of that kind. At the greatest depth, only patterns without one are used.
 GRAMMAR = {
@@ -130,7 +130,7 @@ _RENDERER, _IDS = Renderer(keep=10), count()
 
 def rendered(source, values, field="text"):
     """The field of an email with this source, as publishing reads it and a worker renders it."""
-    form = EmailForm(subject="s", **{field: readable(source, markup=False)})
+    form = EmailForm(subject="s", **{field: normalize_source(source, markup=False)})
     template = CompiledTemplate(
         id=f"t{next(_IDS)}",
         version=1,

@@ -3,7 +3,7 @@
 import pytest
 
 from templates.compiling import compiled, form, rendered
-from tidings.rendering.plaintext.conversion import text_of_finished
+from tidings.rendering.plaintext.conversion import text_from_rendered_html
 
 STYLES = {
     "color:red": "215",
@@ -48,7 +48,7 @@ def test_styles_separate_mark_and_hide_figures(page, style, text):
     )
     for source in ({"html": f"<style>{sheet}</style>{body}"}, {"mjml": mjml}):
         email = rendered(compiled(PARTS, **source), VALUES)
-        assert email.text.strip() == text_of_finished(email.html).strip() == text
+        assert email.text.strip() == text_from_rendered_html(email.html).strip() == text
 
 
 @pytest.mark.parametrize(

@@ -3,8 +3,8 @@
 import pytest
 
 from templates.compiling import compiled, form, rendered
-from tidings.rendering.plaintext.conversion import text_of_finished
-from tidings.rendering.weight import NEVER, light_values
+from tidings.rendering.plaintext.conversion import text_from_rendered_html
+from tidings.rendering.weight import NEVER, max_light_bytes
 
 HEAD = "<tr><th>Item</th><th>Out</th><th>In</th></tr>"
 VALUES = {"empty": "", "zero": 0, "no": False, "cells": ["Pay", " ", 20]}
@@ -32,7 +32,7 @@ def test_empty_cell_keeps_its_column(row, text):
     column = f"<mj-section><mj-column><mj-table>{rows}</mj-table></mj-column></mj-section>"
     for source in ({"html": f"<table>{rows}</table>"}, {"mjml": f"<mjml><mj-body>{column}</mj-body></mjml>"}):
         email = rendered(compiled(**source), VALUES)
-        for found in (email.text, text_of_finished(email.html)):
+        for found in (email.text, text_from_rendered_html(email.html)):
             assert [line.split() for line in found.splitlines()] == [["Item", "Out", "In"], text.split()]
 
 
@@ -65,4 +65,4 @@ def test_rows_from_a_loop_stay_cheap():
     row = "<tr><td>{{ r.a }} {{ r.b }}</td><td>{{ r.c|number if r.c }}</td><td>{{ r.d }}</td></tr>"
     email = form(html=f"<table>{HEAD}{{% for r in rows %}}{row}{{% endfor %}}</table>")
     assert not email.text_late
-    assert light_values(email.text) != NEVER
+    assert max_light_bytes(email.text) != NEVER

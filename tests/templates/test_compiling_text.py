@@ -4,7 +4,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from templates.compiling import compiled, form, rendered
-from tidings.rendering.plaintext.conversion import text_of_finished
+from tidings.rendering.plaintext.conversion import text_from_rendered_html
 
 
 @pytest.mark.parametrize(
@@ -193,4 +193,4 @@ PAGES = st.recursive(
 def test_text_has_the_words_of_the_rendered_html(html: str) -> None:
     """On every way through its loops and conditions, the text joins, adds and loses no words."""
     email = rendered(compiled(html=html), VALUES)
-    assert (email.text or "").split() == text_of_finished(email.html or "").split()
+    assert (email.text or "").split() == text_from_rendered_html(email.html or "").split()

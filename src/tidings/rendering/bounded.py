@@ -16,9 +16,9 @@ from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.rendering.faults import Fault, RenderError
 from tidings.rendering.lint.source import PROVIDED
-from tidings.rendering.plaintext.conversion import text_of_finished
+from tidings.rendering.plaintext.conversion import text_from_rendered_html
 from tidings.rendering.renderer import M, Renderer
-from tidings.rendering.weight import NEVER, light_values
+from tidings.rendering.weight import NEVER, max_light_bytes
 
 LIMITS = ProcessLimits(seconds=2, memory=256 * 1024 * 1024)
 KEPT_TEMPLATES = 10_000
@@ -32,13 +32,13 @@ _encode = msgspec.json.Encoder().encode
 
 
 @dataclass(frozen=True, slots=True)
-class _Traits:
+class _RenderProfile:
     """The maximum size of variables with which a template is light, and whether it mentions `PROVIDED` names.
 
     Without these, recipients with the same variables get the same message.
     """
 
-    light_values: int
+    max_light_bytes: int
     is_personal: bool
 
 
@@ -51,7 +51,7 @@ class BoundedRenderer:
     def __init__(self, pool: ProcessPool) -> None:
         self._pool = pool
         self._renderer = Renderer()
-        self._traits: dict[tuple[str, int, Channel], _Traits] = {}
+        self._profiles: dict[tuple[str, int, Channel], _RenderProfile] = {}
         self._latest: OrderedDict[tuple[object, ...], object] = OrderedDict()
 
     async def render(
@@ -67,9 +67,9 @@ class BoundedRenderer:
         Raises:
             RenderError: also if rendering takes too much time or memory.
         """
-        traits, values = self._traits_of(template, kind.channel), _encode(variables)
-        if len(values) <= traits.light_values:
-            if traits.is_personal:
+        profile, values = self._cached_profile(template, kind.channel), _encode(variables)
+        if len(values) <= profile.max_light_bytes:
+            if profile.is_personal:
                 return self._renderer.render(kind, template, variables, locales, extra)
             # Python considers 1 and true equal, but their JSON differs.
             key = (kind, template.id, template.version, *locales, values)
@@ -81,7 +81,7 @@ class BoundedRenderer:
                     self._latest.popitem(last=False)
             return cast("M | None", self._latest[key])
         try:
-            return await self._pool.run(_render, kind, template, variables, locales, extra)
+            return await self._pool.run(_render_in_subprocess, kind, template, variables, locales, extra)
         except LimitExceeded as error:
             message = f"the template takes too many resources: {error}"
             raise RenderError([Fault(path="$.content", message=message)]) from error
@@ -89,20 +89,20 @@ class BoundedRenderer:
     async def text_of(self, html: str) -> str | None:
         """The text form of finished HTML; None if that takes too much time or memory."""
         if len(html) <= SHORT_HTML:
-            return text_of_finished(html)
+            return text_from_rendered_html(html)
         try:
-            return await self._pool.run(text_of_finished, html)
+            return await self._pool.run(text_from_rendered_html, html)
         except LimitExceeded:
             return None
 
-    def _traits_of(self, template: CompiledTemplate, channel: Channel) -> _Traits:
+    def _cached_profile(self, template: CompiledTemplate, channel: Channel) -> _RenderProfile:
         key = (template.id, template.version, channel)
-        traits = self._traits.get(key)
-        if traits is None:
-            if len(self._traits) == KEPT_TEMPLATES:
-                self._traits.clear()
-            traits = self._traits[key] = _traits(template, channel)
-        return traits
+        profile = self._profiles.get(key)
+        if profile is None:
+            if len(self._profiles) == KEPT_TEMPLATES:
+                self._profiles.clear()
+            profile = self._profiles[key] = _profile_template(template, channel)
+        return profile
 
 
 @asynccontextmanager
@@ -112,28 +112,28 @@ async def open_renderer() -> AsyncIterator[BoundedRenderer]:
         yield BoundedRenderer(pool)
 
 
-def _traits(template: CompiledTemplate, channel: Channel) -> _Traits:
+def _profile_template(template: CompiledTemplate, channel: Channel) -> _RenderProfile:
     forms = [form for local in template.forms.values() if (form := local.on(channel))]
     sources = [source for form in forms for source in form.fields().values()]
     pieces = [*sources, *template.partials.values()]
     text_late = any(getattr(form, "text_late", False) for form in forms)  # long HTML takes long to read
-    return _Traits(
-        light_values=NEVER if text_late else min(map(light_values, sources), default=0),
+    return _RenderProfile(
+        max_light_bytes=NEVER if text_late else min(map(max_light_bytes, sources), default=0),
         is_personal=any(name in piece for name in PROVIDED for piece in pieces),
     )
 
 
 @cache
-def _renderer() -> Renderer:
+def _subprocess_renderer() -> Renderer:
     """The renderer in the process for heavy templates."""
     return Renderer()
 
 
-def _render(
+def _render_in_subprocess(
     kind: type[M],
     template: CompiledTemplate,
     variables: Mapping[str, Any],
     locales: Sequence[str | None],
     extra: Mapping[str, str],
 ) -> M | None:
-    return _renderer().render(kind, template, variables, locales, extra)
+    return _subprocess_renderer().render(kind, template, variables, locales, extra)

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 import msgspec
 
-_PLACE = re.compile(r"(?:(?:\w+\.[^\n]*? \([\w-]+\)|the partial), )?(?:line (\d+): )?")
+_LOCATION = re.compile(r"(?:(?:\w+\.[^\n]*? \([\w-]+\)|the partial), )?(?:line (\d+): )?")
 _IN_PARTIAL = re.compile(r"partial (\S+), line (\d+): ")
 
 
@@ -38,12 +38,12 @@ def advice_for_missing(variables: Sequence[str]) -> str:
     return advice if "user" in variables else ""
 
 
-def without_place(message: str) -> tuple[int | None, str]:
+def split_line_number(message: str) -> tuple[int | None, str]:
     """Split an error message into its line number and its text, to show them beside the field.
 
     The line number of a partial stays in the text, because it is not a line of that field.
     """
-    found = _PLACE.match(message)
+    found = _LOCATION.match(message)
     line, rest = (found[1], message[found.end() :]) if found else (None, message)
     return int(line) if line else None, rest
 
@@ -56,7 +56,7 @@ class PartialFault(NamedTuple):
     message: str
 
 
-def in_partial(message: str) -> PartialFault | None:
+def parse_partial_fault(message: str) -> PartialFault | None:
     """Read the partial and its line number from a text of `without_place`; None if it names no partial."""
     found = _IN_PARTIAL.match(message)
     return PartialFault(found[1], int(found[2]), message[found.end() :]) if found else None

@@ -50,17 +50,17 @@ def nearest_locale(wanted: str, available: Sequence[str]) -> str | None:
     zh-TW, zh-CN. Codes for the same language are equal: no and nb, iw and he.
     """
     available = tuple(available)
-    known = _by_names(available)
-    for candidate in _candidates(wanted.lower()):
-        found = known.get(candidate) or known.get(_renamed(candidate))
+    known = _index_by_alias(available)
+    for candidate in _fallback_tags(wanted.lower()):
+        found = known.get(candidate) or known.get(_standardize_language(candidate))
         if found is not None:
             return found
-    language = _family(wanted)
-    related = [locale for locale in available if _family(locale) == language]
+    language = _macrolanguage(wanted)
+    related = [locale for locale in available if _macrolanguage(locale) == language]
     if language in _NO_LANGUAGE or not related:
         return None
-    reader = _in_usual_case(wanted)
-    return min(related, key=lambda locale: tuple_distance_cached(reader, _in_usual_case(locale)))
+    reader = _canonical_subtags(wanted)
+    return min(related, key=lambda locale: tuple_distance_cached(reader, _canonical_subtags(locale)))
 
 
 def format_locale(locale: str, wanted: Sequence[str | None]) -> str:
@@ -69,55 +69,55 @@ def format_locale(locale: str, wanted: Sequence[str | None]) -> str:
     It is the first of the `wanted` locales that names a region and has the language and script of the text.
     For example, readers of `en` in London expect 03/04 to be in April.
     """
-    return _format_locale(locale, tuple(wanted))
+    return _cached_format_locale(locale, tuple(wanted))
 
 
 @lru_cache(maxsize=10_000)
-def _format_locale(locale: str, wanted: tuple[str | None, ...]) -> str:
-    text = _maximal(_renamed(locale.lower()))
+def _cached_format_locale(locale: str, wanted: tuple[str | None, ...]) -> str:
+    text = _add_likely_subtags(_standardize_language(locale.lower()))
     for tag in wanted:
-        if tag and _subtags(tag.lower()).region:
-            reader = _maximal(_renamed(tag.lower()))
+        if tag and _parse_subtags(tag.lower()).region:
+            reader = _add_likely_subtags(_standardize_language(tag.lower()))
             if (reader.language, reader.script) == (text.language, text.script):
                 return tag
     return locale
 
 
 @lru_cache(maxsize=1_000)
-def _by_names(available: tuple[str, ...]) -> Mapping[str, str]:
+def _index_by_alias(available: tuple[str, ...]) -> Mapping[str, str]:
     """The locales by all their names. If a name belongs to a locale itself, it leads to that one."""
     known = {locale.lower(): locale for locale in available}
     for locale in available:
-        name = _renamed(locale.lower())
+        name = _standardize_language(locale.lower())
         known.setdefault(name, locale)
-        known.setdefault(_written(_maximal(name)), locale)
+        known.setdefault(_join_subtags(_add_likely_subtags(name)), locale)
     return known
 
 
-def _candidates(tag: str) -> Iterator[str]:
-    reader = _maximal(_renamed(tag))
-    usual = _maximal(reader.language)
+def _fallback_tags(tag: str) -> Iterator[str]:
+    reader = _add_likely_subtags(_standardize_language(tag))
+    usual = _add_likely_subtags(reader.language)
     yield tag
     if not reader.language:
         return
-    yield _written(reader)
+    yield _join_subtags(reader)
     yield from _cldr_parents(tag)
     *parents, language = with_parents(tag)
     yield from parents
     if reader.script != usual.script:
-        yield _written(_maximal(f"{reader.language}-{reader.script}"))
+        yield _join_subtags(_add_likely_subtags(f"{reader.language}-{reader.script}"))
     yield language
 
 
 def _cldr_parents(tag: str) -> Iterator[str]:
     """es-419 for es-MX (https://unicode.org/reports/tr35/#Parent_Locales)."""
-    language, script, region = _subtags(tag)
+    language, script, region = _parse_subtags(tag)
     name = f"{language}_{region.upper()}"
     while not script and (name := get_global("parent_exceptions").get(name, "")):
         yield name.lower().replace("_", "-")
 
 
-def _renamed(tag: str) -> str:
+def _standardize_language(tag: str) -> str:
     """The tag with the current code of its language: `he` for `iw`, `sr-latn` for `sh`."""
     try:
         name = standardize_tag(tag).lower()
@@ -127,27 +127,27 @@ def _renamed(tag: str) -> str:
     return f"{SAME_LANGUAGE.get(language, language)}{hyphen}{rest}"
 
 
-def _family(tag: str) -> str:
+def _macrolanguage(tag: str) -> str:
     """The language, or the one that it is a form of: `no` for `nn`, `zh` for `yue`, `ar` for `arz`."""
-    language = _renamed(tag.lower()).partition("-")[0]
+    language = _standardize_language(tag.lower()).partition("-")[0]
     return MACROLANGUAGES.get(language, language)
 
 
-def _maximal(tag: str) -> _Subtags:
+def _add_likely_subtags(tag: str) -> _Subtags:
     """The tag with its likely script and region (https://unicode.org/reports/tr35/#Likely_Subtags)."""
-    given = language, script, region = _subtags(tag)
+    given = language, script, region = _parse_subtags(tag)
     names = (f"{language}_{region.upper()}", f"{language}_{script.title()}", language)
     likely = next((found for name in names if (found := get_global("likely_subtags").get(name))), "")
-    _, likely_script, likely_region = _subtags(likely.lower().replace("_", "-")) if likely else given
+    _, likely_script, likely_region = _parse_subtags(likely.lower().replace("_", "-")) if likely else given
     return _Subtags(language, script or likely_script, region or likely_region)
 
 
-def _in_usual_case(tag: str) -> tuple[str, str, str]:
-    language, script, region = _maximal(_renamed(tag.lower()))
+def _canonical_subtags(tag: str) -> tuple[str, str, str]:
+    language, script, region = _add_likely_subtags(_standardize_language(tag.lower()))
     return language, script.title(), region.upper()
 
 
-def _subtags(tag: str) -> _Subtags:
+def _parse_subtags(tag: str) -> _Subtags:
     language, *rest = tag.split("-")
     script = rest.pop(0) if rest and len(rest[0]) == _SCRIPT_LENGTH and rest[0].isalpha() else ""
     is_region = bool(rest) and (
@@ -157,5 +157,5 @@ def _subtags(tag: str) -> _Subtags:
     return _Subtags(language, script, rest[0] if is_region else "")
 
 
-def _written(subtags: _Subtags) -> str:
+def _join_subtags(subtags: _Subtags) -> str:
     return "-".join(filter(None, subtags))

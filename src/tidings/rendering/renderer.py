@@ -12,27 +12,27 @@ from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form
 from tidings.contracts.templates import CompiledTemplate
-from tidings.rendering.engine.coercion import CarriersNeeded, may_have_zeros
-from tidings.rendering.engine.imported_cells import cells_in, without_readings
-from tidings.rendering.engine.operators import Present, with_meaning
+from tidings.rendering.engine.coercion import WrappedValuesNeeded, may_have_zeros
+from tidings.rendering.engine.imported_cells import imported_cells, without_readings
+from tidings.rendering.engine.operators import CoercionNeeds, add_coercion
 from tidings.rendering.engine.sandbox import Engine, EngineError, null_error
 from tidings.rendering.engine.values import (
     METHODS,
     NullError,
-    Nulls,
-    Watched,
-    asks_for_members,
-    has_part_of_mark,
-    nulls_in,
-    watched_for_nulls,
-    with_members,
+    NullTracker,
+    ReadVariables,
+    find_nulls,
+    find_read_variables,
+    has_truncated_marker,
+    hide_dict_methods,
+    reads_method_names,
     with_null_defaults,
 )
 from tidings.rendering.faults import Fault, RenderError, UnfitResult
-from tidings.rendering.lint.source import PROVIDED, escaped, path_to, uses_partials
+from tidings.rendering.lint.source import PROVIDED, field_path, is_html_field, uses_partials
 from tidings.rendering.locales import format_locale, pick_locale
-from tidings.rendering.plaintext.conversion import text_of_finished
-from tidings.rendering.schemas.coercion import fitted
+from tidings.rendering.plaintext.conversion import text_from_rendered_html
+from tidings.rendering.schemas.coercion import coerce_to_schema
 from tidings.rendering.schemas.variables import passes_unchanged
 
 _PATH_ENDS = re.compile(r"[.\[]")
@@ -51,7 +51,7 @@ class Renderer:
     def __init__(self, *, keep: int = 2_000) -> None:
         self._engine = Engine()
         self._keep = keep
-        self._forms: OrderedDict[tuple[str, int, Channel, str], _Form] = OrderedDict()
+        self._forms: OrderedDict[tuple[str, int, Channel, str], _CompiledForm] = OrderedDict()
 
     def render(
         self,
@@ -74,31 +74,36 @@ class Renderer:
         locale = pick_locale(template, channel, locales)
         if locale is None:
             return None
-        form = self._form(template, channel, locale)
+        form = self._cached_form(template, channel, locale)
         # If one locale requires a variable, all do: a request must not fail because of its reader's language.
         missing = [name for name in template.variables.get(channel, ()) if name not in variables]
         if missing:
-            raise RenderError([form.lacks(name, self._engine) for name in missing])
+            raise RenderError([form.missing_variable_fault(name, self._engine) for name in missing])
         if template.schema is not None and not passes_unchanged(template.schema, variables):
-            variables = fitted(template.schema, variables, whole=True)
+            variables = coerce_to_schema(template.schema, variables, whole=True)
         try:
-            filled = self._fill(form, variables, locales, extra)
+            filled = self._render_fields(form, variables, locales, extra)
         except RenderError:
             # A number passes the schema in either form, but the source may rely on the one in the schema.
-            if template.schema is None or (fitting := fitted(template.schema, variables)) == variables:
+            if (
+                template.schema is None
+                or (coerced := coerce_to_schema(template.schema, variables)) == variables
+            ):
                 raise
-            filled = self._fill(form, fitting, locales, extra)
+            filled = self._render_fields(form, coerced, locales, extra)
         if form.text_late:
-            filled["text"] = text_of_finished(filled["html"])
+            filled["text"] = text_from_rendered_html(filled["html"])
         try:
             return cast("M", template.forms[locale].on(channel).filled(filled))
         except UnfitText as error:
             message = f"{channel}.{error.field} ({locale}) {error}"
-            raise UnfitResult([Fault(path=path_to(locale, channel, error.field), message=message)]) from error
+            raise UnfitResult(
+                [Fault(path=field_path(locale, channel, error.field), message=message)]
+            ) from error
 
-    def _fill(
+    def _render_fields(
         self,
-        form: "_Form",
+        form: "_CompiledForm",
         variables: Mapping[str, Any],
         locales: Sequence[str | None],
         extra: Mapping[str, str],
@@ -110,32 +115,32 @@ class Renderer:
         for name in provided:
             own.pop(name, None)
         encoded = msgspec.json.encode(own)
-        if cells := cells_in(variables):
+        if cells := imported_cells(variables):
             own[PERSON] = {**own[PERSON], **cells}
-        if form.asks_for_members:
-            own = with_members(own)
-        nulls = Nulls(own) if cells else nulls_in(own, encoded)  # a cell can mean nothing
-        present = Present(may_have_zeros(encoded), bool(cells), joins=form.joins_texts)
-        variant = _Variant(nulls is not None, present)
+        if form.reads_method_names:
+            own = hide_dict_methods(own)
+        nulls = NullTracker(own) if cells else find_nulls(own, encoded)  # a cell can mean nothing
+        needs = CoercionNeeds(may_have_zeros(encoded), bool(cells), joins=form.joins_texts)
+        variant = _SourceVariant(nulls is not None, needs)
         values = {**own, **provided}
-        filling = _Filling(self._engine, values, format_locale(form.locale, locales), nulls, variant)
+        renderer = _FieldRenderer(self._engine, values, format_locale(form.locale, locales), nulls, variant)
         filled: dict[str, str] = {}
         errors: dict[str, EngineError] = {}
         for field_name in form.sources:
             try:
-                filled[field_name] = filling.fill(form, field_name)
+                filled[field_name] = renderer.render_field(form, field_name)
             except EngineError as error:
                 errors[field_name] = error
         if errors:
             kind = UnfitResult if all(one.kind == "TooLong" for one in errors.values()) else RenderError
-            raise kind([form.fault(name, one, self._engine) for name, one in errors.items()])
+            raise kind([form.fault_for_error(name, one, self._engine) for name, one in errors.items()])
         return filled
 
-    def _form(self, template: CompiledTemplate, channel: Channel, locale: str) -> "_Form":
+    def _cached_form(self, template: CompiledTemplate, channel: Channel, locale: str) -> "_CompiledForm":
         key = (template.id, template.version, channel, locale)
         form = self._forms.get(key)
         if form is None:
-            form = self._forms[key] = _compile(self._engine, template, channel, locale)
+            form = self._forms[key] = _compile_form(self._engine, template, channel, locale)
             if len(self._forms) > self._keep:
                 _, oldest = self._forms.popitem(last=False)
                 oldest.forget(self._engine)
@@ -144,25 +149,25 @@ class Renderer:
         return form
 
 
-class _Variant(NamedTuple):
+class _SourceVariant(NamedTuple):
     """The changes that a source needs for a set of variables."""
 
     nulls: bool
-    present: Present | None
+    needs: CoercionNeeds | None
 
-    def of(self, source: str) -> str:
+    def rewrite_source(self, source: str) -> str:
         source = with_null_defaults(source) if self.nulls else source
-        return source if self.present is None else with_meaning(source, self.present)
+        return source if self.needs is None else add_coercion(source, self.needs)
 
-    def having(self, **present: bool) -> "_Variant":
-        return _Variant(self.nulls, (self.present or Present())._replace(**present))
+    def with_needs(self, **needs: bool) -> "_SourceVariant":
+        return _SourceVariant(self.nulls, (self.needs or CoercionNeeds())._replace(**needs))
 
 
-_UNCHANGED = _Variant(nulls=False, present=None)
+_UNCHANGED = _SourceVariant(nulls=False, needs=None)
 
 
 @dataclass(frozen=True, slots=True)
-class _Form:
+class _CompiledForm:
     """A template's content for one channel and locale. `names` are those of its fields in the engine."""
 
     channel: Channel
@@ -173,48 +178,50 @@ class _Form:
     text_late: bool
     joins_texts: bool
     like_methods: frozenset[str] = frozenset()
-    asks_for_members: bool = False
-    names: dict[tuple[str, _Variant], str] = field(default_factory=dict)
-    watched: dict[str, Watched] = field(default_factory=dict)
+    reads_method_names: bool = False
+    names: dict[tuple[str, _SourceVariant], str] = field(default_factory=dict)
+    watched: dict[str, ReadVariables] = field(default_factory=dict)
 
-    def compiled(self, engine: Engine, field_name: str, variant: _Variant) -> str:
+    def compile_cached(self, engine: Engine, field_name: str, variant: _SourceVariant) -> str:
         """The name of a field's variant in the engine."""
         key = (field_name, variant)
         if key not in self.names:
-            self.names[key] = self._compile(engine, field_name, variant)
+            self.names[key] = self._compile_field(engine, field_name, variant)
         return self.names[key]
 
-    def watched_in(self, field_name: str) -> Watched:
+    def variables_read_by(self, field_name: str) -> ReadVariables:
         """The variables that a field can read."""
         if field_name not in self.watched:
-            self.watched[field_name] = watched_for_nulls([*self.partials.values(), self.sources[field_name]])
+            self.watched[field_name] = find_read_variables(
+                [*self.partials.values(), self.sources[field_name]]
+            )
         return self.watched[field_name]
 
-    def _compile(self, engine: Engine, field_name: str, variant: _Variant) -> str:
+    def _compile_field(self, engine: Engine, field_name: str, variant: _SourceVariant) -> str:
         written = self.sources[field_name]
         # Published sources already contain their included partials, but not the imported ones.
         partials = self.partials if uses_partials(written) else {}
-        source = variant.of(written)
+        source = variant.rewrite_source(written)
         if variant != _UNCHANGED and source == written and not partials:
             return self.names[field_name, _UNCHANGED]
-        pieces = {name: variant.of(piece) for name, piece in partials.items()}
+        pieces = {name: variant.rewrite_source(piece) for name, piece in partials.items()}
         try:
-            return engine.compile(source, html=escaped(field_name), partials=pieces)
+            return engine.compile(source, html=is_html_field(field_name), partials=pieces)
         except EngineError:
-            if variant.present is None:
+            if variant.needs is None:
                 raise
         # The added brackets can exceed the engine's limit on nesting.
-        return self._compile(engine, field_name, variant._replace(present=None))
+        return self._compile_field(engine, field_name, variant._replace(needs=None))
 
     def forget(self, engine: Engine) -> None:
         for name in set(self.names.values()):
             engine.forget(name)
 
-    def lacks(self, variable: str, engine: Engine) -> Fault:
+    def missing_variable_fault(self, variable: str, engine: Engine) -> Fault:
         users = [
             f"{self.channel}.{field}"
             for field, source in self.sources.items()
-            if variable in engine.mentioned(source)
+            if variable in engine.variable_names(source)
         ]
         where = ", ".join(users) or f"the {self.channel} in another locale"
         return Fault(
@@ -223,84 +230,88 @@ class _Form:
             variable=variable,
         )
 
-    def fault(self, field_name: str, error: EngineError, engine: Engine) -> Fault:
+    def fault_for_error(self, field_name: str, error: EngineError, engine: Engine) -> Fault:
         message = f"{self.channel}.{field_name} ({self.locale}), {error}"
         lacking = error.undefined
         # The name of a loop's item is not a variable that the caller can send.
         pieces = (self.sources[field_name], *self.partials.values())
-        if lacking and any(_PATH_ENDS.split(lacking)[0] in engine.mentioned(piece) for piece in pieces):
+        if lacking and any(_PATH_ENDS.split(lacking)[0] in engine.variable_names(piece) for piece in pieces):
             return Fault(path=f"$.variables.{lacking}", message=message, variable=lacking)
-        return Fault(path=path_to(self.locale, self.channel, field_name), message=message)
+        return Fault(path=field_path(self.locale, self.channel, field_name), message=message)
 
 
-class _Filling(msgspec.Struct, frozen=True):
+class _FieldRenderer(msgspec.Struct, frozen=True):
     """The values for the fields of one message."""
 
     engine: Engine
     values: Mapping[str, Any]
     locale: str
-    nulls: Nulls | None
-    variant: _Variant
+    nulls: NullTracker | None
+    variant: _SourceVariant
 
-    def fill(self, form: _Form, field_name: str) -> str:
+    def render_field(self, form: _CompiledForm, field_name: str) -> str:
         """Render a field.
 
         Raises:
             EngineError: a value is missing, null or invalid, or a limit is exceeded.
         """
         if self.nulls is None:
-            return self._render(form, field_name, self.variant)
+            return self._render_variant(form, field_name, self.variant)
         try:
-            text = self._render(form, field_name, self.variant)
+            text = self._render_variant(form, field_name, self.variant)
         except EngineError:
             self._check_nulls(form, field_name, self.nulls)  # it names a null that caused the error
             raise
         if field_name not in form.may_be_empty:
             self._check_nulls(form, field_name, self.nulls, text)
-        if (null := self.nulls.shown_in(text)) is not None:
+        if (null := self.nulls.find_printed_null(text)) is not None:
             raise null_error(NullError(null))
         return text
 
-    def _render(self, form: _Form, field_name: str, variant: _Variant) -> str:
+    def _render_variant(self, form: _CompiledForm, field_name: str, variant: _SourceVariant) -> str:
         try:
             return self.engine.render(
-                form.compiled(self.engine, field_name, variant), self.values, self.locale
+                form.compile_cached(self.engine, field_name, variant), self.values, self.locale
             )
-        except CarriersNeeded:
-            return self._render(form, field_name, variant.having(cells=True))
+        except WrappedValuesNeeded:
+            return self._render_variant(form, field_name, variant.with_needs(cells=True))
 
-    def _check_nulls(self, form: _Form, field_name: str, nulls: Nulls, shown: str | None = None) -> None:
+    def _check_nulls(
+        self, form: _CompiledForm, field_name: str, nulls: NullTracker, shown: str | None = None
+    ) -> None:
         """Render a field with marks, and raise the error for the first null that it prints or cannot use."""
-        if not (marks := nulls.marked(form.watched_in(field_name))):
+        if not (marks := nulls.marked_variables(form.variables_read_by(field_name))):
             return
-        name = form.compiled(self.engine, field_name, self.variant.having(marks=True))
+        name = form.compile_cached(self.engine, field_name, self.variant.with_needs(marks=True))
         try:
             text = self.engine.render(name, {**self.values, **marks}, self.locale)
         except EngineError as error:
             if error.kind == "Null":
                 raise
             return  # the rendering with nulls decides about other errors
-        if (null := nulls.shown_in(text)) is not None:
+        if (null := nulls.find_printed_null(text)) is not None:
             raise null_error(NullError(null))
-        if shown is not None and has_part_of_mark(text, shown):
+        if shown is not None and has_truncated_marker(text, shown):
             names = " or ".join(f"`{one}`" for one in marks)
             raise EngineError(f"a null in {names} is printed. Give it a value, or a `default`", kind="Null")
 
 
-def _compile(engine: Engine, template: CompiledTemplate, channel: Channel, locale: str) -> _Form:
+def _compile_form(engine: Engine, template: CompiledTemplate, channel: Channel, locale: str) -> _CompiledForm:
     chosen: Form = template.forms[locale].on(channel)
     text_late = getattr(chosen, "text_late", False)
     sources = {name: source for name, source in chosen.fields().items() if not (text_late and name == "text")}
     joins_texts = template.joins_texts is True
-    form = _Form(channel, locale, sources, template.partials, chosen.may_be_empty, text_late, joins_texts)
+    form = _CompiledForm(
+        channel, locale, sources, template.partials, chosen.may_be_empty, text_late, joins_texts
+    )
     for field_name in form.sources:
         try:
-            form.compiled(engine, field_name, _UNCHANGED)
+            form.compile_cached(engine, field_name, _UNCHANGED)
         except EngineError as error:
             form.forget(engine)
-            raise RenderError([form.fault(field_name, error, engine)]) from error
-    mentioned = set().union(*map(engine.mentioned, form.sources.values()))
+            raise RenderError([form.fault_for_error(field_name, error, engine)]) from error
+    mentioned = set().union(*map(engine.variable_names, form.sources.values()))
     pieces = (*form.sources.values(), *form.partials.values())
     return replace(
-        form, like_methods=METHODS & mentioned, asks_for_members=any(map(asks_for_members, pieces))
+        form, like_methods=METHODS & mentioned, reads_method_names=any(map(reads_method_names, pieces))
     )

@@ -6,7 +6,7 @@ to be harmless count as heavy. They may be cheap anyway, but are rendered where 
 
 import re
 
-from tidings.rendering.syntax.tags import STRING, codes
+from tidings.rendering.syntax.tags import STRING, tag_contents
 
 MAX_BYTES = 64 * 1024 * 1024
 """Number of bytes that one field may copy, or print by repeating the source's own text."""
@@ -37,13 +37,13 @@ _WORD = re.compile(r"[-+]?\s*(\w+)")
 _COLLECTS = re.compile(r"[~+\[{,]")
 
 
-def light_values(source: str) -> int:
+def max_light_bytes(source: str) -> int:
     """Bytes of variables, as JSON, up to which a compiled source is light; `NEVER` if it is always heavy."""
     tags, open_loops, loops = 1, 0, 0
-    for begin, code in codes(source):
-        bare = _JOIN.sub("", _STRINGS.sub(_without_words, code))
+    for begin, code in tag_contents(source):
+        bare = _JOIN.sub("", _STRINGS.sub(_mask_string, code))
         word = _first_word(bare) if source.startswith("{%", begin) else None
-        if not _is_harmless(_FEW_TIMES.sub("", bare), word):
+        if not _is_cheap_tag(_FEW_TIMES.sub("", bare), word):
             return NEVER
         tags += 1
         open_loops += {"for": 1, "endfor": -1}.get(word or "", 0)
@@ -55,7 +55,7 @@ def light_values(source: str) -> int:
     return LIGHT_VALUES if MAX_ITERATIONS * len(source) <= MAX_BYTES else NEVER
 
 
-def _is_harmless(code: str, statement: str | None) -> bool:
+def _is_cheap_tag(code: str, statement: str | None) -> bool:
     """Whether a tag is harmless. `statement`: its first word, if it is a statement."""
     if statement is not None and statement not in _STATEMENTS:
         return False
@@ -67,7 +67,7 @@ def _is_harmless(code: str, statement: str | None) -> bool:
     return all((name or called) in _HARMLESS for name, called in _USED.findall(code))
 
 
-def _without_words(found: re.Match[str]) -> str:
+def _mask_string(found: re.Match[str]) -> str:
     return "''" if len(found[0]) < SHORT_STRING else "'long'"
 
 

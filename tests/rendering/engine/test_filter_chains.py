@@ -3,13 +3,13 @@ import pytest
 from support.template_grammar import rendered
 from tidings.contracts.email import RenderedEmail
 from tidings.rendering import Renderer
-from tidings.rendering.engine.operators import lines_without_meaning
+from tidings.rendering.engine.operators import lines_without_coercion
 
 
 def test_too_many_filters_in_a_row_are_reported() -> None:
     """A tag with over 1,000 filters in a row stays as it is, because each one would copy the code."""
     source = "\n".join("{{ a" + "|upper" * count + " }}" for count in (1_000, 1_001))
-    assert lines_without_meaning(source) == [2]
+    assert lines_without_coercion(source) == [2]
 
 
 def test_long_chain_of_aggregates_keeps_the_meaning(make_email) -> None:
@@ -33,7 +33,7 @@ def test_long_chain_of_aggregates_keeps_the_meaning(make_email) -> None:
 )
 def test_nested_calculations_keep_their_meaning(source, expected):
     """Long parts are written only once, so that the tag stays within the limit."""
-    assert lines_without_meaning(source) == []
+    assert lines_without_coercion(source) == []
     assert rendered(source, {"count": "5", "lines": [{"size": 6}], "price": "20", "coupon": None}) == expected
 
 

@@ -3,7 +3,7 @@
 import pytest
 from babel import Locale
 
-from tidings.rendering.lint.date_patterns import mistaken_patterns, with_meant_patterns
+from tidings.rendering.lint.date_patterns import fix_date_patterns, mistaken_patterns
 
 
 @pytest.mark.parametrize(
@@ -27,8 +27,8 @@ def test_patterns_of_other_libraries(pattern: str, meant: str) -> None:
     (found,) = mistaken_patterns(source)
     assert (found.pattern, found.instead) == (pattern, meant)
     quote = '"' if "'" in meant else "'"
-    assert with_meant_patterns(source) == source.replace(f"'{pattern}'", f"{quote}{meant}{quote}")
-    assert list(mistaken_patterns(with_meant_patterns(source))) == []
+    assert fix_date_patterns(source) == source.replace(f"'{pattern}'", f"{quote}{meant}{quote}")
+    assert list(mistaken_patterns(fix_date_patterns(source))) == []
 
 
 def test_correct_patterns() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tidings.rendering.lint.merge_tags import merge_tags, translated
+from tidings.rendering.lint.merge_tags import find_merge_tags, translate_merge_tags
 
 
 @pytest.mark.parametrize(
@@ -24,8 +24,8 @@ from tidings.rendering.lint.merge_tags import merge_tags, translated
 )
 def test_placeholders_become_variables_and_conditions(source, here):
     """Merge tags of other services are filled in, and none is left to be sent as it stands."""
-    assert translated(source, html=True) == here
-    assert list(merge_tags(here)) == []
+    assert translate_merge_tags(source, html=True) == here
+    assert list(find_merge_tags(here)) == []
 
 
 @pytest.mark.parametrize(
@@ -39,4 +39,4 @@ def test_placeholders_become_variables_and_conditions(source, here):
 )
 def test_merge_tags_without_an_equivalent_stay(source):
     """Tags of ours, style sheets and what only the other service knows are left alone."""
-    assert translated(source, html=True) == source
+    assert translate_merge_tags(source, html=True) == source

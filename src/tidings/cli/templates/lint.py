@@ -14,7 +14,7 @@ from tidings.cli.templates.printer import Printer
 from tidings.contracts.codes import Channel
 from tidings.kit.errors import Unprocessable
 from tidings.rendering import TemplateReader
-from tidings.rendering.faults import without_place
+from tidings.rendering.faults import split_line_number
 from tidings.rendering.locales import nearest_locale
 from tidings.templates.compiling.rules import check_partial
 from tidings.templates.publishing.advice import missing_defaults
@@ -54,7 +54,7 @@ def _broken_partials(contents: Contents) -> Iterator[FileFault]:
             check_partial(source)
         except Unprocessable as error:
             for fault in error.errors:
-                line, text = without_place(fault.message)
+                line, text = split_line_number(fault.message)
                 yield FileFault(contents.partial_files[name], text, line)
 
 

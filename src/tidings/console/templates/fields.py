@@ -20,7 +20,7 @@ from tidings.contracts.email import EmailContent
 from tidings.contracts.notifications import Fallback
 from tidings.contracts.templates import Template, TemplateContent
 from tidings.kit.http.service import MAX_BODY_BYTES
-from tidings.rendering.faults import without_place
+from tidings.rendering.faults import split_line_number
 
 Fields = Mapping[str, str]
 """`sample`, `en.email.subject` and so on: a name has two dots where it is about a language."""
@@ -168,7 +168,7 @@ def faults_in(rejection: Rejection) -> list[SourceFault]:
 
 
 def _at_field(path: str, message: str) -> SourceFault:
-    line, text = without_place(message)
+    line, text = split_line_number(message)
     field, variable = field_at(path), _VARIABLE.match(path)
     if not field:  # otherwise the message follows the name of the field, and may begin with a name itself
         text = text[:1].upper() + text[1:]

@@ -5,7 +5,7 @@ from typing import Final
 
 from tidings.console.templates.fields import SourceFault, is_of_language
 from tidings.rendering.handlebars.translation import dialect_of, translate
-from tidings.rendering.lint.merge_tags import translated
+from tidings.rendering.lint.merge_tags import translate_merge_tags
 from tidings.rendering.lint.mistakes import CONVERT
 
 _MARKUP: Final = ("source", "preheader")
@@ -24,7 +24,7 @@ def in_console(message: str) -> str:
 def with_variables(fields: Mapping[str, str]) -> dict[str, str]:
     """The fields with variables instead of placeholders of other services, such as `*|FNAME|*`."""
     return {
-        name: translated(text, html=name.endswith(_MARKUP)) if is_of_language(name) else text
+        name: translate_merge_tags(text, html=name.endswith(_MARKUP)) if is_of_language(name) else text
         for name, text in fields.items()
     }
 

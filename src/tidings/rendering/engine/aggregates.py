@@ -5,7 +5,14 @@ from functools import partial
 from itertools import groupby
 from typing import Any, Final
 
-from tidings.rendering.engine.coercion import ENGINE, PREFIX, OperatorError, for_engine, is_null, number_of
+from tidings.rendering.engine.coercion import (
+    ENGINE,
+    PREFIX,
+    OperatorError,
+    exact_number,
+    fraction_to_float,
+    is_null,
+)
 from tidings.rendering.engine.imported_cells import Cell
 from tidings.rendering.engine.values import Null, NullError
 
@@ -20,7 +27,7 @@ class _Group(list[object]):
         self.grouper, self.list = grouper, items
 
 
-def _field(item: object, path: str, default: object) -> object:
+def _get_field(item: object, path: str, default: object) -> object:
     for name in path.split("."):
         if isinstance(item, dict):
             item = item.get(name, default)
@@ -41,7 +48,7 @@ def _columns(name: str, items: object, attribute: object = None, **named: object
         return []
     if attribute is not None:
         paths = [path.strip() for path in str(attribute).split(",")]
-        return [[_field(item, path, named.get("default")) for item in items] for path in paths]
+        return [[_get_field(item, path, named.get("default")) for item in items] for path in paths]
     are_rows = name != "sum" and all(isinstance(one, list | tuple) for one in items)
     if are_rows and len(set(map(len, items))) == 1:
         return [list(column) for column in zip(*items, strict=True)]
@@ -49,7 +56,7 @@ def _columns(name: str, items: object, attribute: object = None, **named: object
 
 
 def _has_only_numbers(column: list[object]) -> bool:
-    return all(is_null(value) or number_of(value) is not None for value in column)
+    return all(is_null(value) or exact_number(value) is not None for value in column)
 
 
 def _is_misread(name: str, items: object = None, *given: object, **named: object) -> bool:
@@ -69,7 +76,7 @@ def _is_misread(name: str, items: object = None, *given: object, **named: object
     return False
 
 
-def _keys(column: list[object], *, case_sensitive: bool, exact: bool) -> list[tuple[object, ...]]:
+def _sort_keys(column: list[object], *, case_sensitive: bool, exact: bool) -> list[tuple[object, ...]]:
     """Keys that order nulls before numbers, and those before texts. With `exact`, 1.1 and 1.10 differ."""
     has_only_numbers = _has_only_numbers(column)
 
@@ -77,7 +84,7 @@ def _keys(column: list[object], *, case_sensitive: bool, exact: bool) -> list[tu
         if is_null(value):
             return (0,)
         if has_only_numbers or type(value) in {int, float}:
-            return (1, number_of(value), exact and str(value))
+            return (1, exact_number(value), exact and str(value))
         text = str(value.reading.get("date", value) if isinstance(value, Cell) else value)
         return (2, text if case_sensitive else text.lower())
 
@@ -92,7 +99,7 @@ def _sum(values: list[object], attribute: object = None, start: object = 0) -> o
         raise OperatorError(
             f"sum: an item lacks {lacking}. To count it as 0, write map(attribute=…, default=0)"
         )
-    return for_engine(sum(number_of(value) or 0 for value in (start, *values)))
+    return fraction_to_float(sum(exact_number(value) or 0 for value in (start, *values)))
 
 
 def _aggregate(name: str, items: Any, *given: object, **named: object) -> object:  # noqa: ANN401 - templates pass anything
@@ -104,7 +111,7 @@ def _aggregate(name: str, items: Any, *given: object, **named: object) -> object
         return _sum(columns[0], *given, **named)
     items = list(items.items() if name == "dictsort" else items)
     keys_of = partial(
-        _keys, case_sensitive=bool(named.get("case_sensitive")), exact=name in {"groupby", "unique"}
+        _sort_keys, case_sensitive=bool(named.get("case_sensitive")), exact=name in {"groupby", "unique"}
     )
     key = list(zip(*map(keys_of, columns), strict=True)).__getitem__
     order = sorted(range(len(items)), key=key, reverse=name == "max" or bool(named.get("reverse")))

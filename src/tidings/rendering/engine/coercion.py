@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from minijinja import Environment, TemplateError
 
-from tidings.rendering.engine.imported_cells import Cell, items_of, value_of
+from tidings.rendering.engine.imported_cells import Cell, cell_items, cell_value
 from tidings.rendering.engine.values import DEFAULT, NO_DEFAULT, Null, NullError
 
 PREFIX: Final = "meaning_"
@@ -59,13 +59,13 @@ ENGINE: Final = Environment(undefined_behavior="strict")
 class OperatorError(ValueError):
     """An operator has no result for its values. `place`: its line, a space, and the names of its values."""
 
-    def __init__(self, message: str, place: str = "") -> None:
-        line, _, names = place.partition(" ")
+    def __init__(self, message: str, location: str = "") -> None:
+        line, _, names = location.partition(" ")
         super().__init__(f"{names}: {message}" if names else message)
         self.line = int(line) if line else None
 
 
-class CarriersNeeded(Exception):
+class WrappedValuesNeeded(Exception):
     """The result of an operator is a carrier, but the source was not changed for carriers."""
 
 
@@ -89,13 +89,13 @@ class _Concatenated(Cell):
     def for_use(self, use: str) -> object:
         """Its value for a filter or test."""
         is_unreadable = use in {*FORMATS, "int", "float"} and not _DIGITS.fullmatch(str(self))
-        return value_of(self) if use in {*OF_NUMBERS, "integer"} or is_unreadable else str(self)
+        return cell_value(self) if use in {*OF_NUMBERS, "integer"} or is_unreadable else str(self)
 
 
-def number_of(value: object) -> int | Fraction | None:
+def exact_number(value: object) -> int | Fraction | None:
     """The exact number that a value means, if any. `007` is a code, and `1e+999` is too large."""
     if isinstance(value, Cell):
-        return number_of(value.reading.get("number"))
+        return exact_number(value.reading.get("number"))
     if isinstance(value, str):
         found = _NUMBER.fullmatch(value)
         return None if found is None or isinf(float(value)) else Fraction(value) if found[1] else int(value)
@@ -104,10 +104,10 @@ def number_of(value: object) -> int | Fraction | None:
     return value if type(value) is int else None
 
 
-def as_number(value: object = None) -> object:
+def coerce_to_number(value: object = None) -> object:
     """A text that is a number as that number, and other values unchanged."""
-    number = number_of(value) if isinstance(value, str) else None
-    return value if number is None else for_engine(number)
+    number = exact_number(value) if isinstance(value, str) else None
+    return value if number is None else fraction_to_float(number)
 
 
 def may_have_zeros(encoded: bytes) -> bool:
@@ -115,7 +115,7 @@ def may_have_zeros(encoded: bytes) -> bool:
     return _ZERO.search(encoded) is not None
 
 
-def for_use(value: object, use: str) -> object:
+def unwrap_for_filter(value: object, use: str) -> object:
     """The value that a cell or a marked null has for a filter or test. Other values stay as they are."""
     if use in {"default", "d"}:  # `default(none)`, which asks for null
         return None if is_null(value) else value
@@ -125,205 +125,218 @@ def for_use(value: object, use: str) -> object:
         return None if use in _KEEP_NULL else str(value)
     if isinstance(value, _Concatenated):
         return value.for_use(use)
-    return _cell_for_use(value, use) if isinstance(value, Cell) else value
+    return _unwrap_cell(value, use) if isinstance(value, Cell) else value
 
 
-def _cell_for_use(value: Cell, use: str) -> object:
-    is_empty_list = use in {"text", "tojson"} and value_of(value) == []
+def _unwrap_cell(value: Cell, use: str) -> object:
+    is_empty_list = use in {"text", "tojson"} and cell_value(value) == []
     if use in _OF_VALUES or is_empty_list or (use == "text" and is_null(value)):
-        return value_of(value)
+        return cell_value(value)
     if use in OF_DATES:
         return value.reading.get("date", str(value))
-    return items_of(value) if use in _OF_LISTS else str(value)
+    return cell_items(value) if use in _OF_LISTS else str(value)
 
 
-def _all_for_use(value: object, use: str, depth: int) -> object:
+def _unwrap_nested(value: object, use: str, depth: int) -> object:
     if isinstance(value, dict) and depth:
-        return {key: _all_for_use(item, use, depth - 1) for key, item in value.items()}
+        return {key: _unwrap_nested(item, use, depth - 1) for key, item in value.items()}
     if isinstance(value, list) and depth:
-        return [_all_for_use(item, use, depth - 1) for item in value]
-    return for_use(value, use)
+        return [_unwrap_nested(item, use, depth - 1) for item in value]
+    return unwrap_for_filter(value, use)
 
 
-def _is_carrier(value: object, depth: int = 0) -> bool:
+def _is_wrapped(value: object, depth: int = 0) -> bool:
     """Whether a value is a carrier, or has one within `depth` levels."""
     if depth and isinstance(value, dict | list):
         return any(
-            _is_carrier(one, depth - 1) for one in (value.values() if isinstance(value, dict) else value)
+            _is_wrapped(one, depth - 1) for one in (value.values() if isinstance(value, dict) else value)
         )
     return isinstance(value, Cell | Null)
 
 
 def is_null(value: object) -> bool:
     """Whether a value is null, its mark, or a cell that means nothing."""
-    return value is None or isinstance(value, Null) or (isinstance(value, Cell) and value_of(value) is None)
+    return value is None or isinstance(value, Null) or (isinstance(value, Cell) and cell_value(value) is None)
 
 
 def _default(value: object = None, other: object = "", lax: bool = False) -> object:  # noqa: FBT001, FBT002 - as the engine calls `default`
     """Works like `default`, but also replaces null. As `0.00` does, a cell counts as its text for `lax`."""
-    if is_null(value) or (lax and not for_use(value, "text")):
+    if is_null(value) or (lax and not unwrap_for_filter(value, "text")):
         return NO_DEFAULT if other is None else other
     return value
 
 
-def _truth(value: object) -> object:
-    _check_given(value)
+def _coerce_for_condition(value: object) -> object:
+    _require_defined(value)
     # The text `0` stays true: it can be a floor or a comment, and clients send a whole zero as a number.
-    number = number_of(value) if isinstance(value, str) else None
+    number = exact_number(value) if isinstance(value, str) else None
     return 0 if isinstance(number, Fraction) and not number else value
 
 
-def _count(value: object = None) -> object:
+def _count_for_pluralize(value: object = None) -> object:
     """A value for `pluralize`, which would count the characters of a text, and rejects decimals."""
-    number = number_of(value)
-    return for_use(value, "length") if number is None else int(number == 1)
+    number = exact_number(value)
+    return unwrap_for_filter(value, "length") if number is None else int(number == 1)
 
 
-def _add(left: object, right: object, place: str, *, carriers: bool) -> object:
+def _add_variables(left: object, right: object, location: str, *, carriers: bool) -> object:
     """The result of `+` for two variables, which may be amounts or the parts of a phone number."""
     first, second = (
-        number_of(one if isinstance(one, _Joined) else str(one)) if isinstance(one, str | Cell) else None
+        exact_number(one if isinstance(one, _Joined) else str(one)) if isinstance(one, str | Cell) else None
         for one in (left, right)
     )
     if not isinstance(first, int) or not isinstance(second, int) or type(left) is type(right) is Cell:
-        return _operate(left, right, "+", place)
+        return _operate(left, right, "+", location)
     if not carriers:
-        raise CarriersNeeded
+        raise WrappedValuesNeeded
     return _Joined(f"{left}{right}", {"number": first + second})
 
 
-def _concatenate(left: object, right: object, place: str, *, carriers: bool) -> object:
+def _add_variables_before_1_0(left: object, right: object, location: str, *, carriers: bool) -> object:
     """Replaces `_add` in a version from before 1.0."""
-    first, second = (number_of(one) if isinstance(one, str | Cell) else None for one in (left, right))
+    first, second = (exact_number(one) if isinstance(one, str | Cell) else None for one in (left, right))
     if first is None or second is None or type(left) is type(right) is Cell:
-        return _operate(left, right, "+", place)
+        return _operate(left, right, "+", location)
     if not carriers:
-        raise CarriersNeeded
+        raise WrappedValuesNeeded
     total = first + second
     return _Concatenated(f"{left}{right}", {"number": total if isinstance(total, int) else float(total)})
 
 
-def _sliced(carrier: Cell | Null, text: str, items: list[str]) -> object:
+def _slice_wrapped(wrapped: Cell | Null, text: str, items: list[str]) -> object:
     """A slice, given that of the `text` and that of the `items`. Its use decides which one counts."""
-    if isinstance(carrier, Null):
-        return Cell(str(carrier), {"tags": []})
-    return Cell(text, {"tags": items}) if "tags" in carrier.reading else "".join(items)
+    if isinstance(wrapped, Null):
+        return Cell(str(wrapped), {"tags": []})
+    return Cell(text, {"tags": items}) if "tags" in wrapped.reading else "".join(items)
 
 
-def _passes(value: object, test: str, *arguments: object) -> object:
+def _run_engine_test(value: object, test: str, *arguments: object) -> object:
     """The result of one of the engine's tests, for `select` and the like."""
-    given = [None if isinstance(one, Null) else for_use(one, test) for one in (value, *arguments)]
-    value, *rest = map(as_number, given) if test in OF_NUMBERS else given
+    given = [None if isinstance(one, Null) else unwrap_for_filter(one, test) for one in (value, *arguments)]
+    value, *rest = map(coerce_to_number, given) if test in OF_NUMBERS else given
     return ENGINE.eval_expr(f"value is {test}(*rest)", value=value, rest=rest)
 
 
-def _operate(left: Any, right: Any, sign: str, place: str = "", *, quoted: bool = False) -> object:  # noqa: ANN401 - templates pass anything
+def _operate(left: Any, right: Any, sign: str, location: str = "", *, quoted: bool = False) -> object:  # noqa: ANN401 - templates pass anything
     """The result of an operator. `quoted`: the author wrote one of the values as a text."""
-    _check_given(left, place)
-    _check_given(right, place)
+    _require_defined(left, location)
+    _require_defined(right, location)
     if sign in ORDER and (is_null(left) or is_null(right)):
         return False
     if sign == "in":
-        right = [] if is_null(right) else for_use(right, "in")
-        return _is_among(left, right) or _by_engine(for_use(left, "is"), right, sign, place)
-    if _is_carrier(left) or _is_carrier(right):
+        right = [] if is_null(right) else unwrap_for_filter(right, "in")
+        return _is_in_list(left, right) or _evaluate_in_engine(
+            unwrap_for_filter(left, "is"), right, sign, location
+        )
+    if _is_wrapped(left) or _is_wrapped(right):
         if sign in _OF_TEXTS and _is_concatenated_beside_text(left, right):
             left = str(left)
             right = str(right)
             quoted = True
-        left, right = _beside(left, sign, right, quoted=quoted), _beside(right, sign, left, quoted=quoted)
+        left, right = (
+            _unwrap_operand(left, sign, right, quoted=quoted),
+            _unwrap_operand(right, sign, left, quoted=quoted),
+        )
     if sign == "+" and quoted and all(isinstance(one, str) or type(one) is int for one in (left, right)):
         return f"{left}{right}"  # such as "#" + id, which clients send as a number if it is small enough
-    if isinstance(left, str) and isinstance(right, str) and _stay_texts(left, sign, right, quoted=quoted):
+    if (
+        isinstance(left, str)
+        and isinstance(right, str)
+        and _operands_stay_strings(left, sign, right, quoted=quoted)
+    ):
         return _OF_TEXTS[sign](left, right)
-    first, second = number_of(left), number_of(right)
+    first, second = exact_number(left), exact_number(right)
     if first is not None and second is not None and (second or sign not in _DIVISIONS):
-        return for_engine((_COMPARISONS.get(sign) or _ARITHMETIC[sign])(first, second))
+        return fraction_to_float((_COMPARISONS.get(sign) or _ARITHMETIC[sign])(first, second))
     if sign == "*" or sign in _DIVISIONS:  # such as "★" * rating
-        left, right = as_number(left), as_number(right)
-    return _by_engine(left, right, sign, place)
+        left, right = coerce_to_number(left), coerce_to_number(right)
+    return _evaluate_in_engine(left, right, sign, location)
 
 
 def _is_concatenated_beside_text(*values: object) -> bool:
     return _Concatenated in map(type, values) and all(isinstance(one, str | Cell) for one in values)
 
 
-def _beside(value: object, sign: str, other: object, *, quoted: bool) -> object:
+def _unwrap_operand(value: object, sign: str, other: object, *, quoted: bool) -> object:
     """The value of a carrier for an operator. A cell is a text if it is joined with one, or must equal it."""
     if isinstance(value, Null) and sign not in _EQUALITY:
         raise NullError(value)
     if not isinstance(value, Cell):
-        return for_use(value, "is")
+        return unwrap_for_filter(value, "is")
     if sign in ORDER and "date" in value.reading:
         return value.reading["date"]
-    is_its_sum = isinstance(value, _Joined) and sign in _EQUALITY and number_of(value) == number_of(other)
+    is_its_sum = (
+        isinstance(value, _Joined) and sign in _EQUALITY and exact_number(value) == exact_number(other)
+    )
     beside_text = isinstance(other, str) or (
         _Joined in {type(value), type(other)} and isinstance(other, Cell)
     )
     if not beside_text or sign not in _OF_TEXTS or is_its_sum:
-        return value_of(value)
-    is_text = sign in _EQUALITY or (quoted and sign == "+") or None in {number_of(value), number_of(other)}
+        return cell_value(value)
+    is_text = (
+        sign in _EQUALITY or (quoted and sign == "+") or None in {exact_number(value), exact_number(other)}
+    )
     # A cell that is written as its number follows the rules for such texts: it may be a postcode.
-    return str(value) if is_text or number_of(str(value)) == number_of(value) else value_of(value)
+    return str(value) if is_text or exact_number(str(value)) == exact_number(value) else cell_value(value)
 
 
-def _stay_texts(left: str, sign: str, right: str, *, quoted: bool) -> bool:
+def _operands_stay_strings(left: str, sign: str, right: str, *, quoted: bool) -> bool:
     if sign in _EQUALITY or sign not in _OF_TEXTS:
         return sign in _EQUALITY
-    first, second = number_of(left), number_of(right)
+    first, second = exact_number(left), exact_number(right)
     # Whole numbers may be a postcode and the start of one.
     may_be_codes = isinstance(first, int) and isinstance(second, int) and quoted
     return first is None or second is None or may_be_codes
 
 
-def _is_among(value: object, values: object) -> bool:
+def _is_in_list(value: object, values: object) -> bool:
     """Whether a list has a number for this text, or a text for this number. Keys must match, as in `a[b]`."""
     if not isinstance(values, list | tuple):
         return False
-    if _is_carrier(value) or not {Cell, Null}.isdisjoint(map(type, values)):
+    if _is_wrapped(value) or not {Cell, Null}.isdisjoint(map(type, values)):
         return any(_operate(value, item, "==") for item in values)
-    if number_of(value) is None:
+    if exact_number(value) is None:
         return False
-    return (as_number(value) if isinstance(value, str) else str(value)) in values
+    return (coerce_to_number(value) if isinstance(value, str) else str(value)) in values
 
 
-def _by_engine(left: object, right: object, sign: str, place: str) -> object:
+def _evaluate_in_engine(left: object, right: object, sign: str, location: str) -> object:
     if sign in _EQUALITY and (left is None or right is None):
         return _EQUALITY[sign](left, right)
     if sign in ORDER and isinstance(left, str) != isinstance(right, str):
-        raise OperatorError("a text that is not a number can only be ordered with another text", place)
+        raise OperatorError("a text that is not a number can only be ordered with another text", location)
     try:
         return ENGINE.eval_expr(f"left {sign} right", left=left, right=right)
     except TemplateError as error:
-        raise OperatorError(error.detail or "invalid operation", place) from error
+        raise OperatorError(error.detail or "invalid operation", location) from error
 
 
-def _check_given(value: object, place: str = "") -> None:
+def _require_defined(value: object, location: str = "") -> None:
     if isinstance(value, str) and value.startswith(MISSING):
-        raise OperatorError(f"`{value[1:]}` is undefined", place.partition(" ")[0])
+        raise OperatorError(f"`{value[1:]}` is undefined", location.partition(" ")[0])
 
 
-def for_engine(number: object) -> object:
+def fraction_to_float(number: object) -> object:
     """A number in a type that the engine knows."""
     return float(number) if isinstance(number, Fraction) else number
 
 
 FILTERS: Final[Mapping[str, Callable[..., object]]] = {
     f"{PREFIX}operate": _operate,
-    f"{PREFIX}truth": _truth,
-    f"{PREFIX}number": as_number,
-    f"{PREFIX}count": _count,
-    f"{PREFIX}add": _add,
-    f"{PREFIX}concatenate": _concatenate,
-    f"{PREFIX}sliced": _sliced,
-    f"{PREFIX}for": _all_for_use,
+    f"{PREFIX}truth": _coerce_for_condition,
+    f"{PREFIX}number": coerce_to_number,
+    f"{PREFIX}count": _count_for_pluralize,
+    f"{PREFIX}add": _add_variables,
+    f"{PREFIX}concatenate": _add_variables_before_1_0,
+    f"{PREFIX}sliced": _slice_wrapped,
+    f"{PREFIX}for": _unwrap_nested,
     DEFAULT: _default,
 }
 ENGINE_TESTS: Final[Mapping[str, Callable[..., Any]]] = {
-    f"{PREFIX}carrier": _is_carrier,
+    f"{PREFIX}carrier": _is_wrapped,
     f"{PREFIX}nothing": lambda value: isinstance(value, Cell) and is_null(value),
-    f"{PREFIX}passes": _passes,
+    f"{PREFIX}passes": _run_engine_test,
     f"{PREFIX}none": is_null,
-    f"{PREFIX}missing": _check_given,
+    f"{PREFIX}missing": _require_defined,
     **{f"{PREFIX}{name}": partial(_operate, sign=sign) for name, sign in TESTS.items()},
 }

@@ -17,7 +17,7 @@ from babel.dates import format_date, format_datetime, format_time
 from babel.numbers import format_currency, format_decimal, format_percent
 
 from tidings.contracts.secrets import HIDDEN
-from tidings.rendering.engine.coercion import for_use
+from tidings.rendering.engine.coercion import unwrap_for_filter
 from tidings.rendering.engine.values import Null
 
 LARGEST = Decimal(10) ** 16
@@ -55,7 +55,7 @@ class FilterError(ValueError):
     """A value that a filter cannot print. The message begins with the filter's name."""
 
 
-class LocalFilters:
+class LocaleFilters:
     """The filters `date`, `time`, `datetime`, `number`, `percent` and `currency`, in the current locale.
 
     With `lenient`, missing values become an empty text, which is used to try templates out.
@@ -65,7 +65,7 @@ class LocalFilters:
         self._lenient = lenient
         self._tag = "en"
 
-    def use(self, locale: str) -> None:
+    def set_locale(self, locale: str) -> None:
         """Set the locale (BCP 47) for the following values.
 
         For an unknown one, use its parent, otherwise English.
@@ -78,11 +78,11 @@ class LocalFilters:
 
     def by_name(self) -> dict[str, Callable[..., str]]:
         """The filters by name, in the engine's format."""
-        return {name: self._guarded(name, getattr(self, f"_{name}")) for name in USAGE}
+        return {name: self._wrap_filter(name, getattr(self, f"_{name}")) for name in USAGE}
 
-    def _guarded(self, name: str, show: Callable[..., str]) -> Callable[..., str]:
-        def guarded(value: Any = None, *args: Any, **named: Any) -> str:  # noqa: ANN401 - templates pass anything
-            if (value := for_use(value, name)) is None:
+    def _wrap_filter(self, name: str, show: Callable[..., str]) -> Callable[..., str]:
+        def run_filter(value: Any = None, *args: Any, **named: Any) -> str:  # noqa: ANN401 - templates pass anything
+            if (value := unwrap_for_filter(value, name)) is None:
                 # The engine passes missing values and null in the same way, so null is rejected too.
                 if self._lenient:
                     return ""
@@ -92,36 +92,36 @@ class LocalFilters:
             try:
                 return show(value, *args, **named)
             except (OSError, OverflowError, ValueError) as error:
-                raise FilterError(f"{name}: {_shortened(str(error))}") from error
+                raise FilterError(f"{name}: {_truncate_text(str(error))}") from error
             # Babel does not document its errors for invalid patterns. All of these have occurred.
             except (TypeError, LookupError, AttributeError) as error:
                 raise FilterError(f"{name}: write {USAGE[name]}") from error
 
-        return guarded
+        return run_filter
 
     def _date(self, value: Any, format: str = "medium", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the filter's argument is named so; templates pass anything
-        return format_date(_moment(value, zone), format, locale=self._locale)
+        return format_date(_parse_datetime(value, zone), format, locale=self._locale)
 
     def _time(self, value: Any, format: str = "short", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the same
-        moment = _clock(value) or _moment(value, zone)
+        moment = _parse_time_of_day(value) or _parse_datetime(value, zone)
         return format_time(moment, format, tzinfo=moment.tzinfo, locale=self._locale)
 
     def _datetime(self, value: Any, format: str = "medium", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the same
-        moment = _moment(value, zone)
+        moment = _parse_datetime(value, zone)
         return format_datetime(moment, format, tzinfo=moment.tzinfo, locale=self._locale)
 
     def _number(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
         pattern = _with_decimals(self._locale.decimal_formats[None].pattern, decimals)
-        return _rounded(value, partial(format_decimal, format=pattern, locale=self._locale))
+        return _format_rounded(value, partial(format_decimal, format=pattern, locale=self._locale))
 
     def _percent(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
         pattern = _with_decimals(self._locale.percent_formats[None].pattern, decimals)
-        return _rounded(value, partial(format_percent, format=pattern, locale=self._locale))
+        return _format_rounded(value, partial(format_percent, format=pattern, locale=self._locale))
 
     def _currency(self, value: Any, code: str) -> str:  # noqa: ANN401 - the same
         if not _CURRENCY.match(code):
             raise ValueError(f"{code!r} is not an ISO 4217 code such as EUR")
-        return _rounded(value, partial(format_currency, currency=code.upper(), locale=self._locale))
+        return _format_rounded(value, partial(format_currency, currency=code.upper(), locale=self._locale))
 
 
 @lru_cache(maxsize=512)
@@ -135,62 +135,62 @@ def babel_locale(tag: str) -> Locale:
     return Locale("en")
 
 
-def _moment(value: object, zone: str | None) -> datetime:
+def _parse_datetime(value: object, zone: str | None) -> datetime:
     """A time in the reader's time zone. A time without an offset is in UTC, and a date has no time zone."""
-    wanted = _zone(zone) if zone is not None else None
+    wanted = _load_time_zone(zone) if zone is not None else None
     if isinstance(value, bool) or not isinstance(value, int | float | str):
-        raise ValueError(f"{_shown(value)} is neither an ISO 8601 string nor seconds since 1970")  # noqa: TRY004 - a value that does not fit; TypeError is a filter used wrongly
+        raise ValueError(f"{_short_repr(value)} is neither an ISO 8601 string nor seconds since 1970")  # noqa: TRY004 - a value that does not fit; TypeError is a filter used wrongly
     if isinstance(value, str) and not _SECONDS.fullmatch(value):
         if value.isdecimal() and len(value) > len("20260131"):  # Python would read a date from its start
-            raise ValueError(f"{_shown(value)} is too large for seconds since 1970")
+            raise ValueError(f"{_short_repr(value)} is too large for seconds since 1970")
         if len(value) <= len("2026-01-31"):
-            return datetime.combine(_parsed(date.fromisoformat, value), time(), tzinfo=UTC)
-        moment = _parsed(datetime.fromisoformat, value)
+            return datetime.combine(_parse_iso(date.fromisoformat, value), time(), tzinfo=UTC)
+        moment = _parse_iso(datetime.fromisoformat, value)
         moment = moment if moment.tzinfo else moment.replace(tzinfo=UTC)
     else:
         moment = datetime.fromtimestamp(float(value), UTC)
     return moment.astimezone(wanted) if wanted else moment
 
 
-def _clock(value: object) -> time | None:
+def _parse_time_of_day(value: object) -> time | None:
     """A time of day without a date, such as 18:30."""
     if not isinstance(value, str) or not re.match(r"\d\d:\d\d", value):
         return None
-    clock = _parsed(time.fromisoformat, value)
+    clock = _parse_iso(time.fromisoformat, value)
     return clock if clock.tzinfo else clock.replace(tzinfo=UTC)
 
 
-def _parsed(parse: Callable[[str], _T], value: str) -> _T:
+def _parse_iso(parse: Callable[[str], _T], value: str) -> _T:
     try:
         return parse(value)
     except ValueError:
-        raise ValueError(f"{_shown(value)} is not an ISO 8601 date or time") from None
+        raise ValueError(f"{_short_repr(value)} is not an ISO 8601 date or time") from None
 
 
-def _zone(name: str) -> ZoneInfo:
+def _load_time_zone(name: str) -> ZoneInfo:
     try:
         return ZoneInfo(name)
     except (ValueError, LookupError, OSError):
-        raise ValueError(f"the time zone {_shown(name)} does not exist") from None
+        raise ValueError(f"the time zone {_short_repr(name)} does not exist") from None
 
 
-def _rounded(value: object, show: Callable[[Decimal], str]) -> str:
+def _format_rounded(value: object, show: Callable[[Decimal], str]) -> str:
     """A number as on an invoice: halves are rounded away from zero, and zero has no minus."""
-    number = _decimal(value)
+    number = _parse_decimal(value)
     with localcontext(rounding=ROUND_HALF_UP):
         is_zero = number.is_signed() and show(-number) == show(Decimal(0))
         return show(Decimal(0) if is_zero else number)
 
 
-def _decimal(value: object) -> Decimal:
+def _parse_decimal(value: object) -> Decimal:
     if isinstance(value, bool) or not isinstance(value, int | float | str | Decimal):
-        raise ValueError(f"{_shown(value)} is not a number")  # noqa: TRY004 - as in _moment
+        raise ValueError(f"{_short_repr(value)} is not a number")  # noqa: TRY004 - as in _moment
     try:
         number = Decimal(str(value))
     except InvalidOperation:
-        raise ValueError(f"{_shown(value)} is not a number") from None
+        raise ValueError(f"{_short_repr(value)} is not a number") from None
     if not number.is_finite() or abs(number) >= LARGEST:
-        raise ValueError(f"{_shown(value)} is too large to show")
+        raise ValueError(f"{_short_repr(value)} is too large to show")
     return number
 
 
@@ -205,20 +205,24 @@ def _with_decimals(pattern: str, decimals: int | None) -> str:
     return _ONES.sub(f"0.{'0' * decimals}" if decimals else "0", pattern, count=1)
 
 
-def _shown(value: object) -> str:
-    return _shortened(repr(value))
+def _short_repr(value: object) -> str:
+    return _truncate_text(repr(value))
 
 
-def _shortened(text: str) -> str:
+def _truncate_text(text: str) -> str:
     return text if len(text) <= MAX_SHOWN else f"{text[: MAX_SHOWN - 1]}…"
 
 
 def text(value: Any = None) -> str:  # noqa: ANN401 - templates print anything
     """Print a value as JavaScript does: `true` or `false`, lists with commas, and nothing for null."""
-    return ",".join(map(_printed, _items(value))) if isinstance(value, list | tuple) else _printed(value)
+    return (
+        ",".join(map(_to_javascript_string, _flatten_lists(value)))
+        if isinstance(value, list | tuple)
+        else _to_javascript_string(value)
+    )
 
 
-def _items(values: Iterable[Any]) -> Iterator[Any]:
+def _flatten_lists(values: Iterable[Any]) -> Iterator[Any]:
     """All items, including those of nested lists."""
     left = [iter(values)]
     while left:
@@ -231,20 +235,20 @@ def _items(values: Iterable[Any]) -> Iterator[Any]:
             left.pop()
 
 
-def _printed(value: object) -> str:
+def _to_javascript_string(value: object) -> str:
     match value:
         case None | Null() | [] | ():
             return ""
         case bool():
             return str(value).lower()
         case float():
-            return _javascript_number(value)
+            return _format_javascript_number(value)
         case dict():
             return "[object Object]"
     return str(value)
 
 
-def _javascript_number(value: float) -> str:
+def _format_javascript_number(value: float) -> str:
     if value.is_integer() and abs(value) < _LARGEST_PLAIN:
         return f"{value + 0:.0f}"  # the sum has no minus before 0
     if _SMALLEST_PLAIN <= abs(value) < 1:

@@ -29,27 +29,27 @@ class Cell:
         return repr(self._text)
 
     def __bool__(self) -> bool:
-        return bool(value_of(self))
+        return bool(cell_value(self))
 
     def __iter__(self) -> Iterator[str]:
-        return iter(items_of(self))
+        return iter(cell_items(self))
 
     def __getitem__(self, at: int) -> str:
-        return items_of(self)[at]
+        return cell_items(self)[at]
 
 
-def value_of(cell: Cell) -> object:
+def cell_value(cell: Cell) -> object:
     """The number, boolean, date or tags that a cell means; None if it means nothing."""
     reading: Mapping[str, object] = cell.reading
     return next((reading[key] for key in ("number", "boolean", "date", "tags") if key in reading), None)
 
 
-def items_of(cell: Cell) -> Sequence[str]:
+def cell_items(cell: Cell) -> Sequence[str]:
     """The tags of a cell. Other cells have the characters of their text, unless they mean nothing."""
-    return "" if value_of(cell) is None else cell.reading.get("tags", str(cell))
+    return "" if cell_value(cell) is None else cell.reading.get("tags", str(cell))
 
 
-def cells_in(variables: Mapping[str, Any]) -> dict[str, Cell]:
+def imported_cells(variables: Mapping[str, Any]) -> dict[str, Cell]:
     """The details of `person` that have a reading."""
     person = variables.get(PERSON)
     if not isinstance(person, dict) or READINGS not in person:

@@ -14,7 +14,7 @@ _READERS: Final = {f".{method}" for method in (*OF_TEXT, "get", "items", "keys",
 _NO_EFFECT: Final = {"and", "or", "not", "in", "if", "else", "range", "dict", *_READERS}
 _FIELD: Final = re.compile(r"map\(attribute\s*=\s*['\"]([\w.]+)")
 _LIST: Final = re.compile(r"[\s(]*+((?:[\w.]|\[\d++\])++)")
-LONGEST: Final = 20_000
+MAX_CODE_LENGTH: Final = 20_000
 """The limit for a changed expression. Some parts are written several times, and they can be nested."""
 
 
@@ -32,59 +32,65 @@ class Node(NamedTuple):
 
     code: str
     kind: Kind = "unknown"
-    is_open: bool = False
+    needs_brackets: bool = False
     plain: str = ""
-    meant: str = ""
-    inputs: tuple[str, ...] = ()
-    is_bare: bool = False
+    coerced: str = ""
+    guards: tuple[str, ...] = ()
+    is_unwrapped: bool = False
 
-    def closed(self) -> str:
+    def bracketed(self) -> str:
         """The code in a form that a filter can follow."""
-        return f" ({self.code})" if self.is_open else self.code
+        return f" ({self.code})" if self.needs_brackets else self.code
 
-    def operand(self) -> str:
+    def as_operand(self) -> str:
         """The code for a value of a filter, which gets the name of a missing value."""
-        if self.meant:
-            return self.meant
+        if self.coerced:
+            return self.coerced
         name = self.code.strip() if PATH.fullmatch(self.code) else "(...)"
-        return self.closed() + (f'|default("{MISSING}{name}")' if self.kind == "unknown" else "")
+        return self.bracketed() + (f'|default("{MISSING}{name}")' if self.kind == "unknown" else "")
 
 
-def has_effect(code: str) -> bool:
+def has_side_effect(code: str) -> bool:
     """Whether code must run only once, as `loop.changed(x)` or a macro must."""
     return any(found[1] not in _NO_EFFECT for found in _CALL.finditer(code) if found[1])
 
 
-def calculation(plain: str, meant: str, inputs: Sequence[str], kind: Kind, *, once: bool = False) -> Node:
+def guarded_coercion(
+    plain: str, coerced: str, guards: Sequence[str], kind: Kind, *, once: bool = False
+) -> Node:
     """An expression that is `meant` with `once` or if one of the conditions holds, and otherwise `plain`."""
-    unique = tuple(dict.fromkeys(inputs))
+    unique = tuple(dict.fromkeys(guards))
     if not unique:
-        return Node(plain, kind, is_open=True)
-    is_meant = " or ".join(unique)
-    code = f" ({meant})" if once or has_effect(is_meant) else f" ({meant} if {is_meant} else {plain})"
-    if len(code) > LONGEST:
+        return Node(plain, kind, needs_brackets=True)
+    needs_coercion = " or ".join(unique)
+    code = (
+        f" ({coerced})"
+        if once or has_side_effect(needs_coercion)
+        else f" ({coerced} if {needs_coercion} else {plain})"
+    )
+    if len(code) > MAX_CODE_LENGTH:
         raise OverflowError
-    return Node(code, kind, plain=plain, meant=meant, inputs=unique, is_bare=True)
+    return Node(code, kind, plain=plain, coerced=coerced, guards=unique, is_unwrapped=True)
 
 
-def converted(node: Node, name: str) -> Node:
+def coerce_if_string(node: Node, name: str) -> Node:
     """An expression that goes through a filter of `meaning` if it has a text."""
-    meant = f"{node.operand()}|{PREFIX}{name}"
-    return calculation(node.plain or node.code, meant, conditions(node, "string"), node.kind)
+    coerced = f"{node.as_operand()}|{PREFIX}{name}"
+    return guarded_coercion(node.plain or node.code, coerced, coercion_guards(node, "string"), node.kind)
 
 
-def whole(items: str, line: int) -> str:
+def require_all_items(items: str, line: int) -> str:
     """The code for a list in which a missing item is an error. `join` would print only its separator."""
     name, field = _LIST.match(items[:80]), _FIELD.search(items[-200:])
     marked = f"{MISSING}{name[1] if name else 'list'}[…]{f'.{field[1]}' if field else ''}"
     return f'{items}|map("default", "{marked}")|reject("{PREFIX}missing", "{line}")'
 
 
-def conditions(node: Node, test: str) -> tuple[str, ...]:
+def coercion_guards(node: Node, test: str) -> tuple[str, ...]:
     """The conditions under which the engine would misunderstand a value."""
-    return node.inputs or (() if node.kind == "number" else (f"{node.closed()} is {test}",))
+    return node.guards or (() if node.kind == "number" else (f"{node.bracketed()} is {test}",))
 
 
-def joined(nodes: list[Node]) -> str:
+def join_code(nodes: list[Node]) -> str:
     """The code of several nodes in a row."""
     return "".join(node.code for node in nodes)

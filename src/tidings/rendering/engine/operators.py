@@ -16,22 +16,30 @@ from itertools import pairwise
 from typing import Final, Literal, NamedTuple
 
 from tidings.rendering.engine.aggregates import AGGREGATES
-from tidings.rendering.engine.coercion import FORMATS, OF_DATES, OF_NUMBERS, ORDER, PREFIX, TESTS, number_of
+from tidings.rendering.engine.coercion import (
+    FORMATS,
+    OF_DATES,
+    OF_NUMBERS,
+    ORDER,
+    PREFIX,
+    TESTS,
+    exact_number,
+)
 from tidings.rendering.engine.nodes import (
-    LONGEST,
+    MAX_CODE_LENGTH,
     OF_TEXT,
     PATH,
     Kind,
     Node,
-    calculation,
-    conditions,
-    converted,
-    has_effect,
-    joined,
-    whole,
+    coerce_if_string,
+    coercion_guards,
+    guarded_coercion,
+    has_side_effect,
+    join_code,
+    require_all_items,
 )
 from tidings.rendering.engine.values import DEFAULT
-from tidings.rendering.syntax.tags import NAME, STRING, codes
+from tidings.rendering.syntax.tags import NAME, STRING, tag_contents
 
 _TOKEN: Final = re.compile(
     rf"\s*+(?:{STRING}|\d\w*+(?:\.\d\w*+)?(?:(?<=[eE])[+-]\d++)?|{NAME}|[=!<>]=|//|\*\*|\S)", re.DOTALL
@@ -42,7 +50,7 @@ _CLOSING: Final = {"(": ")", "[": "]", "{": "}"}
 _ARGUMENT: Final = re.compile(r"""(?!(?:and|or|else|is)\Z)[\w"'\[{-]""")
 _IS_NULL: Final = "{0} is undefined or {0} is none or {0} is sequence and none in {0}"
 _DEFAULTS: Final = {"default", "d", DEFAULT}
-_OWN: Final = {DEFAULT, "pluralize", *FORMATS, *OF_DATES}
+_UNWRAPPING: Final = {DEFAULT, "pluralize", *FORMATS, *OF_DATES}
 """Filters that understand carriers."""
 _PICKING: Final = {*_DEFAULTS, "first", "last", "min", "max", "random", "attr"}
 """Filters whose result can be a carrier."""
@@ -51,14 +59,14 @@ _OF_ALL: Final = {"tojson", "pprint", "urlencode", "text"}
 _CONVERSION: Final = re.compile(r"%[-+ #.0-9]*+([a-zA-Z])")
 _BLANK: Final = re.compile(r"""(?:\(\s*+(?:(["'])(?:\s|\\[nrt])*+\1)?\s*+\))?""")
 _OF_FIELD: Final = re.compile(rf"(\(.+),\s*+(?:attribute\s*+=\s*+)?({STRING})\s*+\)", re.DOTALL)
-_DEEPEST: Final = 100
+_MAX_DEPTH: Final = 100
 _MOST_FILTERS: Final = 1_000
-_PLACE_OF_TEST: Final = {"select": 0, "reject": 0, "selectattr": 2, "rejectattr": 2}
+_TEST_POSITIONS: Final = {"select": 0, "reject": 0, "selectattr": 2, "rejectattr": 2}
 _OF_CELLS: Final = {"string", "number", "integer", "float", "true", "false", "lower", "upper"}
 _NO_NUMBERS: Final = {"text", "other"}
 
 
-class Present(NamedTuple):
+class CoercionNeeds(NamedTuple):
     """The values that need further changes: decimal `zeros` as text, `cells`, and `marks` of nulls.
 
     `joins`: the version is from before 1.0, so its `+` joins texts.
@@ -70,17 +78,17 @@ class Present(NamedTuple):
     joins: bool = False
 
 
-class TagParser:
+class TagRewriter:
     """Reads one tag. Tokens keep the space before them, so that unchanged parts stay as they were written."""
 
-    def __init__(self, code: str, line: int, present: Present, *, once: bool = False) -> None:
-        self._calculation = partial(calculation, once=once)
+    def __init__(self, code: str, line: int, needs: CoercionNeeds, *, once: bool = False) -> None:
+        self._guarded_coercion = partial(guarded_coercion, once=once)
         self._tokens: list[str] = _TOKEN.findall(code)[::-1]
         self._line = line
-        self._present = present
-        self._has_carriers = present.cells or present.marks
+        self._needs = needs
+        self._has_wrapped = needs.cells or needs.marks
 
-    def tag(self, *, is_statement: bool) -> str:
+    def rewrite(self, *, is_statement: bool) -> str:
         word = self._peek() if is_statement else ""
         if word not in {"", "if", "elif", "for", "set", "with", "macro", "call", "do"}:
             raise SyntaxError
@@ -88,12 +96,12 @@ class TagParser:
         if word == "for":
             while self._peek() != "in":
                 code += self._take()
-            code += self._take() + self._or().code
+            code += self._take() + self._parse_or().code
         if self._peek() in {"if", "elif"}:
-            code += self._take() + self._tested(self._or()).code
+            code += self._take() + self._as_condition(self._parse_or()).code
         elif word and word != "for":
             code += self._take()
-        return code + joined(self._list(""))
+        return code + join_code(self._parse_list(""))
 
     def _peek(self) -> str:
         return self._tokens[-1].lstrip() if self._tokens else ""
@@ -103,182 +111,194 @@ class TagParser:
             raise SyntaxError
         return self._tokens.pop()
 
-    def _list(self, end: str) -> list[Node]:
+    def _parse_list(self, end: str) -> list[Node]:
         """The expressions up to `end`, and the signs between them."""
         nodes = list[Node]()
         while self._peek() != end:
             is_sign = self._peek() in {",", ":", "=", "*", "**"}
-            nodes.append(Node(self._take(), "other") if is_sign else self._if())
+            nodes.append(Node(self._take(), "other") if is_sign else self._parse_inline_if())
         return nodes
 
-    def _brackets(self) -> list[Node]:
+    def _parse_brackets(self) -> list[Node]:
         end = _CLOSING[self._peek()]
-        return [Node(self._take(), "other"), *self._list(end), Node(self._take(), "other")]
+        return [Node(self._take(), "other"), *self._parse_list(end), Node(self._take(), "other")]
 
-    def _if(self) -> Node:
-        node = self._or()
+    def _parse_inline_if(self) -> Node:
+        node = self._parse_or()
         while self._peek() == "if":
-            node = Node(node.code + self._take() + self._tested(self._or()).code, "other", is_open=True)
+            node = Node(
+                node.code + self._take() + self._as_condition(self._parse_or()).code,
+                "other",
+                needs_brackets=True,
+            )
             if self._peek() == "else":
-                node = Node(node.code + self._take() + self._if().code, is_open=True)
+                node = Node(node.code + self._take() + self._parse_inline_if().code, needs_brackets=True)
         return node
 
-    def _or(self) -> Node:
-        return self._logic("or", lambda: self._logic("and", self._comparison))
+    def _parse_or(self) -> Node:
+        return self._parse_boolean_chain(
+            "or", lambda: self._parse_boolean_chain("and", self._parse_comparison)
+        )
 
-    def _logic(self, word: str, operand: Callable[[], Node]) -> Node:
+    def _parse_boolean_chain(self, word: str, operand: Callable[[], Node]) -> Node:
         node = operand()
         while self._peek() == word:
-            left, sign, right = self._tested(node), self._take(), operand()
+            left, sign, right = self._as_condition(node), self._take(), operand()
             kind: Literal["other", "unknown"] = "other" if left.kind == right.kind == "other" else "unknown"
-            node = Node(left.code + sign + right.code, kind, is_open=True)
+            node = Node(left.code + sign + right.code, kind, needs_brackets=True)
         return node
 
-    def _tested(self, node: Node) -> Node:
-        if self._present.zeros and node.kind == "unknown":
-            return converted(Node(node.closed()), "truth")._replace(is_bare=False)
+    def _as_condition(self, node: Node) -> Node:
+        if self._needs.zeros and node.kind == "unknown":
+            return coerce_if_string(Node(node.bracketed()), "truth")._replace(is_unwrapped=False)
         return node
 
-    def _may_carry(self, node: Node) -> bool:
-        return self._has_carriers and node.kind == "unknown" and not node.is_bare
+    def _may_be_wrapped(self, node: Node) -> bool:
+        return self._has_wrapped and node.kind == "unknown" and not node.is_unwrapped
 
-    def _used(self, node: Node, use: str, depth: int = 0) -> Node:
+    def _unwrap(self, node: Node, use: str, depth: int = 0) -> Node:
         """An expression whose carriers, down to `depth` levels inside it, have their value for `use`."""
-        if not self._may_carry(node._replace(is_bare=False) if depth else node):
+        if not self._may_be_wrapped(node._replace(is_unwrapped=False) if depth else node):
             return node
-        if node.meant and not depth:
-            return self._calculation(
-                node.plain, f'{node.meant}|{PREFIX}for("{use}", 0)', node.inputs, node.kind
+        if node.coerced and not depth:
+            return self._guarded_coercion(
+                node.plain, f'{node.coerced}|{PREFIX}for("{use}", 0)', node.guards, node.kind
             )
-        if has_effect(code := node.closed()):  # the result of a macro is a text
+        if has_side_effect(code := node.bracketed()):  # the result of a macro is a text
             return node
-        if len(code) > LONGEST // 3:
+        if len(code) > MAX_CODE_LENGTH // 3:
             raise OverflowError
         if use in {"defined", "undefined"}:
             return Node(f" ({code} if {code} is not {PREFIX}nothing)")
-        meant = f'{code}|{PREFIX}for("{use}", {depth}) if {code} is {PREFIX}carrier({depth})'
-        return Node(f" ({meant} else {code})", is_bare=True)
+        coerced = f'{code}|{PREFIX}for("{use}", {depth}) if {code} is {PREFIX}carrier({depth})'
+        return Node(f" ({coerced} else {code})", is_unwrapped=True)
 
-    def _arguments(self, use: str, depth: int = 0) -> list[Node]:
+    def _parse_arguments(self, use: str, depth: int = 0) -> list[Node]:
         """The next brackets, with the values in them as for `_used`."""
-        nodes = self._brackets()
+        nodes = self._parse_brackets()
         return [
-            node if after.code.strip() == "=" else self._used(node, use, depth)
+            node if after.code.strip() == "=" else self._unwrap(node, use, depth)
             for node, after in pairwise([*nodes, nodes[0]])
         ]
 
-    def _comparison(self) -> Node:
+    def _parse_comparison(self) -> Node:
         if self._peek() == "not":
-            return Node(self._take() + self._tested(self._comparison()).code, "other", is_open=True)
-        nodes, signs = [self._math()], list[str]()
+            return Node(
+                self._take() + self._as_condition(self._parse_comparison()).code, "other", needs_brackets=True
+            )
+        nodes, signs = [self._parse_arithmetic()], list[str]()
         while self._peek() in _COMPARISONS:
             signs.append((self._take() if self._peek() == "not" else "") + self._take())
-            nodes.append(self._math())
-        if any(has_effect(one.code) for one in nodes[1:-1]):  # two links would share it
-            parts = zip(["", *signs], map(self._counted, nodes), strict=True)
-            return Node("".join(map("".join, parts)), "other", is_open=True)
+            nodes.append(self._parse_arithmetic())
+        if any(has_side_effect(one.code) for one in nodes[1:-1]):  # two links would share it
+            parts = zip(["", *signs], map(self._as_number, nodes), strict=True)
+            return Node("".join(map("".join, parts)), "other", needs_brackets=True)
         if {sign.strip() for sign in signs} & {"==", "!="}:
-            nodes = [self._used(one, "is", 1) if one.code.lstrip()[0] == "[" else one for one in nodes]
+            nodes = [self._unwrap(one, "is", 1) if one.code.lstrip()[0] == "[" else one for one in nodes]
         links = [
-            self._operation(a, sign, b).code for sign, (a, b) in zip(signs, pairwise(nodes), strict=True)
+            self._rewrite_operation(a, sign, b).code
+            for sign, (a, b) in zip(signs, pairwise(nodes), strict=True)
         ]
         if len(links) > 1:
             return Node(f" ({' and '.join(links)})", "other")
-        return Node(links[0], "other", is_open=True) if links else nodes[0]
+        return Node(links[0], "other", needs_brackets=True) if links else nodes[0]
 
-    def _counted(self, node: Node) -> str:
-        return converted(self._used(node, "integer"), "number").closed()
+    def _as_number(self, node: Node) -> str:
+        return coerce_if_string(self._unwrap(node, "integer"), "number").bracketed()
 
-    def _math(self, level: int = 0) -> Node:
+    def _parse_arithmetic(self, level: int = 0) -> Node:
         if level == len(_LEVELS):
-            return self._filtered(self._value())
-        node = self._math(level + 1)
+            return self._parse_filter_chain(self._parse_value())
+        node = self._parse_arithmetic(level + 1)
         if self._peek() == "~" and "~" in _LEVELS[level]:
             parts = [node.code]
             while self._peek() == "~":
-                parts += [self._take(), self._math(level + 1).code]
-            return Node("".join(parts), "text", is_open=True)
+                parts += [self._take(), self._parse_arithmetic(level + 1).code]
+            return Node("".join(parts), "text", needs_brackets=True)
         while self._peek() in _LEVELS[level]:
-            node = self._operation(node, self._take(), self._math(level + 1))
+            node = self._rewrite_operation(node, self._take(), self._parse_arithmetic(level + 1))
         return node
 
-    def _inputs(self, left: Node, sign: str, right: Node) -> list[str]:
+    def _operation_guards(self, left: Node, sign: str, right: Node) -> list[str]:
         """The conditions under which the engine would misunderstand an operation."""
         both, kinds = (left, right), {left.kind, right.kind}
         if sign in ORDER and "text" in kinds:
-            return [f"{one.closed()} is not string" for one in both if one.kind != "text"]
+            return [f"{one.bracketed()} is not string" for one in both if one.kind != "text"]
         if sign in ORDER:
-            return [some for one in both for some in conditions(one, "not number")]
-        inputs = [
-            some for one in both if self._may_carry(one) for some in conditions(one, f"{PREFIX}carrier")
+            return [some for one in both for some in coercion_guards(one, "not number")]
+        guards = [
+            some
+            for one in both
+            if self._may_be_wrapped(one)
+            for some in coercion_guards(one, f"{PREFIX}carrier")
         ]
-        if sign == "in" and self._has_carriers:  # the list may have carriers
-            inputs.append(f"{left.closed()} is defined")
+        if sign == "in" and self._has_wrapped:  # the list may have carriers
+            guards.append(f"{left.bracketed()} is defined")
         if sign == "in":
-            inputs += conditions(right, "none")
+            guards += coercion_guards(right, "none")
         if sign == "**" or "other" in kinds or (sign in _COMPARISONS and "text" in kinds):
-            return inputs
+            return guards
         if sign == "in":  # the list may have the number as a text
-            inputs.append(f"{left.closed()} is number")
-        return [*inputs, *conditions(left, "string"), *conditions(right, "string")]
+            guards.append(f"{left.bracketed()} is number")
+        return [*guards, *coercion_guards(left, "string"), *coercion_guards(right, "string")]
 
-    def _operation(self, left: Node, written: str, right: Node) -> Node:
+    def _rewrite_operation(self, left: Node, written: str, right: Node) -> Node:
         sign, kinds = written.rsplit(maxsplit=1)[-1], {left.kind, right.kind}
-        unchanged = Node(left.code + written + right.code, is_open=True, is_bare=True)
+        unchanged = Node(left.code + written + right.code, needs_brackets=True, is_unwrapped=True)
         if (sign == "*" and "digits" in kinds) or kinds <= {"digits", "text"}:
             return unchanged._replace(kind="text")
-        if not (inputs := self._inputs(left, sign, right)):
+        if not (guards := self._operation_guards(left, sign, right)):
             return unchanged._replace(kind="number") if kinds == {"number"} else unchanged
         paths = [one.code for one in (left, right) if one.kind == "unknown" and PATH.fullmatch(one.code)]
-        place = f"{self._line} " + ", ".join(f"`{path.strip()}`" for path in paths)
+        location = f"{self._line} " + ", ".join(f"`{path.strip()}`" for path in paths)
         is_quoted = not kinds.isdisjoint({"digits", "text"})
         plain = (left.plain or left.code) + written + (right.plain or right.code)
-        inputs += [*left.inputs, *right.inputs]
+        guards += [*left.guards, *right.guards]
         if sign == "+" and kinds == {"unknown"}:
-            name = PREFIX + ("concatenate" if self._present.joins else "add")
-            meant = f'{left.operand()}|{name}({right.operand()}, "{place}", carriers={self._has_carriers})'
-            return self._calculation(plain, meant, inputs, "unknown")._replace(is_bare=False)
-        rest = f'{right.operand()}, "{sign}", "{place}"{", quoted=true" * is_quoted}'
-        meant = f"{' not ' * ('not' in written)}{left.operand()}|{PREFIX}operate({rest})"
+            name = PREFIX + ("concatenate" if self._needs.joins else "add")
+            coerced = f'{left.as_operand()}|{name}({right.as_operand()}, "{location}", carriers={self._has_wrapped})'
+            return self._guarded_coercion(plain, coerced, guards, "unknown")._replace(is_unwrapped=False)
+        rest = f'{right.as_operand()}, "{sign}", "{location}"{", quoted=true" * is_quoted}'
+        coerced = f"{' not ' * ('not' in written)}{left.as_operand()}|{PREFIX}operate({rest})"
         if sign == "+" and is_quoted:
-            return self._calculation(plain, meant, inputs, "text")
+            return self._guarded_coercion(plain, coerced, guards, "text")
         is_unknown = sign == "*" or (sign == "+" and "number" not in kinds)
-        return self._calculation(plain, meant, inputs, "unknown" if is_unknown else "number")
+        return self._guarded_coercion(plain, coerced, guards, "unknown" if is_unknown else "number")
 
-    def _value(self) -> Node:
+    def _parse_value(self) -> Node:
         """A value with its fields, indexes and calls."""
         first = self._peek()
         if first == "-":
-            return Node(self._take() + self._counted(self._value()), "number")
+            return Node(self._take() + self._as_number(self._parse_value()), "number")
         if first in _CLOSING:
-            nodes = self._brackets()
+            nodes = self._parse_brackets()
             for at in range(1, len(nodes)):
                 if nodes[at].code.strip() == ":":  # after the key of an object
-                    nodes[at - 1] = self._used(nodes[at - 1], "is")
-            node = Node(joined(nodes), is_bare=True)
+                    nodes[at - 1] = self._unwrap(nodes[at - 1], "is")
+            node = Node(join_code(nodes), is_unwrapped=True)
             if first == "(" and len(nodes) == len("(x)"):
                 plain = nodes[1].plain and f" ({nodes[1].plain})"
-                node = nodes[1]._replace(code=node.code, plain=plain, is_open=False)
+                node = nodes[1]._replace(code=node.code, plain=plain, needs_brackets=False)
         elif first.startswith(('"', "'")):
-            node = Node(self._take(), "text" if number_of(first[1:-1]) is None else "digits")
+            node = Node(self._take(), "text" if exact_number(first[1:-1]) is None else "digits")
         else:
             is_constant = first.lower() in {"true", "false", "none"}
             node = Node(
                 self._take(), "number" if first[0].isdigit() else "other" if is_constant else "unknown"
             )
         while self._peek() in {".", "[", "("}:
-            node = self._followed(node)
+            node = self._parse_postfix(node)
         return node
 
-    def _followed(self, node: Node) -> Node:
+    def _parse_postfix(self, node: Node) -> Node:
         """The value with the field, method, index or call that follows it."""
         if self._peek() == "(":
-            arguments = self._brackets()
+            arguments = self._parse_brackets()
             if node.code.strip() == "range":
-                arguments = self._with_numbers(arguments, "ddd")
-            return Node(node.code + joined(arguments))
+                arguments = self._coerce_number_arguments(arguments, "ddd")
+            return Node(node.code + join_code(arguments))
         if self._peek() == "[":
-            return self._indexed(node)
+            return self._parse_index_or_slice(node)
         fields = list[str]()
         while self._peek() == ".":
             fields += [self._take(), self._take()]
@@ -287,61 +307,67 @@ class TagParser:
         *before, dot, name = fields
         node = Node(node.code + "".join(before)) if before else node
         if name.strip() in OF_TEXT:
-            arguments = self._arguments("string", depth=1)
-            return Node(self._used(node, "string").code + dot + name + joined(arguments), is_bare=True)
-        arguments = self._brackets()
+            arguments = self._parse_arguments("string", depth=1)
+            return Node(
+                self._unwrap(node, "string").code + dot + name + join_code(arguments), is_unwrapped=True
+            )
+        arguments = self._parse_brackets()
         if name.strip() in {"get", "changed"}:  # these compare their first argument
-            arguments[1] = self._used(arguments[1], "is")
-        return Node(node.code + dot + name + joined(arguments))
+            arguments[1] = self._unwrap(arguments[1], "is")
+        return Node(node.code + dot + name + join_code(arguments))
 
-    def _indexed(self, node: Node) -> Node:
-        nodes, code = self._brackets(), node.code
+    def _parse_index_or_slice(self, node: Node) -> Node:
+        nodes, code = self._parse_brackets(), node.code
         if all(one.code.strip() != ":" for one in nodes):
-            return Node(code + joined([self._used(one, "is") for one in nodes]))
-        index = "".join(self._counted(one) if one.kind == "unknown" else one.code for one in nodes)
-        if not self._may_carry(node) or has_effect(code + index):
+            return Node(code + join_code([self._unwrap(one, "is") for one in nodes]))
+        index = "".join(self._as_number(one) if one.kind == "unknown" else one.code for one in nodes)
+        if not self._may_be_wrapped(node) or has_side_effect(code + index):
             return Node(code + index)
-        meant = f"{code}|{PREFIX}sliced(({code}|string){index}, ({code}|list){index})"
-        return Node(calculation(code + index, meant, [f"{code} is {PREFIX}carrier"], "unknown").code)
+        coerced = f"{code}|{PREFIX}sliced(({code}|string){index}, ({code}|list){index})"
+        return Node(guarded_coercion(code + index, coerced, [f"{code} is {PREFIX}carrier"], "unknown").code)
 
-    def _filtered(self, node: Node) -> Node:
+    def _parse_filter_chain(self, node: Node) -> Node:
         """The value with the filters and tests that follow it."""
         for _ in range(_MOST_FILTERS + 1):  # each one copies the code before it
             if (sign := self._peek()) not in {"|", "is"}:
                 return node
             before = self._take() + (self._take() if self._peek() == "not" else "")
             name, written = self._peek(), self._take()
-            node = (self._test if sign == "is" else self._filter)(node, before, name, written)
+            node = (self._rewrite_test if sign == "is" else self._rewrite_filter)(node, before, name, written)
         raise OverflowError
 
-    def _test(self, node: Node, before: str, name: str, written: str) -> Node:
-        arguments = self._brackets() if self._peek() == "(" else []
+    def _rewrite_test(self, node: Node, before: str, name: str, written: str) -> Node:
+        arguments = self._parse_brackets() if self._peek() == "(" else []
         if not arguments and _ARGUMENT.match(self._peek()):
-            arguments = [self._value()]
+            arguments = [self._parse_value()]
         if name in TESTS and arguments:
-            plain, meant = (
-                node.code + before + one + joined(arguments) for one in (written, f" {PREFIX}{name}")
+            plain, coerced = (
+                node.code + before + one + join_code(arguments) for one in (written, f" {PREFIX}{name}")
             )
             return Node(
-                self._chosen(name, plain, meant, arguments[len(arguments) // 2]), "other", is_open=True
+                self._choose_test(name, plain, coerced, arguments[len(arguments) // 2]),
+                "other",
+                needs_brackets=True,
             )
         if name == "divisibleby" and arguments:
-            arguments = [Node(f"({self._counted(arguments[len(arguments) // 2])})")]
+            arguments = [Node(f"({self._as_number(arguments[len(arguments) // 2])})")]
         use = name if name in {"defined", "undefined", "true", "false", "none"} else "is"
-        node = self._used(node, "int" if name in {*OF_NUMBERS, "number", "integer", "float"} else use)
-        code = converted(node, "number").closed() if name in OF_NUMBERS else node.code
-        return Node(code + before + written + joined(arguments), "other", is_open=True)
+        node = self._unwrap(node, "int" if name in {*OF_NUMBERS, "number", "integer", "float"} else use)
+        code = coerce_if_string(node, "number").bracketed() if name in OF_NUMBERS else node.code
+        return Node(code + before + written + join_code(arguments), "other", needs_brackets=True)
 
-    def _filter(self, node: Node, before: str, name: str, written: str) -> Node:
-        arguments = self._of_filter(node, name) if self._peek() == "(" else []
-        listed = joined(arguments)
-        if name not in _OWN:
-            node = self._used(node, name, _DEEPEST if name in _OF_ALL else 0)
-        node = self._with_items(node, name, arguments)
+    def _rewrite_filter(self, node: Node, before: str, name: str, written: str) -> Node:
+        arguments = self._parse_filter_arguments(node, name) if self._peek() == "(" else []
+        listed = join_code(arguments)
+        if name not in _UNWRAPPING:
+            node = self._unwrap(node, name, _MAX_DEPTH if name in _OF_ALL else 0)
+        node = self._unwrap_items(node, name, arguments)
         if name == "pluralize":
-            node = Node(f"{node.closed()}|{PREFIX}count")
-        code = converted(node, "number").closed() if name in OF_NUMBERS else node.code
-        if name in AGGREGATES and (len(code) > LONGEST or has_effect(code) or has_effect(listed)):
+            node = Node(f"{node.bracketed()}|{PREFIX}count")
+        code = coerce_if_string(node, "number").bracketed() if name in OF_NUMBERS else node.code
+        if name in AGGREGATES and (
+            len(code) > MAX_CODE_LENGTH or has_side_effect(code) or has_side_effect(listed)
+        ):
             code = f"{code}|{PREFIX}{name}{listed}"
         elif name in AGGREGATES:
             own = f"{code}|{PREFIX}{name}{listed} if {code}|{PREFIX}in_{name}{listed}"
@@ -349,85 +375,89 @@ class TagParser:
         elif name == "join" and not _BLANK.fullmatch(listed):
             found = _OF_FIELD.fullmatch(listed)
             field, listed = (f"|map(attribute={found[2]})", f"{found[1]})") if found else ("", listed)
-            code = whole(f"{code}|default([]){field}", self._line) + before + written + listed
+            code = require_all_items(f"{code}|default([]){field}", self._line) + before + written + listed
         else:
             code += before + written + listed
         kind: Kind = "number" if name in {"length", "count", "int", "float"} else "unknown"
-        return Node(code, kind, is_bare=name not in _PICKING)
+        return Node(code, kind, is_unwrapped=name not in _PICKING)
 
-    def _with_items(self, node: Node, name: str, arguments: list[Node]) -> Node:
+    def _unwrap_items(self, node: Node, name: str, arguments: list[Node]) -> Node:
         """A list whose items have their value for the filter or test that the first argument names."""
         inner = arguments[1].code.strip()[1:-1] if arguments and arguments[1].kind == "text" else ""
         if name == "map" and inner.isidentifier() and inner not in _PICKING:
-            return self._used(node, inner, depth=1)
+            return self._unwrap(node, inner, depth=1)
         return (
-            self._used(node, "default", depth=1) if name in {"select", "reject"} and inner == "none" else node
+            self._unwrap(node, "default", depth=1)
+            if name in {"select", "reject"} and inner == "none"
+            else node
         )
 
-    def _of_filter(self, node: Node, name: str) -> list[Node]:
+    def _parse_filter_arguments(self, node: Node, name: str) -> list[Node]:
         """The next brackets, with the values that a filter of `node` needs as its arguments."""
-        if name in _PLACE_OF_TEST:
-            return self._with_test(1 + _PLACE_OF_TEST[name], self._brackets())
+        if name in _TEST_POSITIONS:
+            return self._replace_test_argument(1 + _TEST_POSITIONS[name], self._parse_brackets())
         if name == "format" and node.kind == "text":
-            return self._with_numbers(self._brackets(), _CONVERSION.findall(node.code.replace("%%", "")))
+            return self._coerce_number_arguments(
+                self._parse_brackets(), _CONVERSION.findall(node.code.replace("%%", ""))
+            )
         if name in {"round", "number", "percent", "batch", "slice"}:
-            return self._with_numbers(self._brackets(), "d")
+            return self._coerce_number_arguments(self._parse_brackets(), "d")
         if name in {*_DEFAULTS, "sum"}:
-            return self._brackets()
-        nodes = self._arguments("string" if name in {"format", "replace", "join"} else "is")
+            return self._parse_brackets()
+        nodes = self._parse_arguments("string" if name in {"format", "replace", "join"} else "is")
         if name == "map" and nodes[1].code.strip()[1:-1] in _DEFAULTS:
             nodes[1] = Node(f'"{DEFAULT}"')
         return nodes
 
-    def _with_numbers(self, nodes: list[Node], conversions: Sequence[str]) -> list[Node]:
+    def _coerce_number_arguments(self, nodes: list[Node], conversions: Sequence[str]) -> list[Node]:
         """Arguments in their brackets, each as a number unless its conversion is the `s` of `%s`."""
         changed = list(nodes)
         for at, letter in zip(range(1, len(nodes) - 1, 2), conversions, strict=False):
             if letter != "s" and nodes[at].kind == "unknown" and nodes[at + 1].code.strip() != "=":
-                changed[at] = Node(self._counted(nodes[at]))
+                changed[at] = Node(self._as_number(nodes[at]))
             elif nodes[at + 1].code.strip() != "=":
-                changed[at] = self._used(nodes[at], "string")
+                changed[at] = self._unwrap(nodes[at], "string")
         return changed
 
-    def _with_test(self, at: int, nodes: list[Node]) -> list[Node]:
+    def _replace_test_argument(self, at: int, nodes: list[Node]) -> list[Node]:
         """The arguments of a filter in their brackets. A test at this place becomes that of `meaning`."""
         test = nodes[at].code.strip()[1:-1] if at < len(nodes) else ""
-        if test == "none" and self._present.marks:
+        if test == "none" and self._needs.marks:
             return [*nodes[:at], Node(f'"{PREFIX}none"'), *nodes[at + 1 :]]
-        if test in OF_NUMBERS or (self._present.cells and test in _OF_CELLS):
+        if test in OF_NUMBERS or (self._needs.cells and test in _OF_CELLS):
             return [*nodes[:at], Node(f'"{PREFIX}passes",'), *nodes[at:]]
         if test in TESTS and len(nodes) > at + 2:
-            chosen = self._chosen(test, f'"{test}"', f'"{PREFIX}{test}"', nodes[at + 2])
+            chosen = self._choose_test(test, f'"{test}"', f'"{PREFIX}{test}"', nodes[at + 2])
             return [*nodes[:at], Node(chosen), *nodes[at + 1 :]]
         return nodes
 
-    def _chosen(self, test: str, plain: str, meant: str, other: Node) -> str:
+    def _choose_test(self, test: str, plain: str, coerced: str, other: Node) -> str:
         """The code for a test against `other`. Only the engine's test tells a missing value from null."""
-        if TESTS[test] in ORDER or self._present.marks:
-            return meant
-        if other.kind in _NO_NUMBERS and not self._present.cells:
+        if TESTS[test] in ORDER or self._needs.marks:
+            return coerced
+        if other.kind in _NO_NUMBERS and not self._needs.cells:
             return plain
-        if other.kind in {"number", "digits", "text"} or has_effect(other.code):
-            return meant
-        if len(plain) > LONGEST:
+        if other.kind in {"number", "digits", "text"} or has_side_effect(other.code):
+            return coerced
+        if len(plain) > MAX_CODE_LENGTH:
             raise OverflowError
-        return f" ({plain} if {_IS_NULL.format(other.closed())} else {meant})"
+        return f" ({plain} if {_IS_NULL.format(other.bracketed())} else {coerced})"
 
 
-def with_meaning(source: str, present: Present) -> str:
+def add_coercion(source: str, needs: CoercionNeeds) -> str:
     """The source, in which values count as what they mean. Its lines keep their numbers."""
-    return _changed(source, present)[0]
+    return _rewrite_tags(source, needs)[0]
 
 
-def lines_without_meaning(source: str) -> list[int]:
+def lines_without_coercion(source: str) -> list[int]:
     """The lines of the tags that can stay as they are, because they would become too long."""
     # Short tags rarely reach the limit. Reading them all would take too long for a long source.
-    return _changed(source, Present(zeros=True, cells=True), shortest=16)[1]
+    return _rewrite_tags(source, CoercionNeeds(zeros=True, cells=True), shortest=16)[1]
 
 
-def _changed(source: str, present: Present, shortest: int = 0) -> tuple[str, list[int]]:
+def _rewrite_tags(source: str, needs: CoercionNeeds, shortest: int = 0) -> tuple[str, list[int]]:
     pieces, too_long, done, line = list[str](), list[int](), 0, 1
-    for begin, code in (one for one in codes(source) if len(one[1]) >= shortest):
+    for begin, code in (one for one in tag_contents(source) if len(one[1]) >= shortest):
         start = begin + 2 + code.startswith(("-", "+"))
         old = source[start : begin + 2 + len(code) - code.endswith(("-", "+"))].rstrip()
         line += source.count("\n", done, start)
@@ -435,8 +465,8 @@ def _changed(source: str, present: Present, shortest: int = 0) -> tuple[str, lis
         for once in (False, True):  # calculations that are written once are shorter, but slower
             with suppress(OverflowError, RecursionError):
                 with suppress(SyntaxError):
-                    parser = TagParser(old, line, present, once=once)
-                    new = parser.tag(is_statement=source.startswith("{%", begin))
+                    parser = TagRewriter(old, line, needs, once=once)
+                    new = parser.rewrite(is_statement=source.startswith("{%", begin))
                 break
         else:
             too_long.append(line)

@@ -8,8 +8,14 @@ from typing import Any, Literal
 from minijinja import Environment, TemplateError
 
 from tidings.rendering.engine.aggregates import AGGREGATE_FILTERS
-from tidings.rendering.engine.coercion import ENGINE_TESTS, FILTERS, PREFIX, CarriersNeeded, OperatorError
-from tidings.rendering.engine.filters import FilterError, LocalFilters, text
+from tidings.rendering.engine.coercion import (
+    ENGINE_TESTS,
+    FILTERS,
+    PREFIX,
+    OperatorError,
+    WrappedValuesNeeded,
+)
+from tidings.rendering.engine.filters import FilterError, LocaleFilters, text
 from tidings.rendering.engine.values import NullError
 from tidings.rendering.syntax.tags import NAME
 
@@ -19,7 +25,7 @@ MAX_STEPS = 100_000
 This also limits nesting, so that the stack is never exhausted.
 """
 
-STEPS_WITH_MEANING = 3
+COERCION_STEP_FACTOR = 3
 """The factor for a source that `operators` has changed. The added steps do not count against the author."""
 
 MAX_OUTPUT = 1024 * 1024
@@ -28,7 +34,7 @@ MAX_OUTPUT = 1024 * 1024
 _ESCAPED_SLASH = re.compile("&#x2f;")  # in a long text, this is twice as fast as `str.replace`
 _UNDEFINED = re.compile(rf"`({NAME}(?:\.(?:{NAME}|\d+))*)` is undefined")
 _CAUSE = re.compile(r"^caused by: (?P<words>.+) \(in (?P<name>\S+):(?P<line>\d+)\)$", re.MULTILINE)
-_PLACE = re.compile(r" \(in \S+:\d+\)$")
+_LOCATION = re.compile(r" \(in \S+:\d+\)$")
 _MISSING_PARTIAL = re.compile(r"non-existing template '(.*)'", re.DOTALL)
 _CAUSE_KINDS = {
     "engine ran out of fuel": "OutOfFuel",
@@ -55,8 +61,10 @@ class EngineError(ValueError):
         partial: str | None = None,
         undefined: str | None = None,
     ) -> None:
-        place = ", ".join([*([f"partial {partial}"] if partial else []), *([f"line {line}"] if line else [])])
-        super().__init__(f"{place}: {message}" if place else message)
+        location = ", ".join(
+            [*([f"partial {partial}"] if partial else []), *([f"line {line}"] if line else [])]
+        )
+        super().__init__(f"{location}: {message}" if location else message)
         self.kind = kind
         self.line = line
         found = _UNDEFINED.search(message)
@@ -72,11 +80,11 @@ class Engine:
     """
 
     def __init__(self, undefined: Literal["strict", "chainable"] = "strict") -> None:
-        self._budget = _Budget()
-        self._filters = LocalFilters(lenient=undefined == "chainable")
+        self._budget = _OutputBudget()
+        self._filters = LocaleFilters(lenient=undefined == "chainable")
         self._serial = count()
         self._partials: dict[str, str] = {}
-        self._with_meaning = set[str]()
+        self._with_coercion = set[str]()
         self._fuel = MAX_STEPS
         self._environment = Environment(
             loader=self._partials.get,
@@ -86,7 +94,7 @@ class Engine:
             finalizer=self._budget.spend,
             filters={**self._filters.by_name(), "text": text, **FILTERS, **AGGREGATE_FILTERS},
             tests=ENGINE_TESTS,
-            path_join_callback=_own_partial,
+            path_join_callback=_qualify_partial_name,
         )
         self._environment.remove_global("debug")  # it would print all variables
 
@@ -103,20 +111,20 @@ class Engine:
         try:
             self._environment.add_template(name, source)
         except TemplateError as error:
-            raise _explain(error) from error
+            raise _to_engine_error(error) from error
         except UnicodeEncodeError as error:
             raise EngineError("it contains half of a surrogate pair", kind="SyntaxError") from error
         for partial, piece in (partials or {}).items():  # compiled when they are first used
-            self._partials[_own_partial(partial, name)] = piece
+            self._partials[_qualify_partial_name(partial, name)] = piece
         if any(PREFIX in piece for piece in (source, *(partials or {}).values())):
-            self._with_meaning.add(name)
+            self._with_coercion.add(name)
         return name
 
     def forget(self, name: str) -> None:
         """Delete a compiled source and its partials."""
         self._environment.remove_template(name)
-        self._with_meaning.discard(name)
-        for partial in [kept for kept in self._partials if _root(kept) == _root(name)]:
+        self._with_coercion.discard(name)
+        for partial in [kept for kept in self._partials if _template_serial(kept) == _template_serial(name)]:
             del self._partials[partial]
             self._environment.remove_template(partial)
 
@@ -128,12 +136,12 @@ class Engine:
             CarriersNeeded: `operators` must change the source for cells.
         """
         self._budget.left = MAX_OUTPUT
-        self._filters.use(locale)
-        if (fuel := MAX_STEPS * (STEPS_WITH_MEANING if name in self._with_meaning else 1)) != self._fuel:
+        self._filters.set_locale(locale)
+        if (fuel := MAX_STEPS * (COERCION_STEP_FACTOR if name in self._with_coercion else 1)) != self._fuel:
             self._environment.fuel = self._fuel = fuel
         try:
             shown = self._environment.render_template(name, **variables)
-        except _TooLong as error:
+        except _OutputTooLong as error:
             raise EngineError(str(error), kind="TooLong") from error
         except OperatorError as error:
             raise EngineError(str(error), kind="BadValue", line=error.line) from error
@@ -142,17 +150,17 @@ class Engine:
         except FilterError as error:
             raise EngineError(str(error), kind="BadValue") from error
         except TemplateError as error:
-            raise _explain(error) from error
-        except (CarriersNeeded, KeyboardInterrupt, SystemExit, MemoryError, RecursionError):
+            raise _to_engine_error(error) from error
+        except (WrappedValuesNeeded, KeyboardInterrupt, SystemExit, MemoryError, RecursionError):
             raise
         except BaseException as error:  # raised by a method of a value, or by a panic in the engine
             raise EngineError(f"a value is not valid: {error}", kind="BadValue") from error
         if len(shown) > MAX_OUTPUT:
-            raise EngineError(str(_TooLong()), kind="TooLong")
+            raise EngineError(str(_OutputTooLong()), kind="TooLong")
         # This is safe in HTML without escaping, and programs that rewrite links look for plain URLs.
         return _ESCAPED_SLASH.sub("/", shown) if name.endswith(".html") else shown
 
-    def mentioned(self, source: str) -> set[str]:
+    def variable_names(self, source: str) -> set[str]:
         """The names of the variables that a source reads."""
         return self._environment.undeclared_variables_in_str(source) - self._environment.globals.keys()
 
@@ -162,12 +170,12 @@ def null_error(error: NullError) -> EngineError:
     return EngineError(str(error), kind="Null", undefined=error.path)
 
 
-class _TooLong(Exception):
+class _OutputTooLong(Exception):
     def __init__(self) -> None:
         super().__init__(f"the result is longer than {MAX_OUTPUT:,} characters")
 
 
-class _Budget:
+class _OutputBudget:
     """Counts the output of values while they are printed, because later the memory is already used."""
 
     def __init__(self) -> None:
@@ -178,21 +186,21 @@ class _Budget:
             return ""
         self.left -= len(value if isinstance(value, str) else str(value))
         if self.left < 0:
-            raise _TooLong
+            raise _OutputTooLong
         return value
 
 
-def _own_partial(name: str, parent: str) -> str:
+def _qualify_partial_name(name: str, parent: str) -> str:
     # All sources share the environment. The number separates the partials of different templates.
-    return f"{_root(parent)}/{name}.{parent.rpartition('.')[2]}"
+    return f"{_template_serial(parent)}/{name}.{parent.rpartition('.')[2]}"
 
 
-def _root(name: str) -> str:
+def _template_serial(name: str) -> str:
     return re.split(r"[/.]", name, maxsplit=1)[0]
 
 
-def _explain(error: TemplateError) -> EngineError:
-    kind, message = error.kind, error.detail or _PLACE.sub("", error.message)
+def _to_engine_error(error: TemplateError) -> EngineError:
+    kind, message = error.kind, error.detail or _LOCATION.sub("", error.message)
     name, line = error.name, error.line
     causes = list(_CAUSE.finditer(str(error)))
     if kind == "BadInclude" and causes:  # the author can fix the cause
@@ -205,9 +213,9 @@ def _explain(error: TemplateError) -> EngineError:
         message = f"the partial {missing[1]} does not exist"
     if kind == "OutOfFuel":
         message = f"it takes more than {MAX_STEPS:,} steps. Use fewer or shorter loops"
-    return EngineError(message, kind=kind, line=line, partial=_partial(name))
+    return EngineError(message, kind=kind, line=line, partial=_unqualified_partial_name(name))
 
 
-def _partial(name: str | None) -> str | None:
+def _unqualified_partial_name(name: str | None) -> str | None:
     _, slash, rest = (name or "").partition("/")
     return rest.rpartition(".")[0] if slash else None

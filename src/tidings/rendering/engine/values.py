@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import quote
 
-from tidings.rendering.syntax.tags import STRING, TAGS, codes
+from tidings.rendering.syntax.tags import STRING, TAGS, tag_contents
 
 DEFAULT = "default_for_null"
 """The filter that replaces `default`."""
@@ -34,7 +34,7 @@ _DEFAULTS = re.compile(rf"{STRING}|(\|\s*)(?:default|d)\b(?!\s*\(\s*none\s*\))",
 _LETTER = r"[\w\x80-\U0010ffff]"  # `\w` lacks the combining marks of scripts such as Devanagari
 _NAME_WITH_FIELD = re.compile(rf"({_LETTER}+)(?:\.((?!\d){_LETTER}+))?")
 
-Watched = dict[str, set[str] | None]
+ReadVariables = dict[str, set[str] | None]
 """Names of variables, each with the fields that a source reads; None means all."""
 
 
@@ -69,7 +69,7 @@ class NullError(ValueError):
         super().__init__(named if self.path else "a variable and its default have no value")
 
 
-class Nulls:
+class NullTracker:
     """The nulls in a set of variables, each with its path: `user.name`, `items[2].title`."""
 
     def __init__(self, variables: Mapping[str, Any]) -> None:
@@ -80,15 +80,15 @@ class Nulls:
     def __bool__(self) -> bool:
         return bool(self._marked)
 
-    def marked(self, watched: Watched) -> dict[str, Any]:
+    def marked_variables(self, watched: ReadVariables) -> dict[str, Any]:
         """The variables with marks instead of their nulls, if one is in a place that is `watched`."""
         return {
             name: marked
             for name, marked in self._marked.items()
-            if name in watched and _differ(marked, self._variables[name], watched[name])
+            if name in watched and _has_null_in_fields(marked, self._variables[name], watched[name])
         }
 
-    def shown_in(self, text: str) -> Null | None:
+    def find_printed_null(self, text: str) -> Null | None:
         """The null of the first mark in a text."""
         found = (_BEGIN in text or _BEGIN_IN_URL in text) and _MARK.search(text)  # the pattern is slow
         return self._found[int(found[1])] if found and int(found[1]) < len(self._found) else None
@@ -98,10 +98,11 @@ class Nulls:
         return {
             name: marked
             for name, value in fields.items()
-            if type(value) is not str and (marked := self._mark(value, f"{prefix}{name}", depth)) is not value
+            if type(value) is not str
+            and (marked := self._mark_nulls(value, f"{prefix}{name}", depth)) is not value
         }
 
-    def _mark(self, value: Any, path: str, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
+    def _mark_nulls(self, value: Any, path: str, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
         if value is None:
             self._found.append(Null(len(self._found), path))
             return self._found[-1]
@@ -110,43 +111,45 @@ class Nulls:
         if isinstance(value, dict):
             marks = self._marked_fields(value, f"{path}.", depth + 1)
             return type(value)({**value, **marks}) if marks else value
-        items = [self._mark(item, f"{path}[{number}]", depth + 1) for number, item in enumerate(value)]
+        items = [self._mark_nulls(item, f"{path}[{number}]", depth + 1) for number, item in enumerate(value)]
         return items if any(new is not old for new, old in zip(items, value, strict=True)) else value
 
 
-def has_part_of_mark(marked: str, text: str) -> bool:
+def has_truncated_marker(marked: str, text: str) -> bool:
     """Whether filters have cut a mark, as `upper|first` does. `text` then has a part of the word "None"."""
     return any(sign in marked and sign not in text for sign in (_BEGIN, _END))
 
 
-def _differ(marked: object, value: object, fields: set[str] | None) -> bool:
+def _has_null_in_fields(marked: object, value: object, fields: set[str] | None) -> bool:
     if fields is None or not isinstance(marked, dict) or not isinstance(value, dict):
         return True
     return any(marked[field] is not value[field] for field in fields if field in value)
 
 
-def nulls_in(variables: Mapping[str, Any], encoded: bytes) -> Nulls | None:
+def find_nulls(variables: Mapping[str, Any], encoded: bytes) -> NullTracker | None:
     """The nulls in the variables; None if there are none, which their JSON shows quickly."""
-    return (Nulls(variables) or None) if b"null" in encoded else None
+    return (NullTracker(variables) or None) if b"null" in encoded else None
 
 
 def with_null_defaults(source: str) -> str:
     """The source with defaults that also stand in for null."""
 
-    def changed(found: re.Match[str]) -> str:
+    def replace_default(found: re.Match[str]) -> str:
         return f"{found[1]}{DEFAULT}" if found[1] else found[0]
 
-    return TAGS.sub(lambda tag: tag[0] if tag[0].startswith("{#") else _DEFAULTS.sub(changed, tag[0]), source)
+    return TAGS.sub(
+        lambda tag: tag[0] if tag[0].startswith("{#") else _DEFAULTS.sub(replace_default, tag[0]), source
+    )
 
 
-def watched_for_nulls(sources: Sequence[str]) -> Watched:
+def find_read_variables(sources: Sequence[str]) -> ReadVariables:
     """Everything that the sources can read, so that other nulls cost no second rendering.
 
     Other words in tags count as names too.
     """
-    watched: Watched = {}
+    watched: ReadVariables = {}
     for source in sources:
-        for _, code in codes(source):
+        for _, code in tag_contents(source):
             for name, field in _NAME_WITH_FIELD.findall(code):
                 if not field or field in METHODS:
                     watched[name] = None
@@ -172,21 +175,21 @@ class Members(dict[str, Any]):
         return super().__getattribute__(name)
 
 
-def asks_for_members(source: str) -> bool:
+def reads_method_names(source: str) -> bool:
     """Whether a source reads a field that is named like a method."""
-    return any(_MEMBER.search(code) for _, code in codes(source))
+    return any(_MEMBER.search(code) for _, code in tag_contents(source))
 
 
-def with_members(variables: Mapping[str, Any]) -> dict[str, Any]:
+def hide_dict_methods(variables: Mapping[str, Any]) -> dict[str, Any]:
     """The variables with every object in them as `Members`."""
-    return {name: _converted(value, 0) for name, value in variables.items()}
+    return {name: _wrap_dicts(value, 0) for name, value in variables.items()}
 
 
-def _converted(value: Any, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
+def _wrap_dicts(value: Any, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
     if depth == MAX_DEPTH:
         return value
     if isinstance(value, dict):
-        return Members((key, _converted(item, depth + 1)) for key, item in value.items())
+        return Members((key, _wrap_dicts(item, depth + 1)) for key, item in value.items())
     if isinstance(value, list):
-        return [_converted(item, depth + 1) for item in value]
+        return [_wrap_dicts(item, depth + 1) for item in value]
     return value

@@ -48,43 +48,43 @@ class Call:
     """A helper with its arguments. Each argument is a word or another call."""
 
     name: str
-    given: "tuple[str | Call, ...]"
+    arguments: "tuple[str | Call, ...]"
 
 
 Value = str | Call
 
 
-def parsed(text: str, line: int) -> Call:
+def parse_tag(text: str, line: int) -> Call:
     """Parse the words of a tag into a helper with arguments, or a path without any.
 
     Raises:
         ConvertError: parentheses do not match, or an argument is named (`key=value`).
     """
     words = _WORDS.findall(text)
-    call, rest = _call(words, line)
+    call, rest = _parse_call(words, line)
     if rest:
         raise ConvertError(f"`{text}` has a ) too many", line)
     return call
 
 
-def shown(call: Call, scope: NameScope, line: int, filter_: str) -> str:
+def translate_output(call: Call, scope: NameScope, line: int, filter_: str) -> str:
     """The expression with the same output as the tag. The filter prints a value as its service does.
 
     Raises:
         ConvertError: the tag has no equivalent.
     """
-    if not call.given and call.name != "length":
+    if not call.arguments and call.name != "length":
         if call.name in _CONSTANTS:
             return f"{_CONSTANTS[call.name]}|{filter_}"
         return call.name if _is_literal(call.name) else scope.find(call.name, line).printed(filter_)
     if call.name in _VALUES:
-        return f"{_VALUES[call.name](call.given, scope, line)}|{filter_}"
+        return f"{_VALUES[call.name](call.arguments, scope, line)}|{filter_}"
     if call.name in CONDITIONS:
-        return f"({condition(call, scope, line)})|{filter_}"
-    return _PRINTED.get(call.name, partial(_unknown, call.name))(call.given, scope, line)
+        return f"({translate_condition(call, scope, line)})|{filter_}"
+    return _PRINTED.get(call.name, partial(_reject_unknown_helper, call.name))(call.arguments, scope, line)
 
 
-def condition(value: Value, scope: NameScope, line: int) -> str:
+def translate_condition(value: Value, scope: NameScope, line: int) -> str:
     """The expression that is true if the value is.
 
     Raises:
@@ -92,87 +92,89 @@ def condition(value: Value, scope: NameScope, line: int) -> str:
     """
     if isinstance(value, str):
         return value if _is_literal(value) else scope.find(value, line).or_default()
-    name, given = value.name, value.given
-    match name, len(given):
+    name, arguments = value.name, value.arguments
+    match name, len(arguments):
         case ("if", 1):
-            made = condition(given[0], scope, line)
+            translated = translate_condition(arguments[0], scope, line)
         case ("unless" | "not", 1):
-            made = f"not {_grouped(given[0], scope, line)}"
+            translated = f"not {_translate_nested_condition(arguments[0], scope, line)}"
         case ("length", _):
-            made = _length(given, scope, line)
+            translated = _translate_length_helper(arguments, scope, line)
         case (_, 0):
-            made = condition(name, scope, line)
+            translated = translate_condition(name, scope, line)
         case (_, 2) if name in _OPERATORS:
-            made = _compared(_OPERATORS[name], given, scope, line)
+            translated = _translate_comparison(_OPERATORS[name], arguments, scope, line)
         case _ if name in _JOINED:
-            made = _JOINED[name].join(_grouped(each, scope, line) for each in given)
+            translated = _JOINED[name].join(
+                _translate_nested_condition(each, scope, line) for each in arguments
+            )
         case _:
-            made = _unknown(name, given, scope, line)
-    return made
+            translated = _reject_unknown_helper(name, arguments, scope, line)
+    return translated
 
 
-def _call(words: list[str], line: int) -> tuple[Call, list[str]]:
+def _parse_call(words: list[str], line: int) -> tuple[Call, list[str]]:
     if not words or words[0] in "()=":
         raise ConvertError("a tag without a name", line)
-    name, rest, given = words[0], words[1:], list[Value]()
+    name, rest, arguments = words[0], words[1:], list[Value]()
     while rest and rest[0] != ")":
         word, rest = rest[0], rest[1:]
         if word == "(":
-            inner, rest = _call(rest, line)
+            inner, rest = _parse_call(rest, line)
             if not rest:
                 raise ConvertError("a ( is not closed", line)
-            given.append(inner)
+            arguments.append(inner)
             rest = rest[1:]
         elif word.endswith("="):
             raise ConvertError(f"`{word}…` is not translated", line)
         else:
-            given.append(word)
-    return Call(name, tuple(given)), rest
+            arguments.append(word)
+    return Call(name, tuple(arguments)), rest
 
 
 def _is_literal(word: str) -> bool:
     return word[0] in "\"'" or word in _CONSTANTS or _NUMBER.match(word) is not None
 
 
-def _operand(value: Value, default: str, scope: NameScope, line: int) -> str:
+def _translate_operand(value: Value, default: str, scope: NameScope, line: int) -> str:
     if isinstance(value, Call):
-        return _grouped(value, scope, line)
+        return _translate_nested_condition(value, scope, line)
     return _CONSTANTS.get(value, value) if _is_literal(value) else scope.find(value, line).or_default(default)
 
 
-def _compared(operator: str, given: tuple[Value, ...], scope: NameScope, line: int) -> str:
+def _translate_comparison(operator: str, arguments: tuple[Value, ...], scope: NameScope, line: int) -> str:
     if operator not in {"==", "!="}:
-        return f" {operator} ".join(_number(each, scope, line) for each in given)
-    left, right = (_operand(each, "default", scope, line) for each in given)
-    if any(isinstance(each, str) and _is_literal(each) and not _is_number(each) for each in given):
+        return f" {operator} ".join(_translate_numeric_operand(each, scope, line) for each in arguments)
+    left, right = (_translate_operand(each, "default", scope, line) for each in arguments)
+    if any(isinstance(each, str) and _is_literal(each) and not _is_number(each) for each in arguments):
         return f"{left} {operator} {right}"
     # For SendGrid, 3, 3.0 and "3" are equal.
     return f"{left}|text {operator} {right}|text"
 
 
-def _number(value: Value, scope: NameScope, line: int) -> str:
-    made = _operand(value, "default(0)", scope, line)
+def _translate_numeric_operand(value: Value, scope: NameScope, line: int) -> str:
+    translated = _translate_operand(value, "default(0)", scope, line)
     # For the engine, a number that was sent as text is greater than any other number.
-    return made if isinstance(value, Call) or _NUMBER.match(value) else f"{made}|float"
+    return translated if isinstance(value, Call) or _NUMBER.match(value) else f"{translated}|float"
 
 
 def _is_number(literal: str) -> bool:
     return _NUMBER.match(literal.strip("\"'")) is not None
 
 
-def _grouped(value: Value, scope: NameScope, line: int) -> str:
-    made = condition(value, scope, line)
-    return f"({made})" if isinstance(value, Call) and value.name in CONDITIONS else made
+def _translate_nested_condition(value: Value, scope: NameScope, line: int) -> str:
+    translated = translate_condition(value, scope, line)
+    return f"({translated})" if isinstance(value, Call) and value.name in CONDITIONS else translated
 
 
-def _length(given: tuple[Value, ...], scope: NameScope, line: int) -> str:
-    if len(given) != 1:
+def _translate_length_helper(arguments: tuple[Value, ...], scope: NameScope, line: int) -> str:
+    if len(arguments) != 1:
         raise ConvertError("`length` takes one value", line)
-    return f"{_operand(given[0], 'default([])', scope, line)}|length"
+    return f"{_translate_operand(arguments[0], 'default([])', scope, line)}|length"
 
 
-def _insert(given: tuple[Value, ...], scope: NameScope, line: int) -> str:
-    match given:
+def _translate_insert_helper(arguments: tuple[Value, ...], scope: NameScope, line: int) -> str:
+    match arguments:
         case (str() as path,):
             return scope.find(path, line).or_default()
         case (str() as path, str() as default) if default[0] in "\"'":
@@ -181,17 +183,17 @@ def _insert(given: tuple[Value, ...], scope: NameScope, line: int) -> str:
     raise ConvertError('`insert` takes a name and "default=…"', line)
 
 
-def _format_date(given: tuple[Value, ...], scope: NameScope, line: int) -> str:
-    value, *literals = given
+def _translate_format_date_helper(arguments: tuple[Value, ...], scope: NameScope, line: int) -> str:
+    value, *literals = arguments
     texts = [each[1:-1] for each in literals if isinstance(each, str) and each[0] in "\"'"]
     if not isinstance(value, str) or len(texts) != len(literals) or len(texts) not in {1, 2}:
         raise ConvertError("`formatDate` is translated where its format is written in the template", line)
-    zone = f', "{_zone_of(texts[1], line)}"' if texts[1:] else ""
-    pattern = _date_pattern(texts[0], line).replace('"', '\\"')
+    zone = f', "{_zone_for_offset(texts[1], line)}"' if texts[1:] else ""
+    pattern = _translate_date_pattern(texts[0], line).replace('"', '\\"')
     return f'{scope.find(value, line).required()}|datetime("{pattern}"{zone})'
 
 
-def _date_pattern(format_: str, line: int) -> str:
+def _translate_date_pattern(format_: str, line: int) -> str:
     """The pattern for a date, a time or both.
 
     Raises:
@@ -208,7 +210,7 @@ def _date_pattern(format_: str, line: int) -> str:
     return pattern
 
 
-def _zone_of(offset: str, line: int) -> str:
+def _zone_for_offset(offset: str, line: int) -> str:
     """A time zone with this constant offset from UTC.
 
     Raises:
@@ -222,20 +224,23 @@ def _zone_of(offset: str, line: int) -> str:
     return f"Etc/GMT{'-' if found[1] == '+' else '+'}{hours}" if hours else "UTC"
 
 
-def _lookup(given: tuple[Value, ...], scope: NameScope, line: int) -> str:
-    match given:
+def _translate_lookup_helper(arguments: tuple[Value, ...], scope: NameScope, line: int) -> str:
+    match arguments:
         case (str() as path, str() as key):
             found = scope.find(path, line).or_default("default([])")
-            return f"({found})[{_operand(key, 'default', scope, line)}]"
+            return f"({found})[{_translate_operand(key, 'default', scope, line)}]"
     raise ConvertError("`lookup` takes a list or object, and a key", line)
 
 
-def _unknown(name: str, _given: tuple[Value, ...], _scope: NameScope, line: int) -> str:
+def _reject_unknown_helper(name: str, _given: tuple[Value, ...], _scope: NameScope, line: int) -> str:
     message = f"`{name}` is not a helper that can be translated; have the caller send the finished value"
     raise ConvertError(message, line)
 
 
 Helper = Callable[[tuple[Value, ...], NameScope, int], str]
-_VALUES: dict[str, Helper] = {"insert": _insert, "lookup": _lookup}
+_VALUES: dict[str, Helper] = {"insert": _translate_insert_helper, "lookup": _translate_lookup_helper}
 """Helpers that return a value of any type."""
-_PRINTED: dict[str, Helper] = {"formatDate": _format_date, "length": _length}
+_PRINTED: dict[str, Helper] = {
+    "formatDate": _translate_format_date_helper,
+    "length": _translate_length_helper,
+}

@@ -26,7 +26,7 @@ class ValuePath:
     sure: int = 0
     counts: bool = False
 
-    def then(self, *steps: str) -> "ValuePath":
+    def child(self, *steps: str) -> "ValuePath":
         """The path to a value below this one."""
         return ValuePath((*self.steps, *steps), self.sure)
 
@@ -37,17 +37,17 @@ class ValuePath:
 
     def required(self) -> str:
         """The expression for a value that must exist."""
-        return "".join(self._written())
+        return "".join(self._format_steps())
 
     def or_default(self, default: str = "default") -> str:
         """The expression for the value, or for the default if any step of the path is missing."""
-        written = list(self._written())
+        written = list(self._format_steps())
         shown = "".join(written[: max(self.sure, 1)])
         for number, step in enumerate(written[max(self.sure, 1) :], max(self.sure, 1)):
             shown = f"{shown}{step}" if number <= self.sure else f"({shown}|default({{}})){step}"
         return shown if len(written) <= self.sure else f"{shown}|{default}"
 
-    def _written(self) -> Iterator[str]:
+    def _format_steps(self) -> Iterator[str]:
         yield self.steps[0]
         for step in self.steps[1:]:
             if step.isdigit():
@@ -62,7 +62,7 @@ class ValuePath:
 class NameScope:
     """The scope in which names are looked up. Without a `place`, it contains all variables."""
 
-    place: ValuePath | None = None
+    context: ValuePath | None = None
     parent: "NameScope | None" = None
     named: dict[str, ValuePath] = field(default_factory=dict)
     key: str | None = None
@@ -79,18 +79,18 @@ class NameScope:
             return ValuePath((_LOOP[path],), 1, counts=path == "@index")
         if path == "@key" and self.key:
             return ValuePath((self.key,), 1, counts=True)
-        scope, rest = self._of(path)
+        scope, rest = self._starting_scope(path)
         if "@" in rest:
             raise ConvertError(f"`{path}` has no equivalent here", line)
-        steps = _steps(rest)
+        steps = _split_path(rest)
         if steps and steps[0] in self.named:
-            return self.named[steps[0]].then(*steps[1:])
+            return self.named[steps[0]].child(*steps[1:])
         if scope.nothing and steps:
             message = f"`{path}` prints nothing where `{scope.nothing}` is missing; write ../{path}"
             raise ConvertError(message, line)
-        return scope.place.then(*steps) if scope.place else _sent(path, steps, line)
+        return scope.context.child(*steps) if scope.context else _variable_path(path, steps, line)
 
-    def _of(self, path: str) -> "tuple[NameScope, str]":
+    def _starting_scope(self, path: str) -> "tuple[NameScope, str]":
         """The scope in which a path begins, and the rest of the path."""
         scope, rest = self, path
         if path.startswith("@root"):
@@ -100,7 +100,7 @@ class NameScope:
         return scope, rest
 
 
-def _sent(path: str, steps: list[str], line: int) -> ValuePath:
+def _variable_path(path: str, steps: list[str], line: int) -> ValuePath:
     if not steps:
         raise ConvertError(f"`{path}` is everything that was sent, which has no name here", line)
     if not _NAME.match(steps[0]) or steps[0] in _RESERVED:
@@ -109,6 +109,6 @@ def _sent(path: str, steps: list[str], line: int) -> ValuePath:
     return ValuePath(tuple(steps))
 
 
-def _steps(path: str) -> list[str]:
+def _split_path(path: str) -> list[str]:
     found = [quoted or plain for quoted, plain in _SEGMENT.findall(path)]
     return found[1:] if found[:1] == ["this"] else found

@@ -27,12 +27,12 @@ class Token:
     trims: tuple[bool, bool] = (False, False)
 
     @property
-    def words(self) -> str:
+    def as_written(self) -> str:
         """The tag as the author wrote it, for messages."""
         return f"{{{{{self.sigil}{self.text}}}}}"
 
 
-def pieces(source: str, *, escapes: bool) -> Iterator[Token]:
+def tokenize(source: str, *, escapes: bool) -> Iterator[Token]:
     """Split a source. `escapes`: a backslash before a tag turns it into text.
 
     Raises:
@@ -41,27 +41,27 @@ def pieces(source: str, *, escapes: bool) -> Iterator[Token]:
     at, line = 0, 1
     while (begin := source.find("{{", at)) >= 0:
         before = source[at:begin]
-        end = _end(source, begin, line + before.count("\n"))
+        end = _find_tag_end(source, begin, line + before.count("\n"))
         if escapes and before.endswith("\\"):
             before, begin = before[:-1] + source[begin:end], end
         if before:
             yield Token(before, line)
         line += source.count("\n", at, begin)
         if begin < end:
-            yield _tag(source[begin:end], line)
+            yield _parse_tag_token(source[begin:end], line)
             line += source.count("\n", begin, end)
         at = end
     if source[at:]:
         yield Token(source[at:], line)
 
 
-def without_own_lines(found: list[Token]) -> list[Token]:
+def strip_standalone_lines(found: list[Token]) -> list[Token]:
     """The pieces without lines that only contain a block's tag, which Handlebars does not print."""
     kept = list(found)
-    for at, piece in enumerate(found):
+    for at, token in enumerate(found):
         before = found[at - 1] if at else None
         after = found[at + 1] if at + 1 < len(found) else None
-        if _is_block(piece) and _ends_line(before, first=at <= 1) and _begins_line(after):
+        if _is_block_tag(token) and _ends_line(before, first=at <= 1) and _begins_line(after):
             if before:
                 kept[at - 1] = replace(kept[at - 1], text=kept[at - 1].text.rstrip(" \t"))
             if after:
@@ -69,9 +69,9 @@ def without_own_lines(found: list[Token]) -> list[Token]:
     return kept
 
 
-def _is_block(piece: Token) -> bool:
-    is_else = piece.text.partition(" ")[0] == "else"
-    return piece.is_tag and (is_else or (piece.sigil != "" and piece.sigil in "#^/!>"))
+def _is_block_tag(token: Token) -> bool:
+    is_else = token.text.partition(" ")[0] == "else"
+    return token.is_tag and (is_else or (token.sigil != "" and token.sigil in "#^/!>"))
 
 
 def _ends_line(before: Token | None, *, first: bool) -> bool:
@@ -88,7 +88,7 @@ def _begins_line(after: Token | None) -> bool:
     return not after.is_tag and (text.startswith("\n") or not text)
 
 
-def _end(source: str, begin: int, line: int) -> int:
+def _find_tag_end(source: str, begin: int, line: int) -> int:
     opened = source[begin : begin + 6].replace("~", "")
     if opened.startswith("{{{{"):
         raise ConvertError("a raw block, {{{{…}}}}, is not translated", line)
@@ -100,7 +100,7 @@ def _end(source: str, begin: int, line: int) -> int:
     raise ConvertError("a tag is opened with {{ and not closed", line)
 
 
-def _tag(written: str, line: int) -> Token:
+def _parse_tag_token(written: str, line: int) -> Token:
     inner = written[2:-2]
     trims = (inner.startswith("~"), inner.endswith("~"))
     inner = inner.removeprefix("~").removesuffix("~")

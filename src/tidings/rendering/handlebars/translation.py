@@ -7,10 +7,16 @@ from itertools import count
 from typing import Literal
 
 from tidings.contracts.base import slug_of
-from tidings.rendering.handlebars.expressions import CONDITIONS, Call, condition, parsed, shown
+from tidings.rendering.handlebars.expressions import (
+    CONDITIONS,
+    Call,
+    parse_tag,
+    translate_condition,
+    translate_output,
+)
 from tidings.rendering.handlebars.scopes import NameScope, ValuePath
-from tidings.rendering.handlebars.tokens import ConvertError, Token, pieces, without_own_lines
-from tidings.rendering.lint.merge_tags import PREFERENCES, UNSUBSCRIBE, link_to, translated
+from tidings.rendering.handlebars.tokens import ConvertError, Token, strip_standalone_lines, tokenize
+from tidings.rendering.lint.merge_tags import PREFERENCES, UNSUBSCRIBE, format_link, translate_merge_tags
 
 Dialect = Literal["sendgrid", "postmark"]
 
@@ -38,12 +44,12 @@ def dialect_of(source: str) -> Dialect:
 def translate(source: str, dialect: Dialect, *, html: bool) -> tuple[str, list[ConvertError]]:
     """Translate a source; returns it with the tags that have no equivalent. `html`: escape values."""
     try:
-        found = list(pieces(source, escapes=dialect == "sendgrid"))
+        found = list(tokenize(source, escapes=dialect == "sendgrid"))
     except ConvertError as error:
         return "", [error]
     if not html and dialect == "sendgrid":
-        found = without_own_lines(found)
-    return _Translation(found, dialect, html=html).run()
+        found = strip_standalone_lines(found)
+    return _Translator(found, dialect, html=html).run()
 
 
 @dataclass(slots=True)
@@ -59,7 +65,7 @@ class _Block:
 
 
 @dataclass(slots=True)
-class _Translation:
+class _Translator:
     found: list[Token]
     dialect: Dialect
     html: bool
@@ -70,92 +76,100 @@ class _Translation:
     keyed: frozenset[int] = field(init=False)
 
     def __post_init__(self) -> None:
-        self.keyed = frozenset(_keyed(self.found))
-        self.names = {name for piece in self.found if piece.is_tag for name in _WORD.findall(piece.text)}
+        self.keyed = frozenset(_find_object_loops(self.found))
+        self.names = {name for token in self.found if token.is_tag for name in _WORD.findall(token.text)}
 
     def run(self) -> tuple[str, list[ConvertError]]:
-        written = "".join(self._written())
+        written = "".join(self._translate_tokens())
         for block in self.blocks:
             self.errors.append(ConvertError(f"{{{{#{block.name}…}}}} is not closed", block.line))
         return written, self.errors
 
-    def _written(self) -> Iterator[str]:
+    def _translate_tokens(self) -> Iterator[str]:
         before = ""
-        for at, piece in enumerate(self.found):
-            if not piece.is_tag:
-                before = piece.text if "<" in piece.text or ">" in piece.text else before
-                yield translated(_plain(piece.text), html=self.html, owner="SendGrid")
+        for at, token in enumerate(self.found):
+            if not token.is_tag:
+                before = token.text if "<" in token.text or ">" in token.text else before
+                yield translate_merge_tags(_escape_delimiters(token.text), html=self.html, owner="SendGrid")
                 continue
             try:
-                yield _trimmed(self._tag(at, piece, before), piece.trims)
+                yield _add_trim_markers(self._translate_tag(at, token, before), token.trims)
             except ConvertError as error:
                 self.errors.append(error)
 
-    def _tag(self, at: int, piece: Token, before: str) -> str:
-        if self.dialect == "sendgrid" and _GO.match(piece.text):
-            raise ConvertError(f"{piece.words} is Go, not Handlebars", piece.line)
-        if piece.sigil == "!":
-            comment = piece.text.removeprefix("--").removesuffix("--").strip()
+    def _translate_tag(self, at: int, token: Token, before: str) -> str:
+        if self.dialect == "sendgrid" and _GO.match(token.text):
+            raise ConvertError(f"{token.as_written} is Go, not Handlebars", token.line)
+        if token.sigil == "!":
+            comment = token.text.removeprefix("--").removesuffix("--").strip()
             return "" if "#}" in comment else f"{{# {comment} #}}"
-        if piece.sigil == "/":
-            return self._close(piece)
-        if piece.sigil == ">":
-            return self._partial(piece)
-        if piece.text.partition(" ")[0] == "else" or (piece.sigil == "^" and not piece.text):
-            return self._else(piece)
-        return self._open(at, piece) if piece.sigil in {"#", "^"} else self._print(piece, before)
+        if token.sigil == "/":
+            return self._close_block(token)
+        if token.sigil == ">":
+            return self._translate_partial(token)
+        if token.text.partition(" ")[0] == "else" or (token.sigil == "^" and not token.text):
+            return self._translate_else(token)
+        return (
+            self._open_block(at, token)
+            if token.sigil in {"#", "^"}
+            else self._translate_output_tag(token, before)
+        )
 
-    def _print(self, piece: Token, before: str) -> str:
-        if piece.text == "@content":
+    def _translate_output_tag(self, token: Token, before: str) -> str:
+        if token.text == "@content":
             return "{% block content %}{% endblock %}"
-        link = _link_of(piece.text, before, html=self.html)
+        link = _translate_link_tag(token.text, before, html=self.html)
         if link is not None:
             return link
         # Postmark prints true as True, as templates of Tidings do.
         filter_ = "text" if self.dialect == "sendgrid" else "default"
-        value = shown(parsed(piece.text, piece.line), self.scope, piece.line, filter_)
-        return f"{{{{ {value}|safe }}}}" if piece.raw and self.html else f"{{{{ {value} }}}}"
+        value = translate_output(parse_tag(token.text, token.line), self.scope, token.line, filter_)
+        return f"{{{{ {value}|safe }}}}" if token.raw and self.html else f"{{{{ {value} }}}}"
 
-    def _open(self, at: int, piece: Token) -> str:
-        aliases = _ALIASES.search(piece.text)
-        call = parsed(_ALIASES.sub("", piece.text), piece.line)
-        if piece.sigil == "#" and call.name == "each":
-            return self._each(at, piece, call, aliases[1].split() if aliases else [])
-        if piece.sigil == "#" and call.name == "with" and call.given:
-            return self._section(piece, call, call.given[0])
-        if piece.sigil == "#" and call.name in CONDITIONS and call.given:
-            return self._condition(piece, call.name, condition(call, self.scope, piece.line))
-        if call.given:
-            raise self._skipped(piece, call, f"{piece.words} is not translated")
+    def _open_block(self, at: int, token: Token) -> str:
+        aliases = _ALIASES.search(token.text)
+        call = parse_tag(_ALIASES.sub("", token.text), token.line)
+        if token.sigil == "#" and call.name == "each":
+            return self._open_each_loop(at, token, call, aliases[1].split() if aliases else [])
+        if token.sigil == "#" and call.name == "with" and call.arguments:
+            return self._open_section(token, call, call.arguments[0])
+        if token.sigil == "#" and call.name in CONDITIONS and call.arguments:
+            return self._open_if_block(token, call.name, translate_condition(call, self.scope, token.line))
+        if call.arguments:
+            raise self._reject_block(token, call, f"{token.as_written} is not translated")
         if self.dialect == "postmark":
-            return self._section(piece, call, call.name)
-        if piece.sigil == "^":
-            return self._condition(piece, call.name, f"not {condition(call.name, self.scope, piece.line)}")
-        message = f"{piece.words} is a loop for a list, and a condition for anything else; write #each or #if"
-        raise self._skipped(piece, call, message)
+            return self._open_section(token, call, call.name)
+        if token.sigil == "^":
+            return self._open_if_block(
+                token, call.name, f"not {translate_condition(call.name, self.scope, token.line)}"
+            )
+        message = (
+            f"{token.as_written} is a loop for a list, and a condition for anything else; write #each or #if"
+        )
+        raise self._reject_block(token, call, message)
 
-    def _skipped(self, piece: Token, call: Call, message: str) -> ConvertError:
-        self.blocks.append(_Block(call.name, piece.line, "", self.scope))
-        return ConvertError(message, piece.line)
+    def _reject_block(self, token: Token, call: Call, message: str) -> ConvertError:
+        self.blocks.append(_Block(call.name, token.line, "", self.scope))
+        return ConvertError(message, token.line)
 
-    def _condition(self, piece: Token, name: str, test: str) -> str:
-        self.blocks.append(_Block(name, piece.line, "{% endif %}", self.scope))
+    def _open_if_block(self, token: Token, name: str, test: str) -> str:
+        self.blocks.append(_Block(name, token.line, "{% endif %}", self.scope))
         return f"{{% if {test} %}}"
 
-    def _section(self, piece: Token, call: Call, path: object) -> str:
+    def _open_section(self, token: Token, call: Call, path: object) -> str:
         """Translate `{{#with user}}`, and Postmark's `{{#user}}` and `{{^user}}`.
 
         Inside, names belong to the value.
         """
         if not isinstance(path, str) or not path:
-            raise self._skipped(piece, call, f"{piece.words} is not translated")
-        outside, place = self.scope, self.scope.find(path, piece.line)
-        self.blocks.append(_Block(call.name, piece.line, "{% endif %}", outside))
-        inverted = piece.sigil == "^"
-        self.scope = self._entered(place, path, nothing=path if inverted else None)
-        return f"{{% if {'not ' if inverted else ''}{place.or_default()} %}}"
+            raise self._reject_block(token, call, f"{token.as_written} is not translated")
+        outside, value_path = self.scope, self.scope.find(path, token.line)
+        self.blocks.append(_Block(call.name, token.line, "{% endif %}", outside))
+        inverted = token.sigil == "^"
+        self.scope = self._scope_inside(value_path, path, nothing=path if inverted else None)
+        return f"{{% if {'not ' if inverted else ''}{value_path.or_default()} %}}"
 
-    def _entered(self, place: ValuePath, path: str, nothing: str | None = None) -> NameScope:
+    def _scope_inside(self, value_path: ValuePath, path: str, nothing: str | None = None) -> NameScope:
         """The scope inside a value.
 
         For Postmark, `../` leaves one step of the path, otherwise the whole block.
@@ -164,35 +178,46 @@ class _Translation:
         steps = len([step for step in path.split(".") if step not in {"", "this"}]) if ".." not in path else 1
         if self.dialect == "postmark":
             for left in range(steps - 1, 0, -1):
-                outside = NameScope(ValuePath(place.steps[:-left], len(place.steps) - left), outside)
-        inside = ValuePath(place.steps, 0 if nothing else len(place.steps))
+                outside = NameScope(
+                    ValuePath(value_path.steps[:-left], len(value_path.steps) - left), outside
+                )
+        inside = ValuePath(value_path.steps, 0 if nothing else len(value_path.steps))
         return NameScope(inside, outside, self.scope.named, self.scope.key, self.scope.in_loop, nothing)
 
-    def _each(self, at: int, piece: Token, call: Call, aliases: list[str]) -> str:
-        if len(call.given) != 1 or not isinstance(call.given[0], str):
-            raise self._skipped(piece, call, f"{piece.words} is not translated")
-        path, outside, taken = call.given[0], self.scope, set(self.names)
-        place = self.scope.find(path, piece.line)
-        parent = self._entered(place, path) if self.dialect == "postmark" and path != "." else outside
+    def _open_each_loop(self, at: int, token: Token, call: Call, aliases: list[str]) -> str:
+        if len(call.arguments) != 1 or not isinstance(call.arguments[0], str):
+            raise self._reject_block(token, call, f"{token.as_written} is not translated")
+        path, outside, taken = call.arguments[0], self.scope, set(self.names)
+        value_path = self.scope.find(path, token.line)
+        parent = (
+            self._scope_inside(value_path, path) if self.dialect == "postmark" and path != "." else outside
+        )
         item = ValuePath(
-            (aliases[0] if aliases else self._new_name(*_singular(place.steps[-1]), "item", "entry"),), 1
+            (
+                aliases[0]
+                if aliases
+                else self._reserve_variable_name(*_guess_singular(value_path.steps[-1]), "item", "entry"),
+            ),
+            1,
         )
         named, key = dict(outside.named), None
         if aliases:
             named[aliases[0]] = item
         if at in self.keyed or (len(aliases) > 1 and "key" in aliases[1]):
-            key = aliases[1] if len(aliases) > 1 else self._new_name("key", "name", "key_of_item")
-            head = f"{key}, {item.steps[0]} in {place.or_default('default({})')}|items"
+            key = (
+                aliases[1] if len(aliases) > 1 else self._reserve_variable_name("key", "name", "key_of_item")
+            )
+            head = f"{key}, {item.steps[0]} in {value_path.or_default('default({})')}|items"
         else:
-            head = f"{item.steps[0]} in {place.or_default('default([])')}"
+            head = f"{item.steps[0]} in {value_path.or_default('default([])')}"
         if len(aliases) > 1:
             named[aliases[1]] = ValuePath((key or "loop.index0",), 1, counts=True)
         bound = frozenset(self.names - taken)
-        self.blocks.append(_Block("each", piece.line, "{% endfor %}", outside, names=bound))
+        self.blocks.append(_Block("each", token.line, "{% endfor %}", outside, names=bound))
         self.scope = NameScope(item, parent, named, key, in_loop=True)
         return f"{{% for {head} %}}"
 
-    def _new_name(self, *wanted: str) -> str:
+    def _reserve_variable_name(self, *wanted: str) -> str:
         """One of the names, or a numbered one, that the source does not use."""
         free = (name for name in wanted if name.isidentifier() and name not in self.names)
         numbered = (f"{wanted[-1]}_{number}" for number in count(2))
@@ -200,83 +225,90 @@ class _Translation:
         self.names.add(name)
         return name
 
-    def _else(self, piece: Token) -> str:
-        rest = piece.text.removeprefix("else").strip()
-        call = parsed(rest, piece.line) if rest else None
+    def _translate_else(self, token: Token) -> str:
+        rest = token.text.removeprefix("else").strip()
+        call = parse_tag(rest, token.line) if rest else None
         if not self.blocks:
-            raise ConvertError(f"{piece.words} stands in no block", piece.line)
+            raise ConvertError(f"{token.as_written} stands in no block", token.line)
         block = self.blocks[-1]
         if block.has_else:
-            raise ConvertError(f"{piece.words} follows the last {{{{else}}}} of its block", piece.line)
+            raise ConvertError(f"{token.as_written} follows the last {{{{else}}}} of its block", token.line)
         self.scope, block.has_else = block.outside, call is None
         if call is None:
             return "{% else %}"
         if block.name == "each" or call.name not in CONDITIONS:
-            raise ConvertError(f"{piece.words} is not translated", piece.line)
-        return f"{{% elif {condition(call, self.scope, piece.line)} %}}"
+            raise ConvertError(f"{token.as_written} is not translated", token.line)
+        return f"{{% elif {translate_condition(call, self.scope, token.line)} %}}"
 
-    def _close(self, piece: Token) -> str:
-        if not self.blocks or self.blocks[-1].name != piece.text:
+    def _close_block(self, token: Token) -> str:
+        if not self.blocks or self.blocks[-1].name != token.text:
             open_ = f"; {{{{#{self.blocks[-1].name}}}}} is open" if self.blocks else ""
-            raise ConvertError(f"{piece.words} closes no block{open_}", piece.line)
+            raise ConvertError(f"{token.as_written} closes no block{open_}", token.line)
         block = self.blocks.pop()
         self.scope = block.outside
         self.names -= block.names  # the next loop may use them
         return block.end
 
-    def _partial(self, piece: Token) -> str:
-        named = _PARTIAL.match(piece.text)
-        rest = piece.text[named.end() :] if named else piece.text
+    def _translate_partial(self, token: Token) -> str:
+        named = _PARTIAL.match(token.text)
+        rest = token.text[named.end() :] if named else token.text
         if "(" in rest:
-            message = f"{piece.words} is given what a helper makes; have the caller send the finished value"
-            raise ConvertError(message, piece.line)
-        if named is None or _GIVEN.sub("", rest).strip() or self.scope.place is not None:
-            message = f'{piece.words} is not translated; put it into partials, and write {{% include "…" %}}'
-            raise ConvertError(message, piece.line)
+            message = (
+                f"{token.as_written} is given what a helper makes; have the caller send the finished value"
+            )
+            raise ConvertError(message, token.line)
+        if named is None or _GIVEN.sub("", rest).strip() or self.scope.context is not None:
+            message = (
+                f'{token.as_written} is not translated; put it into partials, and write {{% include "…" %}}'
+            )
+            raise ConvertError(message, token.line)
         include = f'{{% include "{id_of(named[1])}" %}}'
-        given = [f"{name} = {self._given(value, piece.line)}" for name, value in _GIVEN.findall(rest)]
+        given = [
+            f"{name} = {self._translate_partial_argument(value, token.line)}"
+            for name, value in _GIVEN.findall(rest)
+        ]
         return f"{{% with {', '.join(given)} %}}{include}{{% endwith %}}" if given else include
 
-    def _given(self, value: str, line: int) -> str:
+    def _translate_partial_argument(self, value: str, line: int) -> str:
         return value if value[0] in "\"'" else self.scope.find(value, line).or_default()
 
 
-def _keyed(found: list[Token]) -> Iterator[int]:
+def _find_object_loops(found: list[Token]) -> Iterator[int]:
     """The positions of loops that use `@key`, which go through an object."""
     loops = list[int]()
-    for at, piece in enumerate(found):
-        if piece.is_tag and piece.text.partition(" ")[0] == "each":
-            if piece.sigil == "#":
+    for at, token in enumerate(found):
+        if token.is_tag and token.text.partition(" ")[0] == "each":
+            if token.sigil == "#":
                 loops.append(at)
             elif loops:
                 loops.pop()
-        elif piece.is_tag and loops and "@key" in piece.text:
+        elif token.is_tag and loops and "@key" in token.text:
             yield loops[-1]
 
 
-def _singular(plural: str) -> tuple[str, ...]:
+def _guess_singular(plural: str) -> tuple[str, ...]:
     if plural.endswith("ies"):
         return (f"{plural.removesuffix('ies')}y",)
     return (plural.removesuffix("s"),) if plural.endswith("s") else ()
 
 
-def _plain(text: str) -> str:
+def _escape_delimiters(text: str) -> str:
     """Text in which nothing looks like a tag. Ids in a style sheet get a space for that."""
-    apart = _ID.sub("{ #", text)
+    escaped = _ID.sub("{ #", text)
     for begin in ("{{", "{%", "{#"):
-        apart = apart.replace(begin, f'{{{{ "{begin}" }}}}')
-    return f'{apart[:-1]}{{{{ "{{" }}}}' if apart.endswith("{") else apart
+        escaped = escaped.replace(begin, f'{{{{ "{begin}" }}}}')
+    return f'{escaped[:-1]}{{{{ "{{" }}}}' if escaped.endswith("{") else escaped
 
 
-def _trimmed(tag: str, trims: tuple[bool, bool]) -> str:
+def _add_trim_markers(tag: str, trims: tuple[bool, bool]) -> str:
     if not tag.startswith("{") or not any(trims):
         return tag
     return f"{tag[:2]}{'-' if trims[0] else ''}{tag[2:-2]}{'-' if trims[1] else ''}{tag[-2:]}"
 
 
-def _link_of(text: str, before: str, *, html: bool) -> str | None:
+def _translate_link_tag(text: str, before: str, *, html: bool) -> str | None:
     """The link that a provider inserts for the tag; None for any other tag."""
     if text in _LINKS:
         return _LINKS[text]
     found = _POSTMARK_LINK.match(text)
-    return link_to(UNSUBSCRIBE, before, len(before), found[1] or found[2], html=html) if found else None
+    return format_link(UNSUBSCRIBE, before, len(before), found[1] or found[2], html=html) if found else None

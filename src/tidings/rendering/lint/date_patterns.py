@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
-from tidings.rendering.syntax.tags import STRING, TAGS, codes
+from tidings.rendering.syntax.tags import STRING, TAGS, tag_contents
 
 _FILTER = re.compile(
     rf"(?P<filter>\|\s*+(?:date|time|datetime)\s*+\(\s*+(?:format\s*+=\s*+)?)(?P<pattern>{STRING})", re.DOTALL
@@ -40,32 +40,36 @@ class MistakenPattern:
 
 def mistaken_patterns(source: str) -> Iterator[MistakenPattern]:
     """The mistaken patterns in the date filters of a source, each once."""
-    patterns = (found["pattern"][1:-1] for _, code in codes(source) for found in _FILTER.finditer(code))
+    patterns = (
+        found["pattern"][1:-1] for _, code in tag_contents(source) for found in _FILTER.finditer(code)
+    )
     for pattern in dict.fromkeys(patterns):
-        if found := _judged(pattern):
+        if found := _check_date_pattern(pattern):
             yield found
 
 
-def with_meant_patterns(source: str) -> str:
+def fix_date_patterns(source: str) -> str:
     """The source with all mistaken patterns replaced."""
 
-    def changed(found: re.Match[str]) -> str:
-        mistaken = _judged(found["pattern"][1:-1])
+    def fix_pattern(found: re.Match[str]) -> str:
+        mistaken = _check_date_pattern(found["pattern"][1:-1])
         if mistaken is None:
             return found[0]
         quote = '"' if "'" in mistaken.instead else found["pattern"][0]
         return f"{found['filter']}{quote}{mistaken.instead}{quote}"
 
-    return TAGS.sub(lambda tag: tag[0] if tag[0].startswith("{#") else _FILTER.sub(changed, tag[0]), source)
+    return TAGS.sub(
+        lambda tag: tag[0] if tag[0].startswith("{#") else _FILTER.sub(fix_pattern, tag[0]), source
+    )
 
 
-def _judged(pattern: str) -> MistakenPattern | None:
+def _check_date_pattern(pattern: str) -> MistakenPattern | None:
     if pattern in _NAMED or "\\" in pattern:
         return None
     if _STRFTIME.search(pattern):
         instead = _STRFTIME.sub(lambda found: _OF_STRFTIME.get(found[1], found[0]), pattern)
         return MistakenPattern(pattern, "codes with a % are not supported", instead)
-    pieces = [run for piece in _PIECES.findall(pattern) for run in _runs(piece)]
+    pieces = [run for piece in _PIECES.findall(pattern) for run in _split_fields(piece)]
     fields = [piece for piece in pieces if piece[0] in _FIELDS and not _is_word(piece)]
     reasons, written, at = list[str](), list[str](), 0
     for piece in pieces:
@@ -74,14 +78,14 @@ def _judged(pattern: str) -> MistakenPattern | None:
             why = f"{piece} is read as a part of the date, unless it is in quotes"
             instead = "d" if piece == "Do" else f"'{piece}'"  # how Moment.js counts days
         elif piece[0] in _FIELDS:
-            why, instead = _meant(fields, at)
+            why, instead = _suggest_field(fields, at)
             at += 1
         reasons += [why] if why else []
         written.append(instead)
     return MistakenPattern(pattern, "; ".join(dict.fromkeys(reasons)), "".join(written)) if reasons else None
 
 
-def _runs(piece: str) -> list[str]:
+def _split_fields(piece: str) -> list[str]:
     """Split a pattern into its fields: `yyyyMMdd` has three. Words, quoted text and signs stay whole."""
     if _is_word(piece) or not piece[0].isalpha():
         return [piece]
@@ -93,7 +97,7 @@ def _is_word(piece: str) -> bool:
     return piece.isalpha() and len(set(piece)) > 1 and not _IN_WORDS.isdisjoint(piece)
 
 
-def _meant(fields: Sequence[str], at: int) -> tuple[str, str]:
+def _suggest_field(fields: Sequence[str], at: int) -> tuple[str, str]:
     """The reason why a field is probably wrong here, and the field that is meant.
 
     No reason if it is right.

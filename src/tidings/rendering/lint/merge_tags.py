@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from tidings.rendering.lint.date_patterns import with_meant_patterns
+from tidings.rendering.lint.date_patterns import fix_date_patterns
 from tidings.rendering.syntax.tags import TAGS
 
 MAX_NAMED = 10
@@ -56,7 +56,7 @@ _OPENED = {"IF": "if ", "IFNOT": "if not ", "ELSEIF": "elif "}
 _OWN = re.compile(r"(\{\{[^{}]*+\}\}|\{%[^{}]*+\})")
 
 
-def merge_tags(source: str) -> Iterator[tuple[str, str, str]]:
+def find_merge_tags(source: str) -> Iterator[tuple[str, str, str]]:
     """All such placeholders in the source, each once: the placeholder, its service, and the replacement."""
     text = TAGS.sub(" ", source)
     seen = set[str]()
@@ -64,45 +64,45 @@ def merge_tags(source: str) -> Iterator[tuple[str, str, str]]:
         for found in pattern.finditer(text):
             if found[0] not in seen and len(seen) < MAX_NAMED:
                 seen.add(found[0])
-                yield found[0], owner, _instead(found[0])
+                yield found[0], owner, _suggest_replacement(found[0])
 
 
-def translated(source: str, *, html: bool, owner: str | None = None) -> str:
+def translate_merge_tags(source: str, *, html: bool, owner: str | None = None) -> str:
     """The source with variables and conditions in place of such placeholders, where they have equivalents.
 
     With an `owner`, only placeholders of that service count. Date patterns of other libraries are also
     translated.
     """
 
-    def link(found: re.Match[str]) -> str:
+    def translate_link(found: re.Match[str]) -> str:
         address = PREFERENCES if "preferences" in found[1] else UNSUBSCRIBE
-        return address if "raw" in found[1] else link_to(address, source, found.start(), html=html)
+        return address if "raw" in found[1] else format_link(address, source, found.start(), html=html)
 
-    pieces = _OWN.split(_LINK.sub(link, source))
+    pieces = _OWN.split(_LINK.sub(translate_link, source))
     for at in range(0, len(pieces), 2):
         for pattern, whose in _TAGS:
             if owner in {None, whose}:
-                pieces[at] = pattern.sub(lambda found: _translation(found[0]), pieces[at])
-    return with_meant_patterns("".join(pieces))
+                pieces[at] = pattern.sub(lambda found: _translate_merge_tag(found[0]), pieces[at])
+    return fix_date_patterns("".join(pieces))
 
 
-def link_to(address: str, source: str, at: int, label: str | None = None, *, html: bool) -> str:
+def format_link(address: str, source: str, at: int, label: str | None = None, *, html: bool) -> str:
     """A link in HTML; inside a tag and in plain text only its address. `at` is the position in the source."""
     if not html or source.rfind("<", 0, at) > source.rfind(">", 0, at):
         return address
     return f'<a href="{address}">{label or ("Preferences" if address == PREFERENCES else "Unsubscribe")}</a>'
 
 
-def _translation(tag: str) -> str:
+def _translate_merge_tag(tag: str) -> str:
     if tag in _FIXED:
         return _FIXED[tag]
     if statement := _STATEMENT.match(tag):
-        return f"{{% {_OPENED[statement[1]]}{_condition(statement[2].strip())} %}}"
+        return f"{{% {_OPENED[statement[1]]}{_translate_condition(statement[2].strip())} %}}"
     unknown = _CONDITION.match(tag) or tag.startswith(("<% ", "<%-"))
-    return tag if unknown else _instead(tag)
+    return tag if unknown else _suggest_replacement(tag)
 
 
-def _condition(text: str) -> str:
+def _translate_condition(text: str) -> str:
     """The translated condition.
 
     It also works without a value, so that callers need not send a variable that is only tested.
@@ -116,7 +116,7 @@ def _condition(text: str) -> str:
     return f'{name}|default("") {sign} "{value}"'
 
 
-def _instead(tag: str) -> str:
+def _suggest_replacement(tag: str) -> str:
     if _CONDITION.match(tag):
         return "{% if … %}…{% endif %}"
     lowered = tag.lower()

@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from tidings.rendering.syntax.tags import STRING, codes
+from tidings.rendering.syntax.tags import STRING, tag_contents
 
 LARGEST_COUNT: Final = 100_000
 """Maximum number of repetitions by a number that is written in the source."""
@@ -102,36 +102,40 @@ _STRING = re.compile(STRING)
 _COUNT = re.compile(r"(?:\*|[(,]|(?<![=!<>])=)\s*([\d_]+)(?![\d_.])|(?<![\d_.])([\d_]+)\s*\*")
 
 
-def explained(message: str, source: str, line: int | None) -> str:
+def explain_error(message: str, source: str, line: int | None) -> str:
     """The engine's error message for a source, with advice on what to write instead."""
-    return _in_other_language(message, source, line) or _hint(message, source) or message
+    return (
+        _explain_foreign_syntax(message, source, line) or _explain_common_mistake(message, source) or message
+    )
 
 
-def unnoticed_mistake(source: str) -> str | None:
+def find_unnoticed_mistake(source: str) -> str | None:
     """A mistake that the engine accepts, with its line: another language, or too large a multiplication.
 
     The engine counts steps and output, but one step can make a hundred million characters. Only numbers that
     are written in the source are checked. Authors are trusted with what they multiply by a variable.
     """
     if found := _LINK_OF_POSTMARK.search(source):  # the engine reads it as an object
-        return f"line {_line(source, found.start())}: `{{{{{{ pm:…` is Postmark's language: {CONVERT}"
-    for begin, inner in codes(source):
+        return (
+            f"line {_line_number_at(source, found.start())}: `{{{{{{ pm:…` is Postmark's language: {CONVERT}"
+        )
+    for begin, inner in tag_contents(source):
         if any(_FORMAT_WIDTH.search(text) for text in _STRING.findall(inner)):
             what = "a format width of four or more digits, or from a value"
         elif "**" in (bare := _STRING.sub("''", inner)):
             what = "a power (**)"
-        elif any(_number(found[1] or found[2]) > LARGEST_COUNT for found in _COUNT.finditer(bare)):
+        elif any(_parse_integer(found[1] or found[2]) > LARGEST_COUNT for found in _COUNT.finditer(bare)):
             what = f"a count or factor above {LARGEST_COUNT:,}"
         else:
             continue
         return (
-            f"line {_line(source, begin)}: {what} could use too much memory. Compute the value in your "
+            f"line {_line_number_at(source, begin)}: {what} could use too much memory. Compute the value in your "
             "application"
         )
     return None
 
 
-def _in_other_language(message: str, source: str, line: int | None) -> str | None:
+def _explain_foreign_syntax(message: str, source: str, line: int | None) -> str | None:
     unknown = _UNKNOWN.search(message)
     if unknown:
         known = _STATEMENTS.get(unknown[1] or "") or _FILTERS.get(unknown[2] or "")
@@ -145,15 +149,17 @@ def _in_other_language(message: str, source: str, line: int | None) -> str | Non
     return None
 
 
-def _hint(message: str, source: str) -> str | None:
+def _explain_common_mistake(message: str, source: str) -> str | None:
     if "end of input, expected end of block" in message:
-        return _unclosed(source)
-    if "unknown statement end" in message and (unclosed := _unclosed(source, before_others=True)):
+        return _describe_unclosed_block(source)
+    if "unknown statement end" in message and (
+        unclosed := _describe_unclosed_block(source, before_others=True)
+    ):
         return unclosed
     return next((f"{message}; {here}" for pattern, here in _HINTS if pattern.search(message)), None)
 
 
-def _unclosed(source: str, *, before_others: bool = False) -> str | None:
+def _describe_unclosed_block(source: str, *, before_others: bool = False) -> str | None:
     """The last block that is still open at the end of the source, or where another block ends around it."""
     opened = list[re.Match[str]]()
     for found in _BLOCK.finditer(source):
@@ -169,14 +175,14 @@ def _unclosed(source: str, *, before_others: bool = False) -> str | None:
         opened = [] if before_others else opened
     if not opened:
         return None
-    last, line = opened[-1], _line(source, opened[-1].start())
+    last, line = opened[-1], _line_number_at(source, opened[-1].start())
     return f"line {line}: `{last[0][:60]}` is not closed. Write {{% end{last[2]} %}} where it ends"
 
 
-def _line(source: str, at: int) -> int:
+def _line_number_at(source: str, at: int) -> int:
     return source.count("\n", 0, at) + 1
 
 
-def _number(digits: str) -> int:
+def _parse_integer(digits: str) -> int:
     # Python refuses to read numbers of more than 4,300 digits.
     return int(digits.replace("_", "")[:20] or 0)

@@ -20,7 +20,7 @@ _BY_NAME: Final = (
 _KEY: Final = "example"
 
 
-def sample_for(
+def build_sample(
     uses: Iterable[VariableUse], lacking: Iterable[str], given: Mapping[str, Any]
 ) -> dict[str, Any]:
     """The `given` values, with examples for the other variables in use, and for the `lacking` ones."""
@@ -30,43 +30,46 @@ def sample_for(
         # A tested value may also be printed, and a printed value may have a type elsewhere.
         if known is True or (known is None and use.example is not True):
             examples[use.path] = use.example
-    made = _value({path: _example(path, one) for path, one in examples.items()})
-    filled: dict[str, Any] = _filled(made, given)
+    generated = _nest_examples({path: _choose_example(path, one) for path, one in examples.items()})
+    filled: dict[str, Any] = _merge_with_given(generated, given)
     return filled
 
 
-def _value(examples: Mapping[Path, Any]) -> Any:  # noqa: ANN401 - any JSON
+def _nest_examples(examples: Mapping[Path, Any]) -> Any:  # noqa: ANN401 - any JSON
     """A value that contains each example at the end of its path."""
     inside = dict[str, dict[Path, Any]]()
     for path, example in examples.items():
         if path:
             inside.setdefault(path[0], {})[path[1:]] = example
     if ITEM in inside:
-        return [_value(inside[ITEM])]
+        return [_nest_examples(inside[ITEM])]
     if inside or not examples:
-        return {_KEY if step == VALUE else step: _value(each) for step, each in inside.items()}
+        return {_KEY if step == VALUE else step: _nest_examples(each) for step, each in inside.items()}
     return examples[()]
 
 
-def _example(path: Path, known: object) -> object:
+def _choose_example(path: Path, known: object) -> object:
     """An example from the use of the value, otherwise from its name."""
-    by_name = _by_name(path)
+    by_name = _example_by_name(path)
     is_better = known is None or (known == NUMBER and isinstance(by_name, int | float))
     return by_name if is_better else known
 
 
-def _by_name(path: Path) -> object:
+def _example_by_name(path: Path) -> object:
     name = next((step for step in reversed(path) if step not in {ITEM, VALUE}), _KEY)
     if path[-1] == ITEM:
         name = name.removesuffix("s")
-    fitting = (value for pattern, value in _BY_NAME if pattern.search(name.lower()))
-    return next(fitting, name.replace("_", " ").capitalize())
+    matching = (value for pattern, value in _BY_NAME if pattern.search(name.lower()))
+    return next(matching, name.replace("_", " ").capitalize())
 
 
-def _filled(made: Any, given: Any) -> Any:  # noqa: ANN401 - any JSON
+def _merge_with_given(generated: Any, given: Any) -> Any:  # noqa: ANN401 - any JSON
     """The given value, completed with generated values."""
-    if isinstance(made, dict) and isinstance(given, dict):
-        return {**made, **{name: _filled(made.get(name), value) for name, value in given.items()}}
-    if isinstance(made, list) and isinstance(given, list) and made:
-        return [_filled(made[0], value) for value in given] or made
+    if isinstance(generated, dict) and isinstance(given, dict):
+        return {
+            **generated,
+            **{name: _merge_with_given(generated.get(name), value) for name, value in given.items()},
+        }
+    if isinstance(generated, list) and isinstance(given, list) and generated:
+        return [_merge_with_given(generated[0], value) for value in given] or generated
     return given

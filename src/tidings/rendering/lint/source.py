@@ -8,17 +8,17 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWarning, Source
 from tidings.contracts.senders import TEMPLATE_FIELDS
 from tidings.contracts.templates import MUTE_URL
-from tidings.rendering.engine.operators import lines_without_meaning
+from tidings.rendering.engine.operators import lines_without_coercion
 from tidings.rendering.engine.sandbox import Engine, EngineError
 from tidings.rendering.faults import Fault
 from tidings.rendering.lint.date_patterns import mistaken_patterns
-from tidings.rendering.lint.merge_tags import merge_tags
-from tidings.rendering.lint.mistakes import explained, unnoticed_mistake
-from tidings.rendering.lint.samples import sample_for
-from tidings.rendering.lint.sums import line_of_open_sum
-from tidings.rendering.lint.usage import uses_in
+from tidings.rendering.lint.merge_tags import find_merge_tags
+from tidings.rendering.lint.mistakes import explain_error, find_unnoticed_mistake
+from tidings.rendering.lint.samples import build_sample
+from tidings.rendering.lint.sums import line_of_ambiguous_sum
+from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.syntax.expressions import VariableUse
-from tidings.rendering.syntax.tags import readable
+from tidings.rendering.syntax.tags import normalize_source
 
 Local = LocalContent | LocalForms
 
@@ -54,7 +54,7 @@ class _Field(NamedTuple):
 
     @property
     def path(self) -> str:
-        return path_to(self.locale, self.channel, self.name)
+        return field_path(self.locale, self.channel, self.name)
 
 
 class TemplateReader:
@@ -76,7 +76,7 @@ class TemplateReader:
                 is_generated=name == "text" and getattr(form, "text_made", False),
                 may_be_empty=name in form.may_be_empty,
             )
-            for locale, channel, form in forms(content)
+            for locale, channel, form in iter_forms(content)
             for name, source in form.fields().items()
         ]
 
@@ -90,7 +90,7 @@ class TemplateReader:
         return [
             Fault(path=field.path, message=f"{field.channel}.{field.name} ({field.locale}), {message}")
             for field in self._fields
-            if (message := _NUL if "\0" in field.name else self._fault(field, engine))
+            if (message := _NUL if "\0" in field.name else self._find_fault(field, engine))
         ]
 
     def required_variables(self) -> dict[Channel, list[str]]:
@@ -99,10 +99,12 @@ class TemplateReader:
         A field does not require names that it tests with `is defined`, or gives a `default`. If it uses a
         partial, it requires the names of all partials. Variables of the platform are never required.
         """
-        shared = set().union(*map(self._required, self._partials.values()))
+        shared = set().union(*map(self._required_variables_in, self._partials.values()))
         names: dict[Channel, set[str]] = {}
         for field in self._fields:
-            needed = self._required(field.source) | (shared if uses_partials(field.source) else set())
+            needed = self._required_variables_in(field.source) | (
+                shared if uses_partials(field.source) else set()
+            )
             names.setdefault(field.channel, set()).update(needed)
         return {channel: sorted(found - PROVIDED) for channel, found in names.items()}
 
@@ -112,9 +114,13 @@ class TemplateReader:
         A name stays the caller's if the template uses it in another way, such as `{{ sender }}` for a text.
         """
         uses: dict[str, list[VariableUse]] = {}
-        for use in self._all_uses():
+        for use in self._all_variable_uses():
             uses.setdefault(use.path[0], []).append(use)
-        found = [name for name in ("person", "actor", "sender") if _is_object(name, uses.get(name, []))]
+        found = [
+            name
+            for name in ("person", "actor", "sender")
+            if _is_used_as_provided_object(name, uses.get(name, []))
+        ]
         found += ["actors"] if {"actors", "events"} <= uses.keys() else []
         return sorted([*found, *uses.keys() & {MUTE_URL}])
 
@@ -124,7 +130,7 @@ class TemplateReader:
         for field in self._fields:
             if not field.may_be_empty:
                 names[field.channel] |= {
-                    use.path[0] for use in self._uses(field.source) if use.always_printed
+                    use.path[0] for use in self._variable_uses(field.source) if use.always_printed
                 }
         return {channel: found - PROVIDED for channel, found in names.items()}
 
@@ -132,7 +138,7 @@ class TemplateReader:
         """The names that the template uses, or only one `source` of it, including its partials."""
         asked = [field.source for field in self._fields] if source is None else [source]
         partials = self._partials.values() if source is None or uses_partials(source) else ()
-        return {use.path[0] for each in (*asked, *partials) for use in self._uses(each)}
+        return {use.path[0] for each in (*asked, *partials) for use in self._variable_uses(each)}
 
     def without_unsubscribe_link(self, form: Form) -> list[str]:
         """The fields of a form that need a link to unsubscribe or to the preferences, but have none."""
@@ -146,7 +152,9 @@ class TemplateReader:
     def sample(self, given: Mapping[str, Any], lacking: Collection[str] = ()) -> dict[str, Any]:
         """The `given` values, with examples for the others that callers send, and for the `lacking`."""
         left_out = PROVIDED | set(self.provided_variables()).difference(lacking, given)
-        return sample_for((use for use in self._all_uses() if use.path[0] not in left_out), lacking, given)
+        return build_sample(
+            (use for use in self._all_variable_uses() if use.path[0] not in left_out), lacking, given
+        )
 
     def warnings(self, locales: Mapping[Channel, str] | None = None) -> Iterator[RenderWarning]:
         """Warnings about text that was written for another service or library, and has another meaning here.
@@ -157,19 +165,19 @@ class TemplateReader:
         for field in self._fields:
             if field.is_generated or (locales is not None and locales.get(field.channel) != field.locale):
                 continue
-            for message in _meant_for_others(field.source):
+            for message in _foreign_syntax_warnings(field.source):
                 yield RenderWarning(
                     code="merge_tag",
                     field=field.path,
                     message=f"the {field.name} ({field.locale}) has {message}",
                 )
-            if self._uses(field.source) and (lines := lines_without_meaning(field.source)):
+            if self._variable_uses(field.source) and (lines := lines_without_coercion(field.source)):
                 message = (
                     f"a tag in line {lines[0]} of the {field.name} ({field.locale}) is too complex to read "
                     "nulls, imported cells and numbers in texts correctly. Split it with `set`"
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
-            if line := line_of_open_sum(field.source):
+            if line := line_of_ambiguous_sum(field.source):
                 message = (
                     f"line {line} of the {field.name} ({field.locale}) uses a `+` that can make 205 or 25 "
                     'of "20" and "5", depending on its use. To add, write `(a + b)|number`, without '
@@ -177,27 +185,27 @@ class TemplateReader:
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
 
-    def _all_uses(self) -> Iterator[VariableUse]:
+    def _all_variable_uses(self) -> Iterator[VariableUse]:
         for source in (*(field.source for field in self._fields), *self._partials.values()):
-            yield from self._uses(source)
+            yield from self._variable_uses(source)
 
-    def _uses(self, source: str) -> list[VariableUse]:
+    def _variable_uses(self, source: str) -> list[VariableUse]:
         """Every use of a variable in a source; none if the source does not compile."""
         if source not in self._known:
-            plain = readable(source, markup=False)
+            plain = normalize_source(source, markup=False)
             try:  # tags can only be found in linear time if all are closed
                 Engine().compile(plain, html=False)
             except EngineError:
                 self._known[source] = []
             else:
-                self._known[source] = uses_in(plain)
+                self._known[source] = find_variable_uses(plain)
         return self._known[source]
 
-    def _required(self, source: str) -> set[str]:
-        uses = self._uses(source)
+    def _required_variables_in(self, source: str) -> set[str]:
+        uses = self._variable_uses(source)
         return {use.path[0] for use in uses} - {use.path[0] for use in uses if use.optional}
 
-    def _fault(self, field: _Field, engine: Engine) -> str | None:
+    def _find_fault(self, field: _Field, engine: Engine) -> str | None:
         """The reason why a source can never work, whatever its variables; None if it may work.
 
         `engine` is lenient.
@@ -206,12 +214,12 @@ class TemplateReader:
             return _NUL
         name = None
         try:
-            name = engine.compile(field.source, html=escaped(field.name), partials=self._partials)
-            found = unnoticed_mistake(field.source)
+            name = engine.compile(field.source, html=is_html_field(field.name), partials=self._partials)
+            found = find_unnoticed_mistake(field.source)
             if found is None:  # otherwise it could use all memory
                 engine.render(name, {})
         except EngineError as error:
-            return explained(str(error), field.source, error.line) if error.kind in _NEVER_RIGHT else None
+            return explain_error(str(error), field.source, error.line) if error.kind in _NEVER_RIGHT else None
         else:
             return found
         finally:
@@ -225,18 +233,18 @@ def check_partial(source: str) -> list[Fault]:
     try:
         Engine(undefined="chainable").compile(source, html=True)
     except EngineError as error:
-        message = message or explained(str(error), source, error.line)
-    message = message or unnoticed_mistake(source)
+        message = message or explain_error(str(error), source, error.line)
+    message = message or find_unnoticed_mistake(source)
     return [Fault(path="$.source", message=f"the partial, {message}")] if message else []
 
 
 @overload
-def forms(content: Mapping[str, LocalContent]) -> Iterator[tuple[str, Channel, Source]]: ...
+def iter_forms(content: Mapping[str, LocalContent]) -> Iterator[tuple[str, Channel, Source]]: ...
 @overload
-def forms(content: Mapping[str, LocalForms]) -> Iterator[tuple[str, Channel, Form]]: ...
+def iter_forms(content: Mapping[str, LocalForms]) -> Iterator[tuple[str, Channel, Form]]: ...
 @overload
-def forms(content: Mapping[str, Local]) -> Iterator[tuple[str, Channel, Source | Form]]: ...
-def forms(content: Mapping[str, Local]) -> Iterator[tuple[str, Channel, Source | Form]]:
+def iter_forms(content: Mapping[str, Local]) -> Iterator[tuple[str, Channel, Source | Form]]: ...
+def iter_forms(content: Mapping[str, Local]) -> Iterator[tuple[str, Channel, Source | Form]]:
     """The content of a template by locale and channel."""
     for locale, local in content.items():
         for channel in Channel:
@@ -244,12 +252,12 @@ def forms(content: Mapping[str, Local]) -> Iterator[tuple[str, Channel, Source |
                 yield locale, channel, form
 
 
-def escaped(field: str) -> bool:
+def is_html_field(field: str) -> bool:
     """Whether values are escaped in a field, because it becomes a part of a page."""
     return field in {"html", "mjml", "preheader"}
 
 
-def path_to(locale: str, channel: Channel, field: str) -> str:
+def field_path(locale: str, channel: Channel, field: str) -> str:
     """The JSONPath of a field in a template's body."""
     return f"$.content.{locale}.{channel}.{field}"
 
@@ -259,7 +267,7 @@ def uses_partials(source: str) -> bool:
     return _USES_PARTIAL.search(source) is not None
 
 
-def _is_object(name: str, uses: Collection[VariableUse]) -> bool:
+def _is_used_as_provided_object(name: str, uses: Collection[VariableUse]) -> bool:
     """Whether the uses fit the object that workers provide: they read its fields, or only test it."""
     fields = {use.path[1] for use in uses if len(use.path) > 1}
     if not uses or any(use.always_printed for use in uses):
@@ -269,8 +277,8 @@ def _is_object(name: str, uses: Collection[VariableUse]) -> bool:
     return bool(fields) or all(use.example is True for use in uses)
 
 
-def _meant_for_others(source: str) -> Iterator[str]:
-    for tag, owner, instead in merge_tags(source):
+def _foreign_syntax_warnings(source: str) -> Iterator[str]:
+    for tag, owner, instead in find_merge_tags(source):
         yield f"{tag} ({owner}), which is sent unchanged. Write {instead}"
     for mistaken in mistaken_patterns(source):
         yield f"the date pattern {mistaken.pattern}: {mistaken.why}. Write {mistaken.instead}"

@@ -8,7 +8,7 @@ import re
 from typing import Final
 
 from tidings.rendering.engine.coercion import FORMATS, OF_NUMBERS
-from tidings.rendering.syntax.tags import NAME, STRING, codes
+from tidings.rendering.syntax.tags import NAME, STRING, tag_contents
 
 _TOKEN: Final = re.compile(rf"{STRING}|\d[\w.]*+|(?:\|\s*+)?{NAME}(?:\.{NAME})*+|[=!<>]=|\S", re.DOTALL)
 _DECIDING: Final = {*FORMATS, *OF_NUMBERS, "int", "float", "sum", "length", "count", "join"}
@@ -26,7 +26,7 @@ _FURTHER: Final = re.compile(r"(?:,|^namespace\()\s*+(\w++)\s*+=(?!=)")
 _CERTAIN, _VARIABLE, _SUM, _SUM_AS_TEXT = range(4)
 
 
-class _Brackets:
+class _BracketLevel:
     """The state of one level of brackets: the finished expressions, and the terms of the current one."""
 
     def __init__(self) -> None:
@@ -36,7 +36,7 @@ class _Brackets:
         self.is_condition = False
         self.has_quoted = False
 
-    def end(self) -> None:
+    def end_expression(self) -> None:
         """End the current expression."""
         self.worst = _SUM_AS_TEXT if _SUM_AS_TEXT in self.terms else self.worst  # no format helps
         known = _CERTAIN if _CERTAIN in self.terms else _SUM if len(self.terms) > 1 else self.terms[0]
@@ -49,12 +49,12 @@ class _Brackets:
         self.has_quoted = False
 
 
-def _read(code: str, names: dict[str, int]) -> int:
-    levels = [_Brackets()]
+def _rate_ambiguity(code: str, names: dict[str, int]) -> int:
+    levels = [_BracketLevel()]
     for word in _TOKEN.findall(code):
         level = levels[-1]
         if word in _SEPARATORS:
-            level.end()
+            level.end_expression()
             level.is_condition = word == "if"
         level.has_quoted |= _QUOTED_NUMBER.fullmatch(word) is not None
         if word in _COUNTING or _NUMBER_FORMAT.search(word):
@@ -62,9 +62,9 @@ def _read(code: str, names: dict[str, int]) -> int:
         elif word == "+":
             level.terms.append(_CERTAIN)
         elif word in "([{":
-            levels.append(_Brackets())
+            levels.append(_BracketLevel())
         elif word in ")]}" and len(levels) > 1:
-            levels.pop().end()
+            levels.pop().end_expression()
             levels[-1].terms[-1] = max(levels[-1].terms[-1], level.worst)
         elif level.terms[-1] == _SUM and not level.counts and _CONVERSION.fullmatch(word):
             level.terms[-1] = _SUM_AS_TEXT
@@ -72,28 +72,30 @@ def _read(code: str, names: dict[str, int]) -> int:
             level.counts = True
         elif word[0].isidentifier() and word not in _SEPARATORS and not word.startswith("loop."):
             level.terms[-1] = names.get(word, _VARIABLE)
-    levels[0].end()
+    levels[0].end_expression()
     return levels[0].worst
 
 
-def _is_open(code: str, names: dict[str, int], *, is_printed: bool) -> bool:
+def _uses_ambiguous_sum(code: str, names: dict[str, int], *, is_printed: bool) -> bool:
     if not is_printed and not _CONDITION.match(code):
         return False
-    return _read(code, names) >= (_SUM if is_printed else _SUM_AS_TEXT)
+    return _rate_ambiguity(code, names) >= (_SUM if is_printed else _SUM_AS_TEXT)
 
 
-def line_of_open_sum(source: str) -> int | None:
+def line_of_ambiguous_sum(source: str) -> int | None:
     """The first line that prints or tests such a result, or passes it to a macro. `set` is followed."""
     names = dict[str, int]()
-    for begin, written in codes(source):
+    for begin, written in tag_contents(source):
         code = written.strip("+-")
         is_printed = source.startswith("{{", begin)
         may_have_sum = names or "+" in code
-        if _WITH_QUOTED.search(code) or (may_have_sum and _is_open(code, names, is_printed=is_printed)):
+        if _WITH_QUOTED.search(code) or (
+            may_have_sum and _uses_ambiguous_sum(code, names, is_printed=is_printed)
+        ):
             return source.count("\n", 0, begin) + 1
         if found := _ASSIGNMENT.match(code):
             owner = f"{found[1]}." if found[2].startswith("namespace") else ""
             parts = [found[1], *_FURTHER.split(found[2])]
             for name, value in zip(parts[::2], parts[1::2], strict=True):
-                names[owner + name] = _read(value, names)
+                names[owner + name] = _rate_ambiguity(value, names)
     return None

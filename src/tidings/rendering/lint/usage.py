@@ -5,21 +5,21 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 
 from tidings.rendering.syntax.expressions import ITEM, VALUE, ExpressionReader, Path, VariableUse
-from tidings.rendering.syntax.tags import codes
+from tidings.rendering.syntax.tags import tag_contents
 
 Names = Mapping[str, Path | None]
 """Names that a source defines, with the path of the value; None if the source calculates the value."""
 
 
-def uses_in(source: str) -> list[VariableUse]:
+def find_variable_uses(source: str) -> list[VariableUse]:
     """All uses of variables, in the order of the source."""
-    names, found = _SourceNames(), list[VariableUse]()
-    for begin, code in codes(source):
+    names, found = _NameBindings(), list[VariableUse]()
+    for begin, code in tag_contents(source):
         tag, printed = ExpressionReader(code.strip("-+"), names.known), None
         if source.startswith("{%", begin):
             names.read_statement(tag)
         else:
-            printed = tag.expression().use
+            printed = tag.read_expression().use
         for use in tag.uses:
             use.always_printed &= use is printed and not names.in_block
         found += tag.uses
@@ -39,7 +39,7 @@ class _Block:
     has_else: bool = False
 
 
-class _SourceNames:
+class _NameBindings:
     """Tracks the meaning of names, statement by statement."""
 
     def __init__(self) -> None:
@@ -54,50 +54,52 @@ class _SourceNames:
         word = tag.next()
         match word:
             case "for":
-                self._loop(tag)
+                self._read_for(tag)
             case "set":
-                self._assignment(tag)
+                self._read_set(tag)
             case "with":
-                self._open({str(name): value.path for name, value in tag.arguments().items()})
+                self._open_scope({str(name): value.path for name, value in tag.read_arguments().items()})
             case "macro" | "call":
-                self._bind({tag.next(): None} if word == "macro" else {})
-                self._open(dict.fromkeys([*(tag.names_before(")") if tag.peek() == "(" else ()), "caller"]))
+                self._bind_names({tag.next(): None} if word == "macro" else {})
+                self._open_scope(
+                    dict.fromkeys([*(tag.read_names_until(")") if tag.peek() == "(" else ()), "caller"])
+                )
             case "import" | "from":
-                names = tag.names_before("")
+                names = tag.read_names_until("")
                 # In `import a as b`, only `b` is a name here.
-                self._bind({name: None for name, after in pairwise([*names, ""]) if after != "as"})
+                self._bind_names({name: None for name, after in pairwise([*names, ""]) if after != "as"})
             case "if" | "block" | "filter" | "autoescape":
                 self._blocks.append(_Block(is_condition=word == "if"))
             case _ if self.in_block and (word in {"elif", "else"} or word.startswith("end")):
                 self._end_branch(word)
         if word in {"if", "elif", "call", "do"}:
-            tag.expression(tested=True)
+            tag.read_expression(tested=True)
 
-    def _loop(self, tag: ExpressionReader) -> None:
-        names, items = tag.names_before("in"), tag.expression(ends={"if", "recursive"}).use
+    def _read_for(self, tag: ExpressionReader) -> None:
+        names, items = tag.read_names_until("in"), tag.read_expression(ends={"if", "recursive"}).use
         known = dict[str, Path | None].fromkeys((*names, "loop", "recursive"))
         if items and names and items.path[-1] == VALUE:  # `for key, value in …`
             known[names[-1]] = items.path
         elif items:
-            item = tag.used((*items.path, ITEM))
+            item = tag.record_use((*items.path, ITEM))
             known |= {names[0]: item.path} if len(names) == 1 else {}
-        self._open(known)
-        tag.expression(tested=True)
+        self._open_scope(known)
+        tag.read_expression(tested=True)
 
-    def _assignment(self, tag: ExpressionReader) -> None:
-        is_attribute, names = tag.peek(1) == ".", tag.names_before("=")
-        values = [value.path for value in tag.arguments().values()]
+    def _read_set(self, tag: ExpressionReader) -> None:
+        is_attribute, names = tag.peek(1) == ".", tag.read_names_until("=")
+        values = [value.path for value in tag.read_arguments().values()]
         known = dict(zip(names, values, strict=True)) if len(values) == len(names) else dict.fromkeys(names)
         if not values:  # `set name`, with a text that ends at `endset`
             self._blocks.append(_Block(after=known, has_else=True))
         elif not is_attribute:
-            self._bind(known)
+            self._bind_names(known)
 
-    def _open(self, names: Names) -> None:
+    def _open_scope(self, names: Names) -> None:
         self._blocks.append(_Block())
-        self._bind(names)
+        self._bind_names(names)
 
-    def _bind(self, names: Names) -> None:
+    def _bind_names(self, names: Names) -> None:
         for name in names:
             self._blocks[-1].before.setdefault(name, self.known.get(name, (name,)))
         self.known |= names
@@ -111,6 +113,6 @@ class _SourceNames:
         block.before = {}
         if word.startswith("end"):
             self._blocks.pop()
-            self._bind(block.after or {} if block.has_else else {})
+            self._bind_names(block.after or {} if block.has_else else {})
         else:
             block.has_else = word == "else"

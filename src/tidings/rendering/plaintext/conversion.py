@@ -7,24 +7,24 @@ from dataclasses import dataclass, field
 from functools import cache
 from html import unescape
 
-from tidings.rendering.engine.nodes import has_effect
-from tidings.rendering.plaintext.list_marks import Item, ItemList
-from tidings.rendering.plaintext.styles import Gap, Look, Sheet, look_of, look_varies
+from tidings.rendering.engine.nodes import has_side_effect
+from tidings.rendering.plaintext.list_marks import HtmlList, ListItem
+from tidings.rendering.plaintext.styles import ComputedStyle, Gap, StyleSheet, compute_style, style_varies
 from tidings.rendering.plaintext.text_writer import TextWriter
-from tidings.rendering.syntax.markup import VOID, Piece, is_sheet, names, pieces, prints_markup
+from tidings.rendering.syntax.markup import VOID, Piece, is_style_sheet, name_set, prints_markup, scan_markup
 from tidings.rendering.syntax.tags import TAGS, Statement, is_statement
 
-_APART = names("blockquote dl figure h1 h2 h3 h4 h5 h6 ol p pre table ul")
-_ON_ITS_LINE = names(
+_PARAGRAPHS = name_set("blockquote dl figure h1 h2 h3 h4 h5 h6 ol p pre table ul")
+_ON_ITS_LINE = name_set(
     "address article aside body caption center dd details div dt fieldset figcaption footer form header hr"
     " html legend li main nav option section summary tbody tfoot thead tr"
 )
 _ENDED_BY = {
-    "p": _APART | _ON_ITS_LINE | names("td th"),
-    "li": names("li"),
-    "tr": names("tr"),
-    **dict.fromkeys(("dd", "dt"), names("dd dt")),
-    **dict.fromkeys(("td", "th"), names("td th tr")),
+    "p": _PARAGRAPHS | _ON_ITS_LINE | name_set("td th"),
+    "li": name_set("li"),
+    "tr": name_set("tr"),
+    **dict.fromkeys(("dd", "dt"), name_set("dd dt")),
+    **dict.fromkeys(("td", "th"), name_set("td th tr")),
 }
 """Elements that need no end tag, and the start tags that end them."""
 _FIRST_BREAK = re.compile(r"(<pre\b[^<>]*+>)\r?\n", re.IGNORECASE)
@@ -38,7 +38,7 @@ _SCRIPTS = {
 }
 _INVISIBLE = str.maketrans("", "", "\u00ad\u034f\u200b\u2060\ufeff")
 """Characters that allow a line break inside a word, or that fill up the preview text."""
-_READ = names("alt hidden href style")
+_READ = name_set("alt hidden href style")
 """The attributes that change the text, apart from the numbers of lists."""
 
 
@@ -51,25 +51,29 @@ def text_from_html(html: str) -> tuple[str, bool]:
     """
     at = 0
     html = _FIRST_BREAK.sub(r"\1", html)  # as browsers do
-    sheets = (piece.text for piece in pieces(html) if is_sheet(piece)) if "<style" in html.lower() else ()
+    sheets = (
+        (piece.text for piece in scan_markup(html) if is_style_sheet(piece))
+        if "<style" in html.lower()
+        else ()
+    )
     # In finished HTML, the braces of the rules have become entities.
-    reader = _Reader(Sheet(sheet.replace("&#123;", "{ ") for sheet in sheets))
-    for piece in pieces(html):
-        reader.text(html[at : piece.begin])
+    converter = _HtmlConverter(StyleSheet(sheet.replace("&#123;", "{ ") for sheet in sheets))
+    for piece in scan_markup(html):
+        converter.handle_text(html[at : piece.begin])
         if piece.kind == "tag":
-            reader.tag(html[piece.begin : piece.end])
+            converter.handle_template_tag(html[piece.begin : piece.end])
         elif piece.kind == "start":
-            reader.start(piece)
+            converter.handle_start_tag(piece)
         elif piece.kind == "end":
-            reader.end(piece.name)
+            converter.handle_end_tag(piece.name)
         else:  # branches and loops in a comment or a title also apply to what follows it
-            reader.statements(html[piece.begin : piece.end])
+            converter.handle_statements(html[piece.begin : piece.end])
         at = piece.end
-    reader.text(html[at:])
-    return reader.written(), reader.is_exact() and not prints_markup(html)
+    converter.handle_text(html[at:])
+    return converter.finish(), converter.is_exact() and not prints_markup(html)
 
 
-def text_of_finished(html: str) -> str:
+def text_from_rendered_html(html: str) -> str:
     """The text that a reader of finished HTML would see. Braces in it are text."""
     return text_from_html(html.replace("{", "&#123;"))[0].replace(_BRACE, "{")
 
@@ -89,7 +93,7 @@ class _Element:
     """An open element, with what its content inherits. `selectors` are the bits of the `Sheet`."""
 
     name: str
-    look: Look
+    computed: ComputedStyle
     selectors: int = 0
     unseen: bool = False
     struck: bool = False
@@ -101,22 +105,22 @@ class _Element:
     span: int = 1
 
 
-class _Reader:
+class _HtmlConverter:
     """Converts elements into white space, marks and addresses."""
 
-    def __init__(self, sheet: Sheet) -> None:
+    def __init__(self, sheet: StyleSheet) -> None:
         self._out = TextWriter()
         self._sheet = sheet
-        self._look_of = cache(look_of)
-        self._open = [_Element("", look_of("", ""))]
+        self._compute_style = cache(compute_style)
+        self._open = [_Element("", compute_style("", ""))]
         self._open_names = Counter[str]()
         self._lettering = 0
         self._loops = 0
         self._branches = 0
-        self._lists: list[ItemList] = []
+        self._lists: list[HtmlList] = []
         self._links: list[tuple[str, int]] = []
 
-    def written(self) -> str:
+    def finish(self) -> str:
         while self._lists:
             self._end_list()
         return "".join(self._out.parts).strip() + "\n"
@@ -124,146 +128,153 @@ class _Reader:
     def is_exact(self) -> bool:
         return self._out.exact and not self._sheet.varies
 
-    def text(self, source: str) -> None:
+    def handle_text(self, source: str) -> None:
         text, inside = unescape(source).translate(_INVISIBLE), self._open[-1]
         if inside.unseen or not text:
             return
         if inside.script:
             text = text.translate(_SCRIPTS[inside.script])
         if inside.white_space.startswith(("pre", "break-spaces")):
-            self._lines(text, self._words if inside.white_space == "pre-line" else self._as_written)
+            self._write_lines(
+                text, self._write_words if inside.white_space == "pre-line" else self._write_verbatim
+            )
         else:
-            self._words(text)
+            self._write_words(text)
 
-    def _lines(self, text: str, write: Callable[[str], None]) -> None:
+    def _write_lines(self, text: str, write: Callable[[str], None]) -> None:
         *lines, last = text.replace("\xa0", " ").split("\n")
         for line in lines:
             write(line.rstrip())
-            self._out.line_break()
+            self._out.request_line_break()
         write(last)
 
-    def _words(self, text: str) -> None:
+    def _write_words(self, text: str) -> None:
         if text[:1].isspace():
-            self._out.space()
-        self._as_written(" ".join(text.split()))
+            self._out.request_space()
+        self._write_verbatim(" ".join(text.split()))
         if text[-1:].isspace():
-            self._out.space()
+            self._out.request_space()
 
-    def _as_written(self, text: str) -> None:
+    def _write_verbatim(self, text: str) -> None:
         if text:
-            self._write(_plain(text))
+            self._write(_escape_braces(text))
 
     def _write(self, text: str) -> None:
         if self._lettering != self._open[-1].lettering:
             self._lettering = self._open[-1].lettering
-            self._out.separate(Gap.EDGE)
-        self._out.text(text)
+            self._out.request_gap(Gap.EDGE)
+        self._out.write_text(text)
 
-    def tag(self, tag: str) -> None:
+    def handle_template_tag(self, tag: str) -> None:
         inside = self._open[-1]
         if is_statement(tag):
-            self._out.statement(tag)
+            self._out.write_statement(tag)
             self._out.exact &= not (inside.name == "tr" and inside.table and inside.table.headed)
             word = Statement(tag).word
             self._loops += {"for": 1, "endfor": -1}.get(word, 0)
             self._branches += {"if": 1, "endif": -1}.get(word, 0)
-            self._out.branch(word, (inside, len(self._lists), self._links[-1:]))
+            self._out.track_branch(word, (inside, len(self._lists), self._links[-1:]))
         elif tag.startswith("{{") and not inside.unseen:
             if inside.script:  # 19<sup>{{ cents }}</sup> is not 1999
-                self._out.text("^" if inside.script == "super" else "_")
+                self._out.write_text("^" if inside.script == "super" else "_")
                 self._out.exact = False
             self._write(tag)
 
-    def statements(self, source: str) -> None:
+    def handle_statements(self, source: str) -> None:
         for tag in filter(is_statement, TAGS.findall(source)):
-            self.tag(tag)
+            self.handle_template_tag(tag)
 
-    def start(self, piece: Piece) -> None:
-        given = {attribute.name: attribute.text for attribute in piece.attributes()}
+    def handle_start_tag(self, piece: Piece) -> None:
+        attributes = {attribute.name: attribute.text for attribute in piece.attributes()}
         if piece.name == "body":
-            self.end("head")
+            self.handle_end_tag("head")
         while piece.name in _ENDED_BY.get(self._open[-1].name, ()):
-            self._close()
-        parent, element = self._open[-1], self._element(piece.name, given)
-        if "{" in piece.head and not parent.unseen and _text_varies(piece.head, given, self._sheet):
+            self._close_element()
+        parent, element = self._open[-1], self._build_element(piece.name, attributes)
+        if "{" in piece.head and not parent.unseen and _text_varies(piece.head, attributes, self._sheet):
             self._out.exact = False
         if piece.name not in VOID:
             self._open.append(element)
             self._open_names[piece.name] += 1
         if not element.unseen:
-            self._out.separate(Gap.EDGE if piece.name == "img" else element.look.before)
-            self._out.separate(parent.look.between)
-            self._seen(piece, given)
+            self._out.request_gap(Gap.EDGE if piece.name == "img" else element.computed.before)
+            self._out.request_gap(parent.computed.between)
+            self._start_visible_element(piece, attributes)
             if element.struck and not parent.struck:
-                self._out.text("~~")
+                self._out.write_text("~~")
 
-    def _element(self, name: str, given: Mapping[str, str]) -> _Element:
+    def _build_element(self, name: str, attributes: Mapping[str, str]) -> _Element:
         parent = self._open[-1]
-        style, selectors = self._sheet.style_of(name, given, parent.selectors)
-        look = self._look_of(name, f"{style};{given.get('style', '')}")
-        lettering = look.lettering or given.get("size", "")
+        style, selectors = self._sheet.match_element(name, attributes, parent.selectors)
+        computed = self._compute_style(name, f"{style};{attributes.get('style', '')}")
+        lettering = computed.lettering or attributes.get("size", "")
         outer = parent.lettering if _RELATIVE_SIZE.match(lettering) else 0
-        span, is_layout = given.get("colspan", "")[:3], given.get("role") in {"presentation", "none"}
+        span, is_layout = (
+            attributes.get("colspan", "")[:3],
+            attributes.get("role") in {"presentation", "none"},
+        )
         return _Element(
             name,
-            look,
+            computed,
             selectors,
-            unseen=parent.unseen or look.hidden or "hidden" in given,
-            struck=parent.struck or (look.struck and name not in VOID),
-            script=look.align if look.align in _SCRIPTS and look.before < Gap.SPACE else parent.script,
-            white_space=look.white_space or parent.white_space,
+            unseen=parent.unseen or computed.hidden or "hidden" in attributes,
+            struck=parent.struck or (computed.struck and name not in VOID),
+            script=computed.align
+            if computed.align in _SCRIPTS and computed.before < Gap.SPACE
+            else parent.script,
+            white_space=computed.white_space or parent.white_space,
             lettering=hash((outer, lettering)) if lettering else parent.lettering,
             table=parent.table if name != "table" else None if is_layout else _Table(),
             begin=len(self._out.parts),
             span=int(span) if span.isdecimal() else 1,
         )
 
-    def _seen(self, piece: Piece, given: Mapping[str, str]) -> None:
-        self._space_around(piece.name)
+    def _start_visible_element(self, piece: Piece, attributes: Mapping[str, str]) -> None:
+        self._break_around_block(piece.name)
         match piece.name:
             case "br":
-                self._out.line_break()
+                self._out.request_line_break()
             case "hr":
-                self._out.text("---")
-                self._space_around("hr")
-            case "img" if given.get("alt"):
-                self._out.space()
-                self._out.text(_template(given["alt"]))
-                self._out.space()
+                self._out.write_text("---")
+                self._break_around_block("hr")
+            case "img" if attributes.get("alt"):
+                self._out.request_space()
+                self._out.write_text(_attribute_to_text(attributes["alt"]))
+                self._out.request_space()
             case "a":
-                self._links.append((given.get("href", ""), len(self._out.parts)))
+                self._links.append((attributes.get("href", ""), len(self._out.parts)))
             case "ol" | "ul":
-                self._lists.append(ItemList(piece.name == "ol", given, self._loops, self._branches))
+                self._lists.append(HtmlList(piece.name == "ol", attributes, self._loops, self._branches))
             case "li":
-                self._item(given.get("value", ""))
+                self._start_list_item(attributes.get("value", ""))
             case "tr" if table := self._open[-1].table:
                 table.column, table.marks = 0, ""
             case "td" | "th":
-                self._out.space()
+                self._out.request_space()
 
-    def end(self, name: str) -> None:
+    def handle_end_tag(self, name: str) -> None:
         while self._open_names[name] and self._open[-1].name != name:
-            self._close()
+            self._close_element()
         if not self._open[-1].unseen:
             if name == "a" and self._links:
-                self._address(*self._links.pop())
+                self._write_link_address(*self._links.pop())
             elif name in {"ol", "ul"} and self._lists:
                 self._end_list()
         if self._open_names[name]:
-            self._close()
+            self._close_element()
         elif not self._open[-1].unseen:
-            self._space_around(name)
+            self._break_around_block(name)
 
-    def _close(self) -> None:
+    def _close_element(self) -> None:
         element, parent = self._open.pop(), self._open[-1]
         self._open_names[element.name] -= 1
         if not element.unseen:
             if element.struck and not parent.struck:
-                self._out.text("~~")
+                self._out.write_text("~~")
             if element.table and element.name in {"td", "th"}:
                 self._end_cell(element, element.table)
-            self._out.separate(max(element.look.after, parent.look.between))
-            self._space_around(element.name)
+            self._out.request_gap(max(element.computed.after, parent.computed.between))
+            self._break_around_block(element.name)
 
     def _end_cell(self, cell: _Element, table: _Table) -> None:
         """Mark empty cells below headings, so that the cells after them keep their columns."""
@@ -279,7 +290,7 @@ class _Reader:
         certain = TAGS.sub("", start.partition("{%")[0])
         if column in marked and not certain.strip():
             tests = (f'({tag[2:-2]})|text|trim == ""' for tag in TAGS.findall(start))
-            can_repeat = "{%" not in start and not has_effect(start)
+            can_repeat = "{%" not in start and not has_side_effect(start)
             self._out.exact &= can_repeat and len(parts) <= first + _FEW_PARTS
             parts[-1] += f'{{{{ "{_EMPTY_CELL}" if {" and ".join(tests)} }}}}' if self._out.exact else ""
         if cell.name == "th" or self._open[-2].name == "thead":
@@ -287,49 +298,49 @@ class _Reader:
             table.last = max(table.last, column)
         parts[first], table.marks = table.marks + parts[first], ""
 
-    def _space_around(self, name: str) -> None:
+    def _break_around_block(self, name: str) -> None:
         nested = name in {"ol", "ul"} and self._lists
-        if name in _APART or name in _ON_ITS_LINE:
-            self._out.apart(2 if name in _APART and not nested else 1)
+        if name in _PARAGRAPHS or name in _ON_ITS_LINE:
+            self._out.ensure_line_breaks(2 if name in _PARAGRAPHS and not nested else 1)
 
-    def _item(self, value: str) -> None:
-        self._out.text("- ")
+    def _start_list_item(self, value: str) -> None:
+        self._out.write_text("- ")
         if self._lists:
-            open_list, place = self._lists[-1], len(self._out.parts) - 1
+            open_list, position = self._lists[-1], len(self._out.parts) - 1
             loops, branches = self._loops - open_list.loops, self._branches - open_list.branches
-            open_list.items.append(Item(place, value, loops, branched=branches > 0))
+            open_list.items.append(ListItem(position, value, loops, branched=branches > 0))
 
     def _end_list(self) -> None:
         ended = self._lists.pop()
-        for place, mark in ended.marks():
-            self._out.parts[place] = mark
+        for position, mark in ended.marks():
+            self._out.parts[position] = mark
             self._out.exact &= not (ended.ordered and mark == "- ")
 
-    def _address(self, href: str, begin: int) -> None:
-        url = _template(href)
+    def _write_link_address(self, href: str, begin: int) -> None:
+        url = _attribute_to_text(href)
         label = "".join(self._out.parts[begin:]).strip()
         shown = url.removeprefix("mailto:").removeprefix("tel:")
         if not label and shown:
-            self._out.text(shown)
+            self._out.write_text(shown)
         elif url and not url.startswith("#") and label not in {url, shown}:
-            self._out.space()
-            self._out.text(f"({shown})")
+            self._out.request_space()
+            self._out.write_text(f"({shown})")
 
 
-def _text_varies(head: str, given: Mapping[str, str], sheet: Sheet) -> bool:
+def _text_varies(head: str, attributes: Mapping[str, str], sheet: StyleSheet) -> bool:
     """Whether the template tags in a start tag can change its look, or choose between its attributes."""
-    if "" in given and ("{{" in head or not _READ.isdisjoint(given)):
+    if "" in attributes and ("{{" in head or not _READ.isdisjoint(attributes)):
         return True
-    chosen = (name for name, value in given.items() if "" in given or "{" in value)
-    return any(map(sheet.selects_by, chosen)) or look_varies(given.get("style", ""))
+    chosen = (name for name, value in attributes.items() if "" in attributes or "{" in value)
+    return any(map(sheet.selects_by, chosen)) or style_varies(attributes.get("style", ""))
 
 
-def _template(source: str) -> str:
+def _attribute_to_text(source: str) -> str:
     """An attribute's value as plain text: with entities decoded, and with template tags."""
     parts = TAGS.split(source)
-    return "".join(part if at % 2 else _plain(unescape(part)) for at, part in enumerate(parts))
+    return "".join(part if at % 2 else _escape_braces(unescape(part)) for at, part in enumerate(parts))
 
 
-def _plain(text: str) -> str:
+def _escape_braces(text: str) -> str:
     """Text in which no brace can become a template tag."""
     return text.replace("{", _BRACE)

@@ -19,45 +19,45 @@ _MOST_ROMAN = 3_999
 
 
 @dataclass(frozen=True, slots=True)
-class Item:
+class ListItem:
     """A list item: the position of its mark, its `value`, and whether it can be repeated or missing.
 
     `loops`: number of loops around the item inside the list. `branched`: the item depends on a condition.
     """
 
-    place: int
+    position: int
     value: str
     loops: int
     branched: bool
 
 
 @dataclass(frozen=True, slots=True)
-class ItemList:
+class HtmlList:
     """A list with its attributes. `loops` and `branches` are the numbers of those around the list."""
 
     ordered: bool
-    given: Mapping[str, str]
+    attributes: Mapping[str, str]
     loops: int
     branches: int
-    items: list[Item] = field(default_factory=list)
+    items: list[ListItem] = field(default_factory=list)
 
     def marks(self) -> Iterator[tuple[int, str]]:
         """The position and the mark of each item.
 
         All marks are dashes if a number is not known before rendering.
         """
-        numbers = list(self._numbers()) if self.ordered else [None]
+        numbers = list(self._item_numbers()) if self.ordered else [None]
         known = numbers if None not in numbers else repeat(None)
         for item, number in zip(self.items, known, strict=False):
-            yield item.place, "- " if number is None else f"{number}. "
+            yield item.position, "- " if number is None else f"{number}. "
 
-    def _numbers(self) -> Iterator[str | None]:
-        write, step = _numerals(self.given), -1 if "reversed" in self.given else 1
+    def _item_numbers(self) -> Iterator[str | None]:
+        write, step = _numeral_formatter(self.attributes), -1 if "reversed" in self.attributes else 1
         first = "1" if step > 0 else str(len(self.items))
-        number = _number(self.given.get("start", first))
+        number = _parse_integer(self.attributes.get("start", first))
         for item in self.items:
             if item.value:
-                number = _number(item.value)
+                number = _parse_integer(item.value)
             if item.value.startswith("{{"):
                 yield item.value
             elif number is None or write is None:
@@ -66,31 +66,37 @@ class ItemList:
                 yield write(number)
             else:
                 counts = item.loops == 1 and not (item.branched or item.value) and step > 0 and write is str
-                yield _counted(number) if counts else None
+                yield _loop_index_tag(number) if counts else None
             # The number of items that a loop or a condition creates is not known before rendering.
             number = None if number is None or item.loops or item.branched else number + step
 
 
-def _counted(first: int) -> str:
+def _loop_index_tag(first: int) -> str:
     return "{{ loop.index }}" if first == 1 else f"{{{{ loop.index + {first - 1} }}}}"
 
 
-def _number(given: str) -> int | None:
-    found = _NUMBER.match(given)
+def _parse_integer(attributes: str) -> int | None:
+    found = _NUMBER.match(attributes)
     return int(found[1]) if found else None
 
 
-def _numerals(given: Mapping[str, str]) -> Callable[[int], str] | None:
+def _numeral_formatter(attributes: Mapping[str, str]) -> Callable[[int], str] | None:
     """The function that writes the list's numbers; None if the list shows none."""
-    style = _LIST_STYLE.search(given.get("style", ""))
-    kind = style[1].lower() if style else _TYPES.get(given.get("type", ""), "")
+    style = _LIST_STYLE.search(attributes.get("style", ""))
+    kind = style[1].lower() if style else _TYPES.get(attributes.get("type", ""), "")
     if "none" in kind:
         return None
-    write = _roman if "roman" in kind else _letters if "alpha" in kind or "latin" in kind else str
+    write = (
+        _format_as_roman
+        if "roman" in kind
+        else _format_as_letters
+        if "alpha" in kind or "latin" in kind
+        else str
+    )
     return (lambda number: write(number).upper()) if "upper" in kind else write
 
 
-def _letters(number: int) -> str:
+def _format_as_letters(number: int) -> str:
     written = ""
     while number > 0:
         number, letter = divmod(number - 1, 26)
@@ -98,7 +104,7 @@ def _letters(number: int) -> str:
     return written or "0"
 
 
-def _roman(number: int) -> str:
+def _format_as_roman(number: int) -> str:
     if not 0 < number <= _MOST_ROMAN:
         return str(number)
     written = ""

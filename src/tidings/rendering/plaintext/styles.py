@@ -5,21 +5,21 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import IntEnum
 
-from tidings.rendering.syntax.markup import names
+from tidings.rendering.syntax.markup import name_set
 from tidings.rendering.syntax.tags import TAGS
 
 MAX_SELECTOR_PARTS = 1_000
 """Parts of selectors that are compared with each element. Only rules that can change the text count."""
 
 _DEFAULTS = {
-    **dict.fromkeys(names("del s strike"), "text-decoration:line-through"),
-    **dict.fromkeys(names("head template"), "display:none"),
+    **dict.fromkeys(name_set("del s strike"), "text-decoration:line-through"),
+    **dict.fromkeys(name_set("head template"), "display:none"),
     "button": "padding:1px",
     "big": "font-size:larger",
     "small": "font-size:smaller",
     "pre": "white-space:pre",
 }
-_BLOCKS = names("block flex flow-root grid list-item table table-caption table-row")
+_BLOCKS = name_set("block flex flow-root grid list-item table table-caption table-row")
 _DECISIVE = "display|visibility|opacity|max-height|float|text-decoration|vertical-align|white-space"
 _DECLARATION = re.compile(
     rf"(?<![\w-])({_DECISIVE}|(?:margin|padding)(?:-left|-right)?|(?:min-|max-)?width|height|overflow"
@@ -53,7 +53,7 @@ class Gap(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
+class ComputedStyle:
     """The appearance of an element. `between` is the gap between its children.
 
     `lettering` is its own size and position of text. Digits with the same lettering read as one number.
@@ -69,36 +69,36 @@ class Look:
     between: Gap
 
 
-def look_of(name: str, style: str) -> Look:
+def compute_style(name: str, style: str) -> ComputedStyle:
     """The look of an element. The last declaration of a property counts, unless another is `!important`."""
     css: dict[str, str] = {}
-    found = _DECLARATION.findall(f"{_DEFAULTS.get(name, '')};{_bare(style).lower()}")
+    found = _DECLARATION.findall(f"{_DEFAULTS.get(name, '')};{_strip_comments_and_tags(style).lower()}")
     for key, value, _ in sorted(found, key=lambda declaration: bool(declaration[2])):
         css[key] = value.strip()
         if key in {"margin", "padding"} and (sides := value.split()):
             right = sides[:2][-1]
             css[f"{key}-right"], css[f"{key}-left"] = right, "".join(sides[3:]) or right
     between = Gap.LINE if "column" in css.get("flex-direction", "") else Gap.SPACE
-    return Look(
+    return ComputedStyle(
         hidden=_is_hidden(css),
         struck="line-through" in css.get("text-decoration", ""),
         # Emails often reset the alignment of these two elements, and move them by their position.
         align={"sup": "super", "sub": "sub"}.get(name) or css.get("vertical-align", ""),
         white_space=css.get("white-space", ""),
         lettering="".join(css.get(key, "") for key in ("font-size", "position", "vertical-align")),
-        before=_gap(css, "left"),
-        after=_gap(css, "right"),
+        before=_gap_on_side(css, "left"),
+        after=_gap_on_side(css, "right"),
         between=between if css.get("display", "").endswith(("flex", "grid")) else Gap.NONE,
     )
 
 
-def look_varies(style: str) -> bool:
+def style_varies(style: str) -> bool:
     """Whether the template tags in these declarations can change an element's look."""
     style = style.lower()
     return bool(_VARIES.search(style) or _DECLARATION.search(style.partition("{%")[2].rpartition("{%")[0]))
 
 
-class Sheet:
+class StyleSheet:
     """The rules that select by element, class, id and ancestors. Rules inside `@media` do not count.
 
     Each part of a selector is a bit. An element passes on the bits of the parts that its children may
@@ -107,18 +107,18 @@ class Sheet:
 
     def __init__(self, sources: Iterable[str]) -> None:
         source = "\n".join(sources)
-        self.varies = bool(TAGS.search(source)) and look_varies(source)
+        self.varies = bool(TAGS.search(source)) and style_varies(source)
         self._parts: list[frozenset[str]] = []
         self._rules: list[tuple[tuple[int, ...], int, str]] = []
         self._first = self._of_children = 0
         self._known: dict[tuple[str, str, str, int], tuple[str, int]] = {}
-        for selectors, style in _rules(source):
-            look = look_of("", style)
+        for selectors, style in _parse_rules(source):
+            computed = compute_style("", style)
             for selector in selectors.split(","):
                 wider = _POSITION.sub("*", _WITH_ATTRIBUTE.sub(r"\1", selector.strip()))
                 # A rule by position or attribute may show or separate all such elements, but not hide them.
-                if wider == selector.strip() or not (look.hidden or look.struck or look.align):
-                    self._add(wider, style)
+                if wider == selector.strip() or not (computed.hidden or computed.struck or computed.align):
+                    self._add_rule(wider, style)
         self._rules.sort()
         self._signs = {key[0] for part in self._parts for key in part}
 
@@ -126,7 +126,7 @@ class Sheet:
         """Whether a rule reads this attribute."""
         return {"class": ".", "id": "#"}.get(attribute) in self._signs
 
-    def style_of(self, name: str, given: Mapping[str, str], inherited: int) -> tuple[str, int]:
+    def match_element(self, name: str, given: Mapping[str, str], inherited: int) -> tuple[str, int]:
         """The declarations for an element with these attributes, and the bits that its children inherit."""
         classes, own_id = given.get("class", ""), given.get("id", "")
         if (key := (name, classes, own_id, inherited)) not in self._known:
@@ -134,10 +134,10 @@ class Sheet:
             matched = sum(1 << at for at, part in enumerate(self._parts) if part <= keys)
             matched &= inherited | self._first
             style = ";".join(style for _, last, style in self._rules if matched >> last & 1)
-            self._known[key] = _relevant(style), inherited & ~self._of_children | matched << 1
+            self._known[key] = _relevant_declarations(style), inherited & ~self._of_children | matched << 1
         return self._known[key]
 
-    def _add(self, selector: str, style: str) -> None:
+    def _add_rule(self, selector: str, style: str) -> None:
         parts = _PART.findall(" ".join(selector.split())) if _SIMPLE.fullmatch(selector) else []
         if not parts or len(self._parts) + len(parts) > MAX_SELECTOR_PARTS:
             return
@@ -149,18 +149,23 @@ class Sheet:
         self._rules.append((specificity, len(self._parts) - 1, style))
 
 
-def _rules(sheet: str) -> Iterator[tuple[str, str]]:
+def _parse_rules(sheet: str) -> Iterator[tuple[str, str]]:
     """The selectors and declarations of each rule that can change a look."""
     depth, selectors = 0, ""
-    for text, brace in _UP_TO_BRACE.findall(_bare(sheet)):
+    for text, brace in _UP_TO_BRACE.findall(_strip_comments_and_tags(sheet)):
         if not depth:
             selectors = text.rpartition(";")[2]
-        elif depth == 1 and brace == "}" and "@" not in selectors and (style := _relevant(text.lower())):
+        elif (
+            depth == 1
+            and brace == "}"
+            and "@" not in selectors
+            and (style := _relevant_declarations(text.lower()))
+        ):
             yield selectors, style
         depth = max(0, depth + (1 if brace == "{" else -1))
 
 
-def _relevant(style: str) -> str:
+def _relevant_declarations(style: str) -> str:
     """The declarations that decide a look. The result is short, because it is read for many elements."""
     last: dict[tuple[str, bool], str] = {}
     for name, value, important in _DECLARATION.findall(style):
@@ -169,7 +174,7 @@ def _relevant(style: str) -> str:
     return ";".join(last.values())
 
 
-def _bare(css: str) -> str:
+def _strip_comments_and_tags(css: str) -> str:
     """CSS without comments and statements, and with a number in place of each expression."""
     return _COMMENT.sub("", TAGS.sub(lambda tag: "1" if tag[0].startswith("{{") else ";", css))
 
@@ -185,7 +190,7 @@ def _is_hidden(css: Mapping[str, str]) -> bool:
     )
 
 
-def _gap(css: Mapping[str, str], side: str) -> Gap:
+def _gap_on_side(css: Mapping[str, str], side: str) -> Gap:
     display = css.get("display", "")
     if display == "table-cell" or css.get("float", "none") != "none" or css.get("position") == "absolute":
         return Gap.SPACE

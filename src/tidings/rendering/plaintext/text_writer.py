@@ -44,36 +44,36 @@ class TextWriter:
         self._space = False
         self._narrow = Gap.NONE  # requested, and less than a space
 
-    def space(self) -> None:
+    def request_space(self) -> None:
         """Request a space."""
         self._space = True
 
-    def line_break(self) -> None:
+    def request_line_break(self) -> None:
         """Request one more line break."""
         self._breaks += 1
 
-    def apart(self, breaks: int) -> None:
+    def ensure_line_breaks(self, breaks: int) -> None:
         """Request at least this many line breaks."""
         self._breaks, self._space = max(self._breaks, breaks), False
 
-    def separate(self, gap: Gap) -> None:
+    def request_gap(self, gap: Gap) -> None:
         """Request the gap beside an element."""
         if gap is Gap.LINE:
-            self.apart(1)
+            self.ensure_line_breaks(1)
         elif gap is Gap.SPACE:
-            self.space()
+            self.request_space()
         else:
             self._narrow = max(self._narrow, gap)
 
-    def text(self, text: str) -> None:
+    def write_text(self, text: str) -> None:
         """Write words or an expression."""
-        self.statement(text)
+        self.write_statement(text)
         self._texts, self._broken, self._gap = self._texts + 1, 0, Gap.NONE
 
-    def statement(self, tag: str) -> None:
+    def write_statement(self, tag: str) -> None:
         """Write the requested white space, and a tag that prints nothing."""
         if self._narrow and self.parts and not (self._breaks or self._space):
-            self._widen(self.parts[-1][-1:] + tag[:1])
+            self._widen_gap(self.parts[-1][-1:] + tag[:1])
         if self._texts and self._breaks > self._broken:
             self.parts.append("\n" * (self._breaks - self._broken))
             self._broken, self._gap = self._breaks, Gap.LINE
@@ -81,11 +81,11 @@ class TextWriter:
             self.parts.append(" ")
             self._gap = max(self._gap, Gap.SPACE)
         elif self._breaks or self._space:
-            self._rely_on(Gap.LINE if self._breaks else Gap.SPACE)
+            self._require_written_gap(Gap.LINE if self._breaks else Gap.SPACE)
         self._breaks, self._space, self._narrow = 0, False, Gap.NONE
         self.parts.append(tag)
 
-    def branch(self, word: str, elements: object) -> None:
+    def track_branch(self, word: str, elements: object) -> None:
         """Follow the statement that begins with `word`. Each branch must leave the same `elements` open."""
         if word in {"if", "for"}:
             self._blocks.append(_Block(self._texts, elements, self._gap))
@@ -100,16 +100,16 @@ class TextWriter:
                 self._blocks.pop()
                 self._gap = block.gap_after if block.has_else else min(block.gap_after, block.gap_before)
 
-    def _widen(self, neighbours: str) -> None:
+    def _widen_gap(self, neighbours: str) -> None:
         """Turn a narrow gap into a space, if the two characters beside it need one."""
         if self._narrow is Gap.MARGIN:
             self._space = not _PUNCTUATION.match(neighbours)
         elif neighbours.isdecimal():
             self._space = True
         elif _DIGITS.match(neighbours):
-            self._rely_on(Gap.SPACE)
+            self._require_written_gap(Gap.SPACE)
 
-    def _rely_on(self, gap: Gap) -> None:
+    def _require_written_gap(self, gap: Gap) -> None:
         self.exact &= gap <= self._gap
         for block in self._blocks:
             if block.texts == self._texts:

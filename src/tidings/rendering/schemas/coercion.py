@@ -8,19 +8,21 @@ from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Any
 
-from tidings.rendering.engine.coercion import as_number
+from tidings.rendering.engine.coercion import coerce_to_number
 
 
-def fitted(schema: Mapping[str, Any], values: Mapping[str, Any], *, whole: bool = False) -> Mapping[str, Any]:
+def coerce_to_schema(
+    schema: Mapping[str, Any], values: Mapping[str, Any], *, whole: bool = False
+) -> Mapping[str, Any]:
     """Convert values whose schema names only their other form. `whole`: only texts of whole numbers."""
     try:
-        fitting: Mapping[str, Any] = _Place(schema, [schema]).fit(dict(values), whole=whole)
+        coerced: Mapping[str, Any] = _SchemaNode(schema, [schema]).coerce(dict(values), whole=whole)
     except RecursionError:
         return values
-    return fitting
+    return coerced
 
 
-class _Place:
+class _SchemaNode:
     """The schemas for one place in the variables, with those that they refer to or combine."""
 
     def __init__(self, root: Mapping[str, Any], given: Iterable[object]) -> None:
@@ -29,47 +31,47 @@ class _Place:
             if isinstance(one := left.pop(), Mapping) and id(one) not in found:
                 found[id(one)] = one
                 left += [part for word in ("allOf", "anyOf", "oneOf") for part in one.get(word, ())]
-                left += [one.get("then"), one.get("else"), _target(root, one.get("$ref", ""))]
+                left += [one.get("then"), one.get("else"), _resolve_reference(root, one.get("$ref", ""))]
         self._root, self._schemas = root, list(found.values())
-        self._named = {key for one in self._schemas for key in _own(one)}
-        self._inner: dict[str | int | None, _Place] = {}
+        self._named = {key for one in self._schemas for key in _subschemas_by_key(one)}
+        self._inner: dict[str | int | None, _SchemaNode] = {}
 
-    def fit(self, value: Any, *, whole: bool) -> Any:  # noqa: ANN401 - any JSON
+    def coerce(self, value: Any, *, whole: bool) -> Any:  # noqa: ANN401 - any JSON
         if not self._schemas:
             return value
         if isinstance(value, dict):
-            return {name: self._at(name).fit(one, whole=whole) for name, one in value.items()}
+            return {name: self._child_node(name).coerce(one, whole=whole) for name, one in value.items()}
         if isinstance(value, list):
-            return [self._at(index).fit(one, whole=whole) for index, one in enumerate(value)]
+            return [self._child_node(index).coerce(one, whole=whole) for index, one in enumerate(value)]
         if whole and not (isinstance(value, str) and re.fullmatch(r"-?[0-9]{1,38}", value)):  # 128 bits
             return value
-        if self._kinds == {str} and type(value) is int:
+        if self._allowed_types == {str} and type(value) is int:
             return str(value)
-        return as_number(value) if self._kinds == {int} else value
+        return coerce_to_number(value) if self._allowed_types == {int} else value
 
     @cached_property
-    def _kinds(self) -> set[type]:
+    def _allowed_types(self) -> set[type]:
         """`str` if a schema names texts, and `int` if one names numbers."""
         kinds = {"string": str, "integer": int, "number": int}
         values = [type(value) for one in self._schemas for value in one.get("enum", [one.get("const")])]
         named = [kind for one in self._schemas for name, kind in kinds.items() if name in one.get("type", ())]
         return {int if kind is float else kind for kind in (*values, *named)} & {str, int}
 
-    def _at(self, key: str | int) -> "_Place":
+    def _child_node(self, key: str | int) -> "_SchemaNode":
         known = key if key in self._named else None
         if known not in self._inner:
-            parts = [part for one in self._schemas for part in _parts(one, known)]
-            self._inner[known] = _Place(self._root, parts)
+            parts = [part for one in self._schemas for part in _subschemas_for_key(one, known)]
+            self._inner[known] = _SchemaNode(self._root, parts)
         return self._inner[known]
 
 
-def _own(schema: Mapping[str, Any]) -> dict[str | int | None, object]:
+def _subschemas_by_key(schema: Mapping[str, Any]) -> dict[str | int | None, object]:
     """The schemas of single fields and items."""
     return {**schema.get("properties", {}), **dict(enumerate(schema.get("prefixItems", ())))}
 
 
-def _parts(schema: Mapping[str, Any], key: str | int | None) -> list[object]:
-    if key in (own := _own(schema)):
+def _subschemas_for_key(schema: Mapping[str, Any], key: str | int | None) -> list[object]:
+    if key in (own := _subschemas_by_key(schema)):
         return [own[key]]
     return [
         schema.get("items"),
@@ -78,7 +80,7 @@ def _parts(schema: Mapping[str, Any], key: str | int | None) -> list[object]:
     ]
 
 
-def _target(root: Mapping[str, Any], reference: str) -> object:
+def _resolve_reference(root: Mapping[str, Any], reference: str) -> object:
     first, *steps = reference.split("/")
     target: object = root if first == "#" else None
     for step in steps:

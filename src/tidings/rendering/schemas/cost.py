@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import unquote, urldefrag, urljoin
 
-BEYOND = 1_000_000
+MAX_COUNTED_COST = 1_000_000
 """Loads are counted up to this number, because each level can double them."""
 
 _ONE = ("not", "if", "then", "else")
@@ -17,30 +17,30 @@ _DATA = frozenset({"const", "default", "enum", "examples"})
 
 
 @dataclass(slots=True)
-class SchemaLoad:
+class SchemaCost:
     """The cost of a schema.
 
     `most`: how often one value may be checked in the worst case. `recursive`: the schema refers to itself, so
     that the cost may multiply with each level of the values.
     """
 
-    most: int
+    max_checks: int
     recursive: bool
 
 
-def load_of(schema: Mapping[str, Any]) -> SchemaLoad:
+def estimate_cost(schema: Mapping[str, Any]) -> SchemaCost:
     """Calculate the cost of a schema for each value.
 
     Raises:
         RecursionError: it contains a chain of many hundreds of references.
     """
-    measuring = _Measuring(schema)
-    measuring.of(schema, "")
-    return SchemaLoad(max(measuring.known.values()), measuring.recursive)
+    estimator = _CostEstimator(schema)
+    estimator.count_checks(schema, "")
+    return SchemaCost(max(estimator.known.values()), estimator.recursive)
 
 
 @dataclass(slots=True)
-class _Measuring:
+class _CostEstimator:
     """The schema, with all targets of references by absolute URI."""
 
     whole: Mapping[str, Any]
@@ -50,41 +50,51 @@ class _Measuring:
 
     def __post_init__(self) -> None:
         self.named[""] = (self.whole, "")
-        self._name(self.whole, "")
+        self._index_reference_targets(self.whole, "")
 
-    def of(self, schema: object, base: str) -> int:
+    def count_checks(self, schema: object, base: str) -> int:
         if not isinstance(schema, dict):
             return 1
-        base = _base(schema, base)
+        base = _base_uri(schema, base)
         seen = self.known.get(id(schema))
         if seen == 0:  # the cost depends on itself
             self.recursive = True
             return 1
         if seen is None:
             self.known[id(schema)] = 0
-            deeper = max(self._of_properties(schema, base), self._of_items(schema, base), 1)
-            seen = min(deeper + sum(self.of(*each) for each in self._same_value(schema, base)), BEYOND)
+            deeper = max(self._count_property_checks(schema, base), self._count_item_checks(schema, base), 1)
+            seen = min(
+                deeper + sum(self.count_checks(*each) for each in self._in_place_subschemas(schema, base)),
+                MAX_COUNTED_COST,
+            )
             self.known[id(schema)] = seen
         return seen
 
-    def _same_value(self, schema: Mapping[str, Any], base: str) -> Iterator[tuple[object, str]]:
+    def _in_place_subschemas(self, schema: Mapping[str, Any], base: str) -> Iterator[tuple[object, str]]:
         """The parts of the schema that check the same value."""
         yield from ((schema[word], base) for word in _ONE if word in schema)
         yield from ((each, base) for word in _SEVERAL for each in schema.get(word, ()))
         yield from ((each, base) for each in schema.get("dependentSchemas", {}).values())
-        yield from (self._referred(schema[word], base) for word in _REFERENCES if word in schema)
+        yield from (self._resolve_reference(schema[word], base) for word in _REFERENCES if word in schema)
 
-    def _of_properties(self, schema: Mapping[str, Any], base: str) -> int:
-        named = max((self.of(each, base) for each in schema.get("properties", {}).values()), default=0)
+    def _count_property_checks(self, schema: Mapping[str, Any], base: str) -> int:
+        named = max(
+            (self.count_checks(each, base) for each in schema.get("properties", {}).values()), default=0
+        )
         # Several of these can apply to the same property.
-        others = [*schema.get("patternProperties", {}).values(), *_present(schema, _BESIDE_PROPERTIES)]
-        return named + sum(self.of(each, base) for each in others)
+        others = [
+            *schema.get("patternProperties", {}).values(),
+            *_subschemas_for_keywords(schema, _BESIDE_PROPERTIES),
+        ]
+        return named + sum(self.count_checks(each, base) for each in others)
 
-    def _of_items(self, schema: Mapping[str, Any], base: str) -> int:
-        first = max((self.of(each, base) for each in schema.get("prefixItems", ())), default=0)
-        return first + sum(self.of(each, base) for each in _present(schema, _OF_ITEMS))
+    def _count_item_checks(self, schema: Mapping[str, Any], base: str) -> int:
+        first = max((self.count_checks(each, base) for each in schema.get("prefixItems", ())), default=0)
+        return first + sum(
+            self.count_checks(each, base) for each in _subschemas_for_keywords(schema, _OF_ITEMS)
+        )
 
-    def _referred(self, reference: str, base: str) -> tuple[object, str]:
+    def _resolve_reference(self, reference: str, base: str) -> tuple[object, str]:
         uri, fragment = urldefrag(urljoin(base, reference))
         if not fragment.startswith("/"):
             return self.named.get(f"{uri}#{fragment}" if fragment else uri, (True, ""))
@@ -92,16 +102,16 @@ class _Measuring:
         for step in fragment[1:].split("/"):
             name = unquote(step).replace("~1", "/").replace("~0", "~")
             found = found[int(name)] if isinstance(found, list) else found[name]
-            base = _base(found, base)
+            base = _base_uri(found, base)
         return found, base
 
-    def _name(self, schema: object, base: str) -> None:
+    def _index_reference_targets(self, schema: object, base: str) -> None:
         if isinstance(schema, list):
             for each in schema:
-                self._name(each, base)
+                self._index_reference_targets(each, base)
         if not isinstance(schema, dict):
             return
-        base = _base(schema, base)
+        base = _base_uri(schema, base)
         if isinstance(schema.get("$id"), str):
             self.named[base] = (schema, base)
         for word in ("$anchor", "$dynamicAnchor"):
@@ -109,13 +119,13 @@ class _Measuring:
                 self.named[f"{base}#{schema[word]}"] = (schema, base)
         for word, each in schema.items():
             if word not in _DATA:
-                self._name(each, base)
+                self._index_reference_targets(each, base)
 
 
-def _base(schema: object, outer: str) -> str:
+def _base_uri(schema: object, outer: str) -> str:
     own = schema.get("$id") if isinstance(schema, dict) else None
     return urldefrag(urljoin(outer, own)).url if isinstance(own, str) else outer
 
 
-def _present(schema: Mapping[str, Any], keywords: tuple[str, ...]) -> Iterator[object]:
+def _subschemas_for_keywords(schema: Mapping[str, Any], keywords: tuple[str, ...]) -> Iterator[object]:
     return (schema[word] for word in keywords if word in schema)

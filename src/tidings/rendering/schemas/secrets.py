@@ -5,8 +5,8 @@ from typing import Any, Final
 
 import msgspec
 
-from tidings.rendering.schemas.coercion import fitted
-from tidings.rendering.schemas.validator import validator_of
+from tidings.rendering.schemas.coercion import coerce_to_schema
+from tidings.rendering.schemas.validator import compile_validator
 
 MOST_VALUES: Final = 1_000
 """With more values, finding the marks of each would take longer than 5 ms."""
@@ -27,8 +27,8 @@ def secret_paths(schema: Mapping[str, Any] | None, variables: Mapping[str, Any])
     encoded = msgspec.json.encode(schema)
     if _MARK not in encoded:
         return []
-    marked = _marked(schema or {}, encoded, variables)
-    found = dict.fromkeys(path for steps in marked for path in _values_at(variables, steps))
+    marked = _write_only_paths(schema or {}, encoded, variables)
+    found = dict.fromkeys(path for steps in marked for path in _leaf_paths(variables, steps))
     if len(found) > MOST_PATHS:
         return [[name] for name in dict.fromkeys(path[0] for path in found)]
     return [list(path) for path in found]
@@ -36,7 +36,7 @@ def secret_paths(schema: Mapping[str, Any] | None, variables: Mapping[str, Any])
 
 def may_be_secret(schema: Mapping[str, Any] | None, name: str) -> bool:
     """Whether a variable whose value is not known yet may contain a secret. If in doubt, it may."""
-    return _MARK in msgspec.json.encode(schema) and _may_be_marked(schema or {}, name)
+    return _MARK in msgspec.json.encode(schema) and _may_be_write_only(schema or {}, name)
 
 
 def all_paths(variables: Mapping[str, Any]) -> list[list[str]]:
@@ -44,12 +44,16 @@ def all_paths(variables: Mapping[str, Any]) -> list[list[str]]:
     return [[name] for name, value in variables.items() if value is not None]
 
 
-def _marked(schema: Mapping[str, Any], encoded: bytes, variables: Mapping[str, Any]) -> list[Sequence[str]]:
+def _write_only_paths(
+    schema: Mapping[str, Any], encoded: bytes, variables: Mapping[str, Any]
+) -> list[Sequence[str]]:
     text = msgspec.json.encode(variables)
     if text.count(b",") + text.count(b":") > MOST_VALUES:
-        return [[name] for name in variables if _may_be_marked(schema, name)]
-    checks = validator_of(encoded).checks
-    evaluation = checks.evaluate(variables if checks.is_valid(variables) else fitted(schema, variables))
+        return [[name] for name in variables if _may_be_write_only(schema, name)]
+    checks = compile_validator(encoded).checks
+    evaluation = checks.evaluate(
+        variables if checks.is_valid(variables) else coerce_to_schema(schema, variables)
+    )
     if not evaluation.valid:
         return [[]]
     return [
@@ -59,7 +63,7 @@ def _marked(schema: Mapping[str, Any], encoded: bytes, variables: Mapping[str, A
     ]
 
 
-def _may_be_marked(schema: Mapping[str, Any], name: str) -> bool:
+def _may_be_write_only(schema: Mapping[str, Any], name: str) -> bool:
     """Whether a variable may contain marked values, without following references in the schema."""
     known = schema.get("properties", {}).get(name, {})
     others = {word: one for word, one in schema.items() if word not in {"properties", "$defs"}}
@@ -67,7 +71,7 @@ def _may_be_marked(schema: Mapping[str, Any], name: str) -> bool:
     return _MARK in encoded or b'"$ref"' in encoded or b'"$dynamicRef"' in encoded
 
 
-def _values_at(value: Any, steps: Sequence[str], path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:  # noqa: ANN401 - any JSON
+def _leaf_paths(value: Any, steps: Sequence[str], path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:  # noqa: ANN401 - any JSON
     """The paths of all single values at or below these steps."""
     inner = dict(enumerate(value)) if isinstance(value, list) else value
     if not isinstance(inner, dict):
@@ -76,4 +80,4 @@ def _values_at(value: Any, steps: Sequence[str], path: tuple[str, ...] = ()) -> 
         return
     for key, one in inner.items():
         if not steps or str(key) == steps[0]:
-            yield from _values_at(one, steps[1:], (*path, str(key)))
+            yield from _leaf_paths(one, steps[1:], (*path, str(key)))

@@ -10,13 +10,13 @@ import jsonschema_rs
 import msgspec
 
 from tidings.rendering.faults import Fault
-from tidings.rendering.schemas.cost import SchemaLoad, load_of
+from tidings.rendering.schemas.cost import SchemaCost, estimate_cost
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
 MAX_BYTES = 100_000
 """Length of a schema as JSON."""
 
-MAX_LOAD = 1_000
+MAX_COST = 1_000
 """Maximum number of checks for one value, which take about 10 µs."""
 
 CPU_TIMEOUT = 0.2
@@ -30,7 +30,7 @@ class SchemaValidator:
     """A compiled schema and its cost."""
 
     checks: jsonschema_rs.Draft202012Validator
-    load: SchemaLoad
+    cost: SchemaCost
 
 
 def check_schema(schema: Mapping[str, Any], *, seconds: float = CPU_TIMEOUT) -> list[Fault]:
@@ -41,28 +41,28 @@ def check_schema(schema: Mapping[str, Any], *, seconds: float = CPU_TIMEOUT) -> 
     try:
         encoded = msgspec.json.encode(schema)
         if len(encoded) > MAX_BYTES:
-            return [_wrong(f"the schema is longer than {MAX_BYTES:,} bytes as JSON")]
+            return [_schema_fault(f"the schema is longer than {MAX_BYTES:,} bytes as JSON")]
         if str(schema.get("$schema", DIALECT)).rstrip("#") != DIALECT:
-            return [_wrong(f"`$schema` must be {DIALECT}, or missing", "$schema")]
+            return [_schema_fault(f"`$schema` must be {DIALECT}, or missing", "$schema")]
         began = process_time()
-        load = validator_of(encoded).load
+        cost = compile_validator(encoded).cost
         taken = process_time() - began
     except jsonschema_rs.ValidationError as error:
-        return [_wrong(_schema_words(error.message), *error.instance_path)]
+        return [_schema_fault(_explain_schema_error(error.message), *error.instance_path)]
     except (RecursionError, ValueError):
-        return [_wrong("the schema is nested too deeply")]
-    return [_wrong(message) for message in _exceeded_limits(load, slow=taken > seconds)]
+        return [_schema_fault("the schema is nested too deeply")]
+    return [_schema_fault(message) for message in _exceeded_limits(cost, slow=taken > seconds)]
 
 
-def _exceeded_limits(load: SchemaLoad, *, slow: bool) -> Iterator[str]:
-    if load.most > MAX_LOAD:
-        yield f"the schema checks a value more than {MAX_LOAD:,} times. Refer to each definition less often"
+def _exceeded_limits(cost: SchemaCost, *, slow: bool) -> Iterator[str]:
+    if cost.max_checks > MAX_COST:
+        yield f"the schema checks a value more than {MAX_COST:,} times. Refer to each definition less often"
     if slow:
         yield "its patterns take too long to read. Limit a length with maxLength, not in a pattern"
 
 
 @lru_cache(maxsize=KEPT_SCHEMAS)
-def validator_of(encoded: bytes) -> SchemaValidator:
+def compile_validator(encoded: bytes) -> SchemaValidator:
     """The validator for a schema in JSON.
 
     Raises:
@@ -77,19 +77,19 @@ def validator_of(encoded: bytes) -> SchemaValidator:
         mask="the value",
         pattern_options=jsonschema_rs.RegexOptions(),  # linear time: no pattern can block the service
     )
-    return SchemaValidator(checks, load_of(schema))
+    return SchemaValidator(checks, estimate_cost(schema))
 
 
-def path_within(root: str, steps: Sequence[str | int]) -> str:
+def json_path(root: str, steps: Sequence[str | int]) -> str:
     """The JSONPath for these steps."""
     return root + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in steps)
 
 
-def _wrong(message: str, *steps: str | int) -> Fault:
-    return Fault(path=path_within("$.schema", steps), message=message)
+def _schema_fault(message: str, *steps: str | int) -> Fault:
+    return Fault(path=json_path("$.schema", steps), message=message)
 
 
-def _schema_words(message: str) -> str:
+def _explain_schema_error(message: str) -> str:
     if "Retrieval is disabled" in message:
         return "a $ref cannot point to another document. Copy the definition to $defs"
     return f"it is not JSON Schema: {first_line(message)}"

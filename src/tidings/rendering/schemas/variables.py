@@ -10,8 +10,8 @@ import msgspec
 
 from tidings.rendering.engine.imported_cells import without_readings
 from tidings.rendering.faults import Fault
-from tidings.rendering.schemas.coercion import fitted
-from tidings.rendering.schemas.validator import SchemaValidator, first_line, path_within, validator_of
+from tidings.rendering.schemas.coercion import coerce_to_schema
+from tidings.rendering.schemas.validator import SchemaValidator, compile_validator, first_line, json_path
 
 MAX_FAULTS = 50
 """Maximum number of errors in a response, because a schema can find one in every item of a long list."""
@@ -22,7 +22,7 @@ MAX_CHECKS = 10_000_000
 MAX_NAMED_CHECKS = 5_000
 """The same if the errors have to be named, which takes a thousand times as long."""
 
-SIMPLE_LOAD = 50
+SIMPLE_COST = 50
 """Below this cost, values are not counted: as many as fit into a request do not take long."""
 
 MAX_DEPTH = 255
@@ -42,15 +42,15 @@ def check_variables(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> 
         ValueError: the schema has errors; `check_schema` names them.
     """
     variables = without_readings(variables)
-    validator = validator_of(msgspec.json.encode(schema))
-    load = validator.load.most
-    if load > SIMPLE_LOAD and load * _extent(variables, MAX_CHECKS // load)[0] > MAX_CHECKS:
+    validator = compile_validator(msgspec.json.encode(schema))
+    cost = validator.cost.max_checks
+    if cost > SIMPLE_COST and cost * _count_and_depth(variables, MAX_CHECKS // cost)[0] > MAX_CHECKS:
         return [Fault(path="$.variables", message="there are too many values for the checks in the schema")]
     try:
         if validator.checks.is_valid(variables):
             return []
-        variables = fitted(schema, variables)
-        return [] if validator.checks.is_valid(variables) else _named_faults(validator, variables)
+        variables = coerce_to_schema(schema, variables)
+        return [] if validator.checks.is_valid(variables) else _list_faults(validator, variables)
     except ValueError:  # what jsonschema-rs raises for values nested deeper than this
         return [_TOO_DEEP]
 
@@ -58,49 +58,53 @@ def check_variables(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> 
 def passes_unchanged(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> bool:
     """Whether a cheap check shows that no number needs another form."""
     with suppress(ValueError):
-        validator = validator_of(msgspec.json.encode(schema))
-        return validator.load.most <= SIMPLE_LOAD and validator.checks.is_valid(without_readings(variables))
+        validator = compile_validator(msgspec.json.encode(schema))
+        return validator.cost.max_checks <= SIMPLE_COST and validator.checks.is_valid(
+            without_readings(variables)
+        )
     return False
 
 
-def _named_faults(validator: SchemaValidator, variables: Mapping[str, Any]) -> list[Fault]:
-    if _extent(variables, MAX_NAMED_CHECKS)[1] > MAX_DEPTH:
+def _list_faults(validator: SchemaValidator, variables: Mapping[str, Any]) -> list[Fault]:
+    if _count_and_depth(variables, MAX_NAMED_CHECKS)[1] > MAX_DEPTH:
         return [_TOO_DEEP]
-    part, begins = _part_at_fault(validator, variables)
+    part, offsets = _bisect_invalid_lists(validator, variables)
     errors = islice(validator.checks.iter_errors(part), MAX_FAULTS) if part else ()
-    return [fault for error in errors for fault in _faults(error, begins)][:MAX_FAULTS] or [_SOMEWHERE]
+    return [fault for error in errors for fault in _faults_for_error(error, offsets)][:MAX_FAULTS] or [
+        _SOMEWHERE
+    ]
 
 
-def _part_at_fault(
+def _bisect_invalid_lists(
     validator: SchemaValidator, variables: Mapping[str, Any]
 ) -> tuple[Mapping[str, Any] | None, Mapping[str, int]]:
     """The variables with long lists halved until they are short, and the position where each list starts."""
-    part, begins = dict(variables), dict[str, int]()
-    while _checks_to_name(validator, part) > MAX_NAMED_CHECKS:
+    part, offsets = dict(variables), dict[str, int]()
+    while _cost_of_listing_faults(validator, part) > MAX_NAMED_CHECKS:
         halves = {
             name: len(value) // 2
             for name, value in part.items()
             if isinstance(value, list) and len(value) > SHORT_LIST
         }
         if not halves:
-            return None, begins
+            return None, offsets
         first = part | {name: part[name][:half] for name, half in halves.items()}
         second = part | {name: part[name][half:] for name, half in halves.items()}
         if validator.checks.is_valid(first) and validator.checks.is_valid(second):
-            return None, begins
+            return None, offsets
         in_second = validator.checks.is_valid(first)
         part = second if in_second else first
-        begins |= {name: begins.get(name, 0) + half * in_second for name, half in halves.items()}
-    return part, begins
+        offsets |= {name: offsets.get(name, 0) + half * in_second for name, half in halves.items()}
+    return part, offsets
 
 
-def _checks_to_name(validator: SchemaValidator, variables: Mapping[str, Any]) -> int:
-    count, depth = _extent(variables, MAX_NAMED_CHECKS)
-    load = validator.load
-    return count * int(load.most ** (depth if load.recursive else 1))
+def _cost_of_listing_faults(validator: SchemaValidator, variables: Mapping[str, Any]) -> int:
+    count, depth = _count_and_depth(variables, MAX_NAMED_CHECKS)
+    cost = validator.cost
+    return count * int(cost.max_checks ** (depth if cost.recursive else 1))
 
 
-def _extent(variables: Mapping[str, Any], most: int) -> tuple[int, int]:
+def _count_and_depth(variables: Mapping[str, Any], most: int) -> tuple[int, int]:
     """The number of values and their greatest depth. Counting stops after more than `most` values."""
     count, depth, level = 1, 1, list[Any]([variables])
     while count <= most and (holding := [each for each in level if isinstance(each, dict | list) and each]):
@@ -112,19 +116,19 @@ def _extent(variables: Mapping[str, Any], most: int) -> tuple[int, int]:
     return count, depth
 
 
-def _faults(error: jsonschema_rs.ValidationError, begins: Mapping[str, int]) -> list[Fault]:
+def _faults_for_error(error: jsonschema_rs.ValidationError, offsets: Mapping[str, int]) -> list[Fault]:
     steps = list(error.instance_path)
     match steps:
         case [str() as name, int() as number, *_]:
-            steps[1] = number + begins.get(name, 0)
-    path = path_within("$.variables", steps)
+            steps[1] = number + offsets.get(name, 0)
+    path = json_path("$.variables", steps)
     match error.kind:
         case jsonschema_rs.ValidationErrorKind.Required(missing):
-            return [Fault(path=path_within(path, [missing]), message="it is required", variable=str(missing))]
+            return [Fault(path=json_path(path, [missing]), message="it is required", variable=str(missing))]
         case jsonschema_rs.ValidationErrorKind.AdditionalProperties(unexpected):
             message = "the schema does not allow it"
-            return [Fault(path=path_within(path, [name]), message=message) for name in unexpected]
+            return [Fault(path=json_path(path, [name]), message=message) for name in unexpected]
         case jsonschema_rs.ValidationErrorKind.MinItems() | jsonschema_rs.ValidationErrorKind.Contains():
-            if begins:  # this is only about a part of the list
+            if offsets:  # this is only about a part of the list
                 return []
     return [Fault(path=path, message=first_line(error.message))]

@@ -92,14 +92,14 @@ class ExpressionReader:
     def __init__(self, code: str, names: Mapping[str, Path | None]) -> None:
         self.uses: list[VariableUse] = []
         self._names = names
-        self._parts = _TOKEN.findall(code)
+        self._tokens = _TOKEN.findall(code)
         self._at = 0
         self._depth = 0
 
     def peek(self, ahead: int = 0) -> str:
         """The next word, sign or literal; an empty text at the end."""
         at = self._at + ahead
-        return self._parts[at] if at < len(self._parts) else ""
+        return self._tokens[at] if at < len(self._tokens) else ""
 
     def next(self) -> str:
         """The same as `peek`, but continue after it."""
@@ -107,7 +107,7 @@ class ExpressionReader:
         self._at += 1
         return part
 
-    def names_before(self, end: str) -> list[str]:
+    def read_names_until(self, end: str) -> list[str]:
         """The names up to the word or sign `end`; continue after it.
 
         Before a bracket, they are parameters, whose defaults are read as expressions.
@@ -116,15 +116,15 @@ class ExpressionReader:
         while (part := self.next()) not in {"", end}:
             names += [part] if _NAME.match(part) else []
             if part == "=" and end == ")":
-                self.expression()
+                self.read_expression()
         return names
 
-    def used(self, path: Path, example: object = None) -> VariableUse:
+    def record_use(self, path: Path, example: object = None) -> VariableUse:
         """Add a use."""
         self.uses.append(VariableUse(path[:MAX_DEPTH], example))
         return self.uses[-1]
 
-    def expression(self, *, tested: bool = False, ends: Collection[str] = ()) -> Operand:
+    def read_expression(self, *, tested: bool = False, ends: Collection[str] = ()) -> Operand:
         """Read up to a comma, a closing bracket or one of the words `ends`.
 
         Of `a or b` the answer is `a`; what is calculated is unknown. `tested`: only whether the value is true
@@ -141,9 +141,9 @@ class ExpressionReader:
             elif part in _OPERATORS:
                 operator = part
             else:
-                right = self._operand()
+                right = self._read_operand()
                 if operator:
-                    _learn(left, operator, right)
+                    _infer_examples(left, operator, right)
                 elif right.use:
                     is_alone = self.peek() not in _OPERATORS
                     right.use.is_tested = is_alone and (is_test or self.peek() in {"and", "or"})
@@ -154,7 +154,7 @@ class ExpressionReader:
             self._at += 1
         return left if count == 1 else value
 
-    def arguments(self) -> dict[str | int, Operand]:
+    def read_arguments(self) -> dict[str | int, Operand]:
         """Read arguments up to the closing bracket, by position or name.
 
         The opening bracket has been read.
@@ -162,7 +162,7 @@ class ExpressionReader:
         found = dict[str | int, Operand]()
         self._depth += 1
         if self._depth > MAX_DEPTH:
-            self._at = len(self._parts)
+            self._at = len(self._tokens)
         while part := self.peek():
             if part in _ENDS:
                 self._at += 1
@@ -172,13 +172,13 @@ class ExpressionReader:
                     found[part] = _UNKNOWN
             elif self.peek(1) == "=":
                 self._at += 2
-                found[part] = self.expression()
+                found[part] = self.read_expression()
             else:
-                found[len(found)] = self.expression()
+                found[len(found)] = self.read_expression()
         self._depth -= 1
         return found
 
-    def _operand(self) -> Operand:
+    def _read_operand(self) -> Operand:
         """Read a value with everything that follows it: attributes, calls, filters and tests."""
         part, value = self.next(), _UNKNOWN
         if part in _LITERALS:
@@ -186,28 +186,30 @@ class ExpressionReader:
         elif _NAME.match(part):
             path = self._names.get(part, (part,))
             if path and self.peek() != "(":
-                value = Operand(self.used(path))
+                value = Operand(self.record_use(path))
                 self.uses[-1].always_printed = path == (part,)
         elif part in {"(", "[", "{"}:
-            inside = self.arguments()
-            value = inside[0] if part == "(" and inside.keys() == {0} else Operand(literal=_first(inside))
+            inside = self.read_arguments()
+            value = (
+                inside[0] if part == "(" and inside.keys() == {0} else Operand(literal=_first_literal(inside))
+            )
         elif part:
-            value = Operand(literal=_literal(part))
+            value = Operand(literal=_parse_literal(part))
         while (sign := self.peek()) in {".", "[", "(", "|", "is"}:
-            value = self._at_index(value) if sign in {"(", "["} else self._followed(value)
+            value = self._read_index_or_call(value) if sign in {"(", "["} else self._read_postfix(value)
         return value
 
-    def _at_index(self, value: Operand) -> Operand:
+    def _read_index_or_call(self, value: Operand) -> Operand:
         """The value with the index, slice or call that follows it."""
-        sign, inside, use = self.next(), self.arguments(), value.use
+        sign, inside, use = self.next(), self.read_arguments(), value.use
         if use and ":" in inside:  # a part of a list is a list
             use.always_printed = False
             return value
-        return _member(use, _first(inside) if sign == "[" else None)
+        return _access_member(use, _first_literal(inside) if sign == "[" else None)
 
-    def _followed(self, value: Operand) -> Operand:
+    def _read_postfix(self, value: Operand) -> Operand:
         """The value with the attribute, method, filter or test that follows it."""
-        before, sign, use = self._parts[self._at - 1], self.next(), value.use
+        before, sign, use = self._tokens[self._at - 1], self.next(), value.use
         name = self.next()
         if sign == "is" and name == "not":
             name = self.next()
@@ -218,33 +220,35 @@ class ExpressionReader:
             return _UNKNOWN
         is_called = self.peek() == "("
         if sign == "." and not is_called:
-            return _member(use, 0 if name.isdecimal() else name)
+            return _access_member(use, 0 if name.isdecimal() else name)
         self._at += is_called
-        arguments = self.arguments() if is_called else {}
+        arguments = self.read_arguments() if is_called else {}
         if name == "items":
-            return _member(use, VALUE)
+            return _access_member(use, VALUE)
         if sign == "|" and use:
-            return self._filtered(use, name, arguments)
-        member = _member(use, _first(arguments) if name == "get" else None)
+            return self._infer_from_filter(use, name, arguments)
+        member = _access_member(use, _first_literal(arguments) if name == "get" else None)
         if member.use:
             member.use.has_fallback = True
         return member
 
-    def _filtered(self, use: VariableUse, name: str, arguments: Mapping[str | int, Operand]) -> Operand:
+    def _infer_from_filter(
+        self, use: VariableUse, name: str, arguments: Mapping[str | int, Operand]
+    ) -> Operand:
         use.always_printed &= name in _PRINTING
         if name in _OF_LISTS:
             attribute = arguments.get("attribute", arguments.get(0) if name in _BY_ATTRIBUTE else None)
             steps = str(attribute.literal).split(".") if attribute and attribute.literal else []
-            self.used((*use.path, ITEM, *steps), NUMBER if name == "sum" else None)
+            self.record_use((*use.path, ITEM, *steps), NUMBER if name == "sum" else None)
             return Operand(use) if name in _LIST_KEEPING else _UNKNOWN
         if name in {"first", "last"} and (self.peek(), self.peek(1)) == (")", "."):
-            return _member(use, 0)
+            return _access_member(use, 0)
         if name in _FORMATS or name in _NUMERIC:
             use.example = _FORMATS.get(name, NUMBER)
         return Operand(use) if name in _PRINTING | _DEFAULTS | _NUMERIC else _UNKNOWN
 
 
-def _member(use: VariableUse | None, key: object) -> Operand:
+def _access_member(use: VariableUse | None, key: object) -> Operand:
     """A member of the value by its key. Items of a list have no key: each stands for all."""
     if use is None or len(use.path) == MAX_DEPTH or not isinstance(key, str | int):
         return _UNKNOWN
@@ -253,25 +257,25 @@ def _member(use: VariableUse | None, key: object) -> Operand:
     return Operand(use)
 
 
-def _learn(left: Operand, operator: str, right: Operand) -> None:
+def _infer_examples(left: Operand, operator: str, right: Operand) -> None:
     """Take examples for variables from the other operands of a comparison or calculation."""
     for one, other in ((left, right), (right, left))[: 1 if operator == "in" else 2]:
         if one.use and (one.use.example is None or one.use.example is True):
-            one.use.example = _alike(operator, other.literal)
+            one.use.example = _example_for_operand(operator, other.literal)
 
 
-def _alike(operator: str, literal: object) -> object:
+def _example_for_operand(operator: str, literal: object) -> object:
     if literal and operator in {"==", "in"}:
         return literal
     is_number = isinstance(literal, int | float) and not isinstance(literal, bool)
     return NUMBER if is_number or (literal is None and operator in _ARITHMETIC) else None
 
 
-def _first(values: Mapping[str | int, Operand]) -> Any:  # noqa: ANN401 - any literal
+def _first_literal(values: Mapping[str | int, Operand]) -> Any:  # noqa: ANN401 - any literal
     return values[0].literal if 0 in values else None
 
 
-def _literal(part: str) -> object:
+def _parse_literal(part: str) -> object:
     """A text or number; None for a sign that does not belong there."""
     if not part[0].isdigit():
         return part[1:-1] if len(part) > 1 else None

@@ -8,12 +8,12 @@ from typing import Literal
 from tidings.rendering.syntax.tags import TAG, TAGS
 
 
-def names(words: str) -> frozenset[str]:
+def name_set(words: str) -> frozenset[str]:
     """The names of elements in `words`, which are separated by spaces."""
     return frozenset(words.split())
 
 
-VOID = names("area base br col embed hr img input link meta source track wbr")
+VOID = name_set("area base br col embed hr img input link meta source track wbr")
 """Elements that have no end tag."""
 
 _VALUE = rf"\"(?:{TAG}|[^\"])*+(?:\"|\Z)|'(?:{TAG}|[^'])*+(?:'|\Z)"
@@ -81,7 +81,7 @@ class Attribute:
         return self.value[1:].removesuffix(self.quote) if self.quote else self.value
 
 
-def pieces(source: str) -> Iterator[Piece]:
+def scan_markup(source: str) -> Iterator[Piece]:
     """All pieces of the source except text, in order."""
     for found in _PIECE.finditer(source):
         begin, end = found.span()
@@ -101,7 +101,7 @@ def prints_markup(source: str) -> bool:
     return any(_UNESCAPED.search(tag) for tag in TAGS.findall(source))
 
 
-def is_sheet(piece: Piece) -> bool:
+def is_style_sheet(piece: Piece) -> bool:
     """Whether the piece is a style sheet for all media."""
     return piece.kind == "raw" and piece.name == "style" and all(map(_is_for_all_media, piece.attributes()))
 

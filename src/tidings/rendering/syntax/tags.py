@@ -62,7 +62,7 @@ _SHEET: Final = re.compile(r"(<(?:mj-)?style\b[^<>]*+>)([^<]*+)", re.IGNORECASE)
 _ID: Final = re.compile(r"\{#(?=[\w-][^{}]*+\{(?![{%#]))")
 
 
-def codes(source: str) -> Iterator[tuple[int, str]]:
+def tag_contents(source: str) -> Iterator[tuple[int, str]]:
     """The text inside each expression and statement, with its position."""
     for found in TAGS.finditer(source):
         tag = found[0]
@@ -87,16 +87,16 @@ def is_statement(tag: str) -> bool:
     return tag.startswith("{%")
 
 
-def readable(source: str, *, markup: bool) -> str:
+def normalize_source(source: str, *, markup: bool) -> str:
     """The source in a form that the engine can read, with the same lines.
 
     `markup`: it can contain a style sheet.
     """
-    plain = _with_plain_tags(source)
-    return _ANY_TAG.sub(_with_accepted_arguments, _with_plain_ids(plain) if markup else plain)
+    plain = _clean_tags(source)
+    return _ANY_TAG.sub(_adapt_filter_arguments, _separate_css_ids(plain) if markup else plain)
 
 
-def _with_plain_ids(plain: str) -> str:
+def _separate_css_ids(plain: str) -> str:
     if "{#" not in plain:
         return plain
     if "<" not in plain:  # a partial may be a style sheet
@@ -104,29 +104,29 @@ def _with_plain_ids(plain: str) -> str:
     return _SHEET.sub(lambda sheet: sheet[1] + _ID.sub("{ #", sheet[2]), plain)
 
 
-def _with_plain_tags(source: str) -> str:
+def _clean_tags(source: str) -> str:
     """The source without markup and typographic characters inside its tags, with the same lines.
 
     Sources that compile do not change: outside of a text in straight quotation marks, the engine rejects all
     such characters. A source with a raw block shows tags as text, and does not change either.
     """
     source = source.removeprefix("\ufeff")
-    return source if _RAW.search(source) else _PASTED_TAG.sub(_plain, source)
+    return source if _RAW.search(source) else _PASTED_TAG.sub(_clean_tag, source)
 
 
-def _plain(tag: re.Match[str]) -> str:
+def _clean_tag(tag: re.Match[str]) -> str:
     # `a <b and c> d` is a comparison, while markup is also closed.
     pattern = _MARKED if _CLOSED.search(_STRINGS.sub("", tag[0])) else _PLAIN
-    return pattern.sub(_replaced, tag[0])
+    return pattern.sub(_plain_replacement, tag[0])
 
 
-def _with_accepted_arguments(found: re.Match[str]) -> str:
+def _adapt_filter_arguments(found: re.Match[str]) -> str:
     """A tag whose filters are called as in Jinja2, with the arguments in the form that the engine accepts."""
     tag, calls, before = found[0], list[tuple[str, Iterator[str]]](), ""
     if tag.startswith("{#") or _RAW.match(tag) or not tag.endswith(("}}", "%}")):
         return tag
 
-    def accepted(part: re.Match[str]) -> str:
+    def adapt_argument(part: re.Match[str]) -> str:
         nonlocal before
         is_first, is_next, written, before = before.endswith("("), before == ",", part[0], part[0]
         if (is_first or is_next) and calls and written != ")":
@@ -141,8 +141,8 @@ def _with_accepted_arguments(found: re.Match[str]) -> str:
             calls.pop()
         return written
 
-    return _CALL_PART.sub(accepted, tag)
+    return _CALL_PART.sub(adapt_argument, tag)
 
 
-def _replaced(found: re.Match[str]) -> str:
+def _plain_replacement(found: re.Match[str]) -> str:
     return found[1] or _SIGNS.get(found[0], "\n" * found[0].count("\n"))

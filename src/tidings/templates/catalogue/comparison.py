@@ -10,7 +10,7 @@ import msgspec
 from tidings.contracts.base import Incoming, given
 from tidings.contracts.templates import BreakingChange, FieldDifference, TemplateDifference
 from tidings.kit.errors import Unprocessable
-from tidings.rendering.lint.source import forms
+from tidings.rendering.lint.source import iter_forms
 from tidings.templates.catalogue.breaking import breaking_changes
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.content import content_of
@@ -82,7 +82,7 @@ def _fields(source: StoredSource) -> dict[str, str]:
     }
     texts = {
         f"content.{locale}.{channel}.{field}": text
-        for locale, channel, form in forms(template.content)
+        for locale, channel, form in iter_forms(template.content)
         for field, text in _texts(form).items()
     }
     return settings | texts | {f"partials.{name}": text for name, text in source.partials.items()}

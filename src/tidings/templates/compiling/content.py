@@ -14,11 +14,11 @@ from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWar
 from tidings.contracts.secrets import value_at
 from tidings.contracts.templates import CompiledTemplate, StoredFallback, TemplateContent
 from tidings.rendering import Fault, TemplateReader
-from tidings.rendering.faults import without_place
-from tidings.rendering.lint.source import path_to
+from tidings.rendering.faults import split_line_number
+from tidings.rendering.lint.source import field_path
 from tidings.rendering.plaintext.conversion import text_from_html
-from tidings.rendering.syntax.markup import pieces
-from tidings.rendering.syntax.tags import TAGS, readable
+from tidings.rendering.syntax.markup import scan_markup
+from tidings.rendering.syntax.tags import TAGS, normalize_source
 from tidings.templates.compiling.css import NestedTooDeep, inline_css
 from tidings.templates.compiling.expansion import Expansion, ExpansionError
 from tidings.templates.compiling.mjml import MjmlError, translate_mjml
@@ -76,7 +76,7 @@ def compile_content(content: TemplateContent, partials: Mapping[str, str]) -> Co
     `partials` are all that there are, by name. Faults name the line in the source or in a partial. It reads
     nothing else. The sources decide how long it takes.
     """
-    parts = {name: readable(source, markup=True) for name, source in partials.items()}
+    parts = {name: normalize_source(source, markup=True) for name, source in partials.items()}
     sources = {locale: _readable(local) for locale, local in content.content.items()}
     if faults := TemplateReader(sources, parts).faults():
         return faults
@@ -126,7 +126,7 @@ def _readable(local: LocalContent) -> LocalContent:
         if source := local.on(channel):
             fields = source.fields().items()
             changed[channel] = source.with_fields(
-                {field: readable(text, markup=field in _PAGES) for field, text in fields}
+                {field: normalize_source(text, markup=field in _PAGES) for field, text in fields}
             )
     return msgspec.structs.replace(local, **changed)
 
@@ -178,7 +178,7 @@ class _Compiler:
         return msgspec.structs.replace(source.compiled(sources), text_late=not exact, ignored=ignored)
 
     def _ignored(self, html: str, mjml: str, lost: list[str]) -> Iterator[str]:
-        found = list(pieces(mjml))
+        found = list(scan_markup(mjml))
         paths = zip(found, branches(found, mjml), strict=True)
         if any(piece.name == "mj-style" and path != "/" for piece, path in paths):
             yield "has a condition around <mj-style>, which MJML ignores. Put the condition inside it"
@@ -191,7 +191,7 @@ class _Compiler:
         with suppress(ExpansionError):  # it is a fault already, or MJML made the source too long
             macros.expand(html)
         elements = (
-            piece.name for one in (html, *macros.used.values()) if "<mj-" in one for piece in pieces(one)
+            piece.name for one in (html, *macros.used.values()) if "<mj-" in one for piece in scan_markup(one)
         )
         if name := next((name for name in elements if name.startswith("mj-")), None):
             yield (
@@ -214,7 +214,7 @@ class _Compiler:
     def _fault(self, place: Place, field: str, problem: str) -> str:
         locale, channel = place
         message = f"{channel}.{field} ({locale}), {problem}"
-        self.faults.append(Fault(path=path_to(locale, channel, field), message=message))
+        self.faults.append(Fault(path=field_path(locale, channel, field), message=message))
         return ""
 
 
@@ -229,7 +229,7 @@ def _with_preheader(html: str, preheader: str) -> str:
 
 def _top_of_body(html: str) -> int:
     at = 0
-    for piece in pieces(html):
+    for piece in scan_markup(html):
         if piece.kind == "start" and piece.name == "body":
             return piece.end
         if (piece.kind, piece.name) in {("end", "head"), ("start", "html")}:
@@ -239,7 +239,7 @@ def _top_of_body(html: str) -> int:
 
 def _with_origin(message: str, source: str, partials: Mapping[str, str]) -> str:
     """Replace the line number in an error about the expanded `source` with that in the source or partial."""
-    line, text = without_place(message)
+    line, text = split_line_number(message)
     if line is None:
         return message
     marked = {name: "".join(_marked(partial, name)) for name, partial in partials.items()}

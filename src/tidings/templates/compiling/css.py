@@ -13,7 +13,7 @@ from html.parser import HTMLParser
 
 from css_inline import CSSInliner, InlineError
 
-from tidings.rendering.syntax.markup import Attribute, Piece, is_sheet, pieces, prints_markup
+from tidings.rendering.syntax.markup import Attribute, Piece, is_style_sheet, prints_markup, scan_markup
 from tidings.rendering.syntax.tags import TAGS, is_statement
 from tidings.templates.compiling.tags import Tokens
 from tidings.templates.compiling.varying_css import (
@@ -54,9 +54,9 @@ def inline_css(source: str, sheet: str | None = None) -> str:
     outline = TAGS.sub(lambda tag: "{%" if is_statement(tag[0]) else "", sheet or "")
     if "}{%" in "".join(outline.split()):  # a statement after a rule decides which rules there are
         return source.replace("</head>", f"<style>{sheet}</style></head>", 1)
-    found = list(pieces(source))
+    found = list(scan_markup(source))
     paths = list(branches(found, source))
-    own = [(piece.text, path) for piece, path in zip(found, paths, strict=True) if is_sheet(piece)]
+    own = [(piece.text, path) for piece, path in zip(found, paths, strict=True) if is_style_sheet(piece)]
     sheets = [text for text, _ in own if "{%" not in text] if sheet is None else [sheet]
     if not any(sheets):
         return source

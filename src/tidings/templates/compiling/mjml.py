@@ -12,7 +12,7 @@ from xml.parsers import expat
 
 import mrml
 
-from tidings.rendering.syntax.markup import VOID, Piece, names, pieces
+from tidings.rendering.syntax.markup import VOID, Piece, name_set, scan_markup
 from tidings.rendering.syntax.tags import TAGS, is_statement
 from tidings.templates.compiling.tags import Tokens
 
@@ -27,11 +27,11 @@ _ENTITY = re.compile(r"&[^<;\s]*;?")
 _END_OF_CELL = "<!--[if mso | IE]></td>"
 _VALUE = re.compile(r"\"[^\"]*+\"|'[^']*+'")
 _ESCAPED = re.compile(r'(?:["\\]|[^ -~])++')
-_WITH_TEXT = names(
+_WITH_TEXT = name_set(
     "mj-accordion-text mj-accordion-title mj-button mj-navbar-link mj-preview mj-raw mj-social-element"
     " mj-style mj-table mj-text mj-title"
 )
-_WITHOUT_TEXT = names(
+_WITHOUT_TEXT = name_set(
     "mj-accordion mj-accordion-element mj-all mj-attributes mj-body mj-breakpoint mj-carousel"
     " mj-carousel-image mj-class mj-column mj-divider mj-font mj-group mj-head mj-hero mj-html-attribute"
     " mj-html-attributes mj-image mj-navbar mj-section mj-selector mj-social mj-spacer mj-wrapper"
@@ -71,7 +71,7 @@ def translate_mjml(source: str) -> tuple[str, str, list[str]]:
 
 def _without_inline_styles(source: str) -> tuple[str, str]:
     kept, sheet, at, begin = [], [], 0, 0
-    for piece in pieces(source):
+    for piece in scan_markup(source):
         if piece.name != "mj-style":
             continue
         if piece.kind == "start" and any(each.name == "inline" for each in piece.attributes()):
@@ -89,7 +89,7 @@ def _hidden(source: str, tokens: Tokens) -> Iterator[str]:
     """The source with tags and HTML as words, and elements that html need not close (`<br>`) closed."""
     inside, at, depth = "", 0, 0
     same_word = cache(tokens.hide)  # mrml compares the names of classes and fonts
-    for piece in pieces(source):
+    for piece in scan_markup(source):
         between = source[at : piece.begin]
         # Between its own elements, mrml only accepts white space that begins with a line feed.
         is_gap = not inside and between.isspace() and (piece.name.startswith("mj") or piece.kind == "comment")

@@ -9,8 +9,8 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.templates import TemplateContent
 from tidings.kit.errors import FieldFault, Unprocessable
 from tidings.rendering import Fault, check_schema, check_variables
-from tidings.rendering.lint.source import forms
-from tidings.rendering.syntax.tags import readable
+from tidings.rendering.lint.source import iter_forms
+from tidings.rendering.syntax.tags import normalize_source
 from tidings.templates.compiling.content import Compiled, compile_content
 
 MAX_COMPILED = 8 * 1024 * 1024
@@ -51,7 +51,7 @@ def check_partial(source: str) -> None:
     Raises:
         Unprocessable: `template_does_not_compile`.
     """
-    if faults := rendering.check_partial(readable(source, markup=True)):
+    if faults := rendering.check_partial(normalize_source(source, markup=True)):
         raise _does_not_compile(field_faults(faults))
 
 
@@ -84,7 +84,7 @@ def _unfit(content: TemplateContent) -> Iterator[FieldFault]:
             yield _fault(
                 f"$.content.{locale}", f"{locale} has no content. Add {', '.join(Channel)} or several of them"
             )
-    for locale, channel, source in forms(content.content):
+    for locale, channel, source in iter_forms(content.content):
         for field, message in source.faults():
             yield _fault(f"$.content.{locale}.{channel}{field}", f"the {channel} ({locale}) {message}")
     if (default := content.default_locale) not in by_locale:
@@ -101,7 +101,7 @@ def _unfit_channels(content: TemplateContent) -> Iterator[FieldFault]:
         if not named:
             yield _fault("$.fallback", "a `fallback` needs `channels`. Name the channels to try first")
         named.append(("$.fallback.channel", content.fallback.channel))
-    written, seen = {channel for _, channel, _ in forms(content.content)}, set[Channel]()
+    written, seen = {channel for _, channel, _ in iter_forms(content.content)}, set[Channel]()
     for field, channel in named:
         if channel in seen:
             yield _fault(field, f"{channel} is named twice in `channels` and `fallback`")

@@ -10,7 +10,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
-from tidings.rendering.syntax.markup import VOID, Piece, names
+from tidings.rendering.syntax.markup import VOID, Piece, name_set
 from tidings.rendering.syntax.tags import Statement
 
 MOVES = "data-tidings-moves"
@@ -20,7 +20,7 @@ VARIES = "data-tidings-varies"
 BRANCH = "data-tidings-branch"
 """The attribute with an element's path from `branches`."""
 
-END_BY_THEMSELVES = VOID | names(
+END_BY_THEMSELVES = VOID | name_set(
     "body colgroup dd dt head html li optgroup option p rp rt tbody td tfoot th thead tr"
 )
 

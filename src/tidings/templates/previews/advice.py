@@ -7,7 +7,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, Rendered, RenderWarning
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import PROVIDED, TemplateReader
-from tidings.rendering.lint.source import path_to
+from tidings.rendering.lint.source import field_path
 from tidings.templates.compiling.content import not_compiled
 
 
@@ -47,13 +47,13 @@ def _forms(
         if form.text_made:
             yield RenderWarning(
                 code="missing_text",
-                field=path_to(locale, channel, "text"),
+                field=field_path(locale, channel, "text"),
                 message=f"the {channel} ({locale}) has no text, so it was generated from the html",
             )
         for field in () if required else reader.without_unsubscribe_link(form):
             yield RenderWarning(
                 code="missing_unsubscribe_link",
-                field=path_to(locale, channel, field),
+                field=field_path(locale, channel, field),
                 message=(
                     f"the {field} ({locale}) has no unsubscribe link, but recipients can turn "
                     "its category off. Link to {{ unsubscribe_url }} or {{ preferences_url }}"

@@ -7,7 +7,7 @@ from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.contents import RENDERED, SHORT, RenderWarning
 from tidings.contracts.templates import CompiledTemplate, TemplateContent
 from tidings.rendering import Renderer, RenderError, TemplateReader
-from tidings.rendering.lint.source import forms, path_to
+from tidings.rendering.lint.source import field_path, iter_forms
 from tidings.templates.compiling.content import Compiled
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.previews.advice import size_warnings
@@ -29,7 +29,7 @@ def missing_defaults(template: CompiledTemplate, content: TemplateContent) -> It
     sample = with_provided(template, TemplateReader(template.forms, template.partials).sample(content.sample))
     person = sample[PERSON] if isinstance(sample[PERSON], dict) else {}
     renderer, nameless = Renderer(), {**sample, PERSON: {**person, "name": None}}
-    for locale, channel, form in forms(template.forms):
+    for locale, channel, form in iter_forms(template.forms):
         try:
             renderer.render(RENDERED[channel], template, nameless, [locale], PLACEHOLDERS)
         except RenderError as error:
@@ -42,7 +42,7 @@ def missing_defaults(template: CompiledTemplate, content: TemplateContent) -> It
                     'Write {{ person.name|default("there") }}'
                 )
                 yield RenderWarning(
-                    code="missing_default", field=path_to(locale, channel, name), message=message
+                    code="missing_default", field=field_path(locale, channel, name), message=message
                 )
 
 
@@ -59,13 +59,13 @@ def changed_partials(version: int, old: Mapping[str, str], new: Mapping[str, str
 
 def _too_long(template: CompiledTemplate, content: TemplateContent) -> Iterator[RenderWarning]:
     renderer, sample = Renderer(), with_provided(template, content.sample)
-    written = ((locale, channel) for locale, channel, _ in forms(content.content) if channel in SHORT)
+    written = ((locale, channel) for locale, channel, _ in iter_forms(content.content) if channel in SHORT)
     for locale, channel in written:
         try:
             rendered = renderer.render(RENDERED[channel], template, sample, [locale], PLACEHOLDERS)
         except RenderError as error:
             # Samples may be incomplete. But if a short `text` does not fit, it has more parts than allowed.
-            text = path_to(locale, channel, "text")
+            text = field_path(locale, channel, "text")
             for fault in error.faults:
                 if fault.path == text and fault.variable is None:
                     yield RenderWarning(code="several_parts", field=text, message=fault.message)

@@ -7,7 +7,7 @@ from tidings.cli.templates.files.faults import FileFault, steps
 from tidings.cli.templates.files.folder import Contents
 from tidings.cli.templates.files.names import ABOUT, forms_of
 from tidings.cli.templates.files.yaml_text import line_of
-from tidings.rendering.faults import in_partial, without_place
+from tidings.rendering.faults import parse_partial_fault, split_line_number
 
 Place = tuple[str, int | None]
 
@@ -30,8 +30,8 @@ def place_of(files: Mapping[str, str], path: str, line: int | None = None) -> Pl
 
 def fault_at(contents: Contents, template_id: str, path: str, message: str) -> FileFault:
     """Convert an error in a template's body to an error in one of its files, or in a partial."""
-    line, text = without_place(message)
-    partial = in_partial(text)
+    line, text = split_line_number(message)
+    partial = parse_partial_fault(text)
     if partial is not None and partial.name in contents.partial_files:
         return FileFault(contents.partial_files[partial.name], partial.message, partial.line)
     name, line = place_of(contents.files[template_id], path, line)

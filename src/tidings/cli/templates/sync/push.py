@@ -15,7 +15,7 @@ from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import RemoteProblem
 from tidings.contracts.templates import NewTemplate
 from tidings.kit.errors import Problem
-from tidings.rendering.faults import without_place
+from tidings.rendering.faults import split_line_number
 
 _CHANGED_MEANWHILE = "changed_meanwhile"
 _PULL_FIRST = (
@@ -112,7 +112,9 @@ class TemplatePush:
         path, partial = change.path, change.partial
         if partial is not None:
             path = self.contents.partial_files[partial]
-            faults = [FileFault(path, one.message, without_place(one.message)[0]) for one in problem.errors]
+            faults = [
+                FileFault(path, one.message, split_line_number(one.message)[0]) for one in problem.errors
+            ]
         else:
             faults = [fault_at(self.contents, path, one.field, one.message) for one in problem.errors]
             faults = list(dict.fromkeys(faults))

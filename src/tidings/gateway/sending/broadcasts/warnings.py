@@ -18,9 +18,9 @@ from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.accept.warnings import in_notification
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
-from tidings.rendering.lint.merge_tags import merge_tags
+from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
-from tidings.rendering.lint.usage import uses_in
+from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.syntax.expressions import ITEM, VALUE
 
 READ_ONLY: Final = RequestWarning(
@@ -81,7 +81,7 @@ def _other_tags(content: InlineContent, channel: Channel, warned: set[str]) -> I
         field = f"$.content.{channel}.{name}"
         text = (value if isinstance(value, str) else msgspec.json.encode(value).decode()).replace(TAG, "")
         is_warned = any(one.startswith(field) for one in warned)
-        found = (*_ANY_TAG.findall(text), *(tag for tag, _, _ in merge_tags(text)))
+        found = (*_ANY_TAG.findall(text), *(tag for tag, _, _ in find_merge_tags(text)))
         tags = dict.fromkeys(one for one in found if not (is_warned and "unsub" in one.lower()))
         if tags:
             message = (
@@ -148,7 +148,7 @@ def details_in(template: CompiledTemplate, channel: Channel) -> tuple[dict[str, 
     needs: dict[str, bool] = {}
     hides_details = False
     for source in sources:
-        uses = [use for use in uses_in(source) if use.path[0] == PERSON]
+        uses = [use for use in find_variable_uses(source) if use.path[0] == PERSON]
         named = [(use.path[1], use) for use in uses if use.path[1:2] not in {(), (ITEM,), (VALUE,)}]
         hides_details |= sum(
             bool(use.path[1:]) or not (use.is_tested or use.has_fallback) for use in uses
