@@ -32,7 +32,7 @@ from tidings_running import RunningTidings, Tidings
 from support.commands import folder_for_homes
 from support.polling import eventually
 from support.servers import create_database
-from tidings.gateway.sending.digests.rescheduling import SPREADING
+from tidings.gateway.sending.digests.rescheduling import PROPAGATION_TIME
 from tidings.kit.telemetry.logs import configure_logging
 
 FOLLOWERS, REQUESTS, EVENTS_IN_DIGEST, ROUNDS = 100, 20, 5, 8
@@ -74,7 +74,7 @@ class Installation:
         """Wait until the gateway has stopped rescheduling events, as it does after a category has changed."""
 
         async def followed() -> bool:
-            return bool(await self.database.fetchval(FOLLOWED, SPREADING))
+            return bool(await self.database.fetchval(FOLLOWED, PROPAGATION_TIME))
 
         await eventually(followed)
 

@@ -23,7 +23,7 @@ from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET
 from tidings.gateway.sending.broadcasts.listing.lister import NEXT_LISTING
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore, forget_recipient, take_due
-from tidings.gateway.sending.broadcasts.running.auto_pause import RefusalWatch
+from tidings.gateway.sending.broadcasts.running.auto_pause import AutoPauser
 from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING
 from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHILE_RUNNING
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
@@ -181,7 +181,7 @@ async def test_recipients_of_a_broadcast(watched):
         first, *rest = await page(None, 5)
         assert await page(first.id, 4) == rest
     recorder = CallbackRecorder(Subscriptions(EndpointStore(watched)), lambda: None)
-    await RefusalWatch(watched, BroadcastStates(watched, recorder)).look()
+    await AutoPauser(watched, BroadcastStates(watched, recorder)).pause_failing_broadcasts()
     async with watched.transaction() as connection:
         await forget_recipient(connection, BUSY_PERSON)
     assert await watched.whole_scans() == []

@@ -12,15 +12,15 @@ from tidings.gateway.access.limits.usage import CallerLimits
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.gateway.notifications.app import NotificationParts
 from tidings.gateway.parts import Connections, Parts
-from tidings.gateway.sending.accept.acceptance import Acceptance
+from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.client import ChannelServices
-from tidings.gateway.sending.accept.dry_runs import DryRuns
-from tidings.gateway.sending.accept.plain import PlainAccepts
+from tidings.gateway.sending.accept.dry_runs import DryRunner
+from tidings.gateway.sending.accept.fast_path import AcceptFastPath
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.templates import TemplateChecks
-from tidings.gateway.sending.batches.dry_runs import DryBatches
+from tidings.gateway.sending.batches.dry_runs import BatchDryRunner
 from tidings.gateway.sending.broadcasts.app import BroadcastParts, build_broadcasts
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.cancel.canceller import Canceller
@@ -30,18 +30,18 @@ from tidings.gateway.sending.claims.store import NEXT_EXPIRED_CLAIM, ClaimStore
 from tidings.gateway.sending.dead_letters.app import build_dead_letters
 from tidings.gateway.sending.digests.closed_store import NEXT_CHANGE
 from tidings.gateway.sending.digests.closing import DigestCloser
-from tidings.gateway.sending.digests.following import DigestFollower
-from tidings.gateway.sending.digests.holding import DigestHolds
+from tidings.gateway.sending.digests.following import DigestReconciler
+from tidings.gateway.sending.digests.holding import DigestScheduler
 from tidings.gateway.sending.digests.rescheduling import DigestRescheduler
 from tidings.gateway.sending.digests.store import NEXT_DIGEST, WHILE_HELD
 from tidings.gateway.sending.removals.store import NEXT_REMOVAL, RemovalStore
-from tidings.gateway.sending.removals.worker import Removals
-from tidings.gateway.sending.resend.origins import Origins
+from tidings.gateway.sending.removals.worker import RemovalCanceller
+from tidings.gateway.sending.resend.preparer import ResendPreparer
 from tidings.gateway.sending.resend.resender import Resender
 from tidings.gateway.sending.resend.store import ResendStore
-from tidings.gateway.sending.schedules.planner import Planner
+from tidings.gateway.sending.schedules.planner import SchedulePlanner
 from tidings.gateway.sending.schedules.store import ScheduleStore
-from tidings.gateway.sending.schedules.time_zone_changes import TimeZoneFollower
+from tidings.gateway.sending.schedules.time_zone_changes import TimeZonePoller
 from tidings.gateway.sending.schedules.worker import OccurrenceBuilder, ScheduleWorker
 from tidings.gateway.sending.schedules.worker_store import NEXT_SCHEDULE, DueScheduleStore
 from tidings.kit.jobs import Job
@@ -55,7 +55,7 @@ AUDIENCE_TIMEOUT = 5.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendingParts(Parts):
-    plain_accepts: PlainAccepts
+    accept_fast_path: AcceptFastPath
     broadcasts: BroadcastParts
 
 
@@ -65,20 +65,20 @@ def build_sending(
     """The parts of this group. `ledger` decides the cancels of notifications that a worker may have."""
     settings, database = connections.settings, connections.database
     store, states, dispatcher = notifications.store, notifications.states, notifications.dispatcher
-    resolver = _resolver(connections)
+    resolver = _build_resolver(connections)
     channels = ChannelServices(connections.services(max(DRY_RUN_TIMEOUT, settings.look_up_seconds)))
-    dry_runs = DryRuns(resolver, store, channels)
+    dry_runs = DryRunner(resolver, store, channels)
     users = UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
-    origins = Origins(database, resolver, RunningChecks(users, resolver.templates))
-    letters = build_dead_letters(database, dispatcher, states, origins)
-    digests = DigestFollower(database, users, states, dispatcher.hand_over)
+    preparer = ResendPreparer(database, resolver, RunningChecks(users, resolver.templates))
+    letters = build_dead_letters(database, dispatcher, states, preparer)
+    digests = DigestReconciler(database, users, states, dispatcher.hand_over)
     claims = ClaimStore(database)
     canceller = Canceller(CancelStore(database, states), ledger)
-    removals = Removals(RemovalStore(database), canceller, digests)
-    acceptance = Acceptance(store, dispatcher, resolver, removals)
+    removals = RemovalCanceller(RemovalStore(database), canceller, digests)
+    acceptor = RequestAcceptor(store, dispatcher, resolver, removals)
     broadcasts = build_broadcasts(
         database,
-        acceptance,
+        acceptor,
         resolver,
         canceller,
         recorder=notifications.callbacks.recorder,
@@ -86,26 +86,26 @@ def build_sending(
         providers=ProviderReader(connections.services()),
     )
     return SendingParts(
-        plain_accepts=PlainAccepts(access.authenticator, acceptance=acceptance, limits=access.limits),
+        accept_fast_path=AcceptFastPath(access.authenticator, acceptor=acceptor, limits=access.limits),
         broadcasts=broadcasts,
         provides=[
-            acceptance,
+            acceptor,
             dry_runs,
-            DryBatches(dry_runs),
+            BatchDryRunner(dry_runs),
             ScheduleStore(database),
-            Planner(resolver),
+            SchedulePlanner(resolver),
             claims,
             canceller,
             removals,
-            Resender(ResendStore(database), origins, dispatcher, channels),
+            Resender(ResendStore(database), preparer, dispatcher, channels),
             *broadcasts.provides,
             *letters.provides,
         ],
         consumers=letters.consumers,
         jobs=[
-            _schedule_job(connections, resolver, access.limits, acceptance),
+            _build_schedule_job(connections, resolver, access.limits, acceptor),
             *_digest_and_time_zone_jobs(connections, notifications, digests),
-            Job("removals", removals.look_again, due=NEXT_REMOVAL, polls=True, waits="removals_wait"),
+            Job("removals", removals.recheck_next_due, due=NEXT_REMOVAL, polls=True, waits="removals_wait"),
             Job(
                 "expired_claims", claims.delete_expired, due=NEXT_EXPIRED_CLAIM, pause=60, waits="claims_wait"
             ),
@@ -115,41 +115,43 @@ def build_sending(
     )
 
 
-def _resolver(connections: Connections) -> RequestResolver:
+def _build_resolver(connections: Connections) -> RequestResolver:
     users = UsersClient(connections.look_ups("users", connections.settings.users_url))
     templates = TemplatesClient(connections.look_ups("templates", connections.settings.templates_url))
     return RequestResolver(
         RecipientFinder(users, connections.upgrade_gate),
         TemplateChecks(templates),
         SenderChecks(users),
-        DigestHolds(users, templates),
+        DigestScheduler(users, templates),
         absent=connections.settings.absent_channels,
     )
 
 
-def _schedule_job(
-    connections: Connections, resolver: RequestResolver, limits: CallerLimits, acceptance: Acceptance
+def _build_schedule_job(
+    connections: Connections, resolver: RequestResolver, limits: CallerLimits, acceptor: RequestAcceptor
 ) -> Job:
     grace = timedelta(seconds=connections.settings.schedule_grace_seconds)
     occurrences = OccurrenceBuilder(resolver, limits, grace=grace)
-    worker = ScheduleWorker(DueScheduleStore(connections.database), occurrences, acceptance)
-    return Job("schedules", worker.work, due=NEXT_SCHEDULE, waits="schedules_wait", failed="schedules_failed")
+    worker = ScheduleWorker(DueScheduleStore(connections.database), occurrences, acceptor)
+    return Job(
+        "schedules", worker.process_due, due=NEXT_SCHEDULE, waits="schedules_wait", failed="schedules_failed"
+    )
 
 
 def _digest_and_time_zone_jobs(
-    connections: Connections, notifications: NotificationParts, follower: DigestFollower
+    connections: Connections, notifications: NotificationParts, reconciler: DigestReconciler
 ) -> list[Job]:
     """The jobs of digests, and the job that follows users' time zones, for digests and schedules."""
     database, users = connections.database, UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
     templates = TemplatesClient(connections.services(connections.settings.look_up_seconds)["templates"])
-    holds = DigestHolds(users, templates)
-    closer = DigestCloser(database, users, notifications.states, notifications.dispatcher, holds)
+    digest_scheduler = DigestScheduler(users, templates)
+    closer = DigestCloser(database, users, notifications.states, notifications.dispatcher, digest_scheduler)
     times = DigestRescheduler(database, users)
-    moves = TimeZoneFollower(database, UsersClient(connections.services()["users"]), times)
+    moves = TimeZonePoller(database, UsersClient(connections.services()["users"]), times)
     job = partial(Job, waits="digests_wait", failed="digests_failed", outages=(RemoteProblem,))
     return [
         job("digests", closer.close_due, due=NEXT_DIGEST),
-        job("digest_changes", follower.follow_changes, due=NEXT_CHANGE),
-        job("digest_periods", times.follow_categories, due=WHILE_HELD, pause=5),
-        job("moves", moves.follow, every=5, retry=10, waits="moves_wait", failed="moves_failed"),
+        job("digest_changes", reconciler.process_changes, due=NEXT_CHANGE),
+        job("digest_periods", times.reschedule_for_categories, due=WHILE_HELD, pause=5),
+        job("moves", moves.poll_changes, every=5, retry=10, waits="moves_wait", failed="moves_failed"),
     ]

@@ -14,7 +14,7 @@ from support.locks import until_waiting
 from support.polling import eventually
 from support.ports import free_port
 from support.serving import serving
-from tidings.gateway.sending.batches.acceptance import IN_WORK
+from tidings.gateway.sending.batches.acceptance import MAX_IN_FLIGHT
 
 STATEMENTS = {"users.users": "select given.place, users.id, users.external_id"}
 """The first statement of an import. Background jobs wait for the same table."""
@@ -56,7 +56,7 @@ def leave(gateway_app, admin, users_admin):
     return post
 
 
-@pytest.mark.parametrize(("count", "together"), [(IN_WORK + 25, False), (25, True)])
+@pytest.mark.parametrize(("count", "together"), [(MAX_IN_FLIGHT + 25, False), (25, True)])
 async def test_batch_is_finished(leave, gateway, new_body, count, together):
     """A batch is accepted whole, although its caller has given up."""
     batch = {"notifications": [new_body() for _ in range(count)], "all_or_nothing": together}

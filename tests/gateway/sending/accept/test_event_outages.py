@@ -13,7 +13,7 @@ from support.locks import end_waiting, until_waiting
 from support.polling import eventually
 from support.timeouts import TIMEOUT
 from support.world import World
-from tidings.gateway.sending.accept.room import Room
+from tidings.gateway.sending.accept.quota import FanOutQuota
 from tidings.kit.concurrency.fair_queuing import FairSemaphore, Flow
 from tidings.kit.errors import ContentTooLarge, Overloaded
 
@@ -55,12 +55,12 @@ async def test_busy(gateway: Gateway, world: World, admin: asyncpg.Connection) -
 async def test_too_many_notifications() -> None:
     """The events of a batch can create 100,000 notifications. More are rejected without waiting."""
     turn = FairSemaphore(1)
-    with Room(turn) as first, Room(turn) as second:
-        await first.take(80_000, 0)
-        await first.take(20_000, 0)
+    with FanOutQuota(turn) as first, FanOutQuota(turn) as second:
+        await first.reserve(80_000, 0)
+        await first.reserve(20_000, 0)
         for room, count in ((first, 1), (second, 100_001)):
             with pytest.raises(ContentTooLarge, match="100,000 notifications") as refused:
-                await room.take(count, 0)
+                await room.reserve(count, 0)
             assert refused.value.code == "event_too_large"
     assert not turn.has_backlog()
 
@@ -70,8 +70,8 @@ async def test_large_events_take_turns() -> None:
     turn, order = FairSemaphore(1), []
 
     async def enter(name):
-        with Room(turn) as room:
-            await room.take(2_000, 0)
+        with FanOutQuota(turn) as room:
+            await room.reserve(2_000, 0)
             await asyncio.sleep(0)
             order.append(name)
 
@@ -83,9 +83,9 @@ async def test_large_events_take_turns() -> None:
 async def test_batch_waits_only_once() -> None:
     """After one event of a batch has waited in vain, the later ones get the same error."""
     turn = FairSemaphore(1)
-    with Room(turn) as room:
+    with FanOutQuota(turn) as room:
         async with turn:
             with pytest.raises(Overloaded):
-                await room.take(2_000, 0)
+                await room.reserve(2_000, 0)
         with pytest.raises(Overloaded):
-            await room.take(2, 0)
+            await room.reserve(2, 0)

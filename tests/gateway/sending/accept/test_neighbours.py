@@ -10,7 +10,7 @@ from gateway.keys import add_key
 from gateway.sending.accept.crowds import PATH
 from support.locks import end_waiting
 from support.polling import eventually
-from tidings.gateway.sending.batches.acceptance import IN_WORK
+from tidings.gateway.sending.batches.acceptance import MAX_IN_FLIGHT
 
 CONTENT = {"content": {"email": {"subject": "Hi", "text": "Hi"}}}
 
@@ -62,13 +62,13 @@ async def test_code_passes_the_look_ups_of_a_batch(open_gateway, users):
         code = await gateway.post(PATH, json=email(topic="codes", priority="critical"))
         users.replies(Reply({}))
         assert (code.status_code, (await batch).json()["accepted"]) == (202, 500)
-    assert topics_of(users).index("codes") < IN_WORK
+    assert topics_of(users).index("codes") < MAX_IN_FLIGHT
 
 
 async def test_batch_ends_when_the_database_is_down(open_gateway, admin, users):
     """The items that are not in progress yet do not wait for time limits of their own."""
     users.replies(Reply({}))
-    events = [email(topic="news") for _ in range(IN_WORK + 50)]
+    events = [email(topic="news") for _ in range(MAX_IN_FLIGHT + 50)]
 
     async def has_ended():
         await end_waiting(admin, "idempotency_keys")
@@ -79,4 +79,4 @@ async def test_batch_ends_when_the_database_is_down(open_gateway, admin, users):
         batch = asyncio.create_task(gateway.post(f"{PATH}/batch", json={"notifications": events}))
         await eventually(has_ended)
     assert (await batch).json()["code"] == "database_unavailable"
-    assert topics_of(users).count("news") == IN_WORK
+    assert topics_of(users).count("news") == MAX_IN_FLIGHT

@@ -213,7 +213,7 @@ async def test_users_service_rejects_the_gateway(
         recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
         lister = AudienceLister(database, users, BroadcastStates(database, recorder))
         await admin.execute(START, UUID(broadcast_id))
-        assert not await lister.work()
+        assert not await lister.list_next_part()
     assert (await caster.read(broadcast_id))["status"] == "running"
     await admin.execute(START, UUID(broadcast_id))
     await caster.report(await caster.created(broadcast_id, 1))

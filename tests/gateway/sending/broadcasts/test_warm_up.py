@@ -102,9 +102,12 @@ def test_changed_warm_up():
         return {("created", ""): count, ("sent", ""): count}
 
     second = period_at(later, doubling, period_at(at, doubling, None, {}), sent(100))
-    assert second.room(sent(130)) == 170
+    assert second.remaining_quota(sent(130)) == 170
     capped, new = (WarmUp(limit=limit, per=WarmUpPeriod.HOUR, max_limit=150) for limit in (100, 50))
-    assert [period_at(later, one, second, sent(130)).room(sent(130)) for one in (capped, new)] == [120, 20]
+    assert [period_at(later, one, second, sent(130)).remaining_quota(sent(130)) for one in (capped, new)] == [
+        120,
+        20,
+    ]
 
 
 @pytest.mark.parametrize(("growth", "periods"), [(1, 1_000_000), (2, 20), (1.0000001, 1_000_000)])

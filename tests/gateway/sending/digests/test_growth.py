@@ -8,7 +8,7 @@ from gateway.growth.plans import watching, work_of
 from tidings.contracts.codes import Reason, Status
 from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.sending.digests import closed_store, store
-from tidings.gateway.sending.digests.contents import digests_of
+from tidings.gateway.sending.digests.contents import build_digests
 from tidings.kit.ids import first_id_at, new_id, time_of
 
 OTHERS = 5_000
@@ -49,8 +49,8 @@ async def test_closing_reads_only_its_own_events(comments, open_quiet):
         async with watched.transaction(limit=60) as connection:
             await store.keys_of(connection, [comments.user_id])
             [events] = await store.lock_due(connection, keys)
-            await store.already_seen(connection, events)
-            await digests_of(connection, [("comments-digest", [one.id for one in events])])
+            await store.find_seen_events(connection, events)
+            await build_digests(connection, [("comments-digest", [one.id for one in events])])
         assert [one.id for one in events] == [UUID(event), UUID(second)]
         for sent in watched.forget():
             for mode in ("force_custom_plan", "force_generic_plan"):
@@ -69,8 +69,8 @@ async def test_closed_digest_reads_only_its_own_events(comments, open_quiet):
     async with watching(open_quiet.keywords["database_url"]) as watched:
         async with watched.transaction(limit=60) as connection:
             assert len((await closed_store.read(connection, digest)).events) == 2
-            await closed_store.take_firsts(connection, [{"number": 0, "digest_id": digest}])
-            await closed_store.move(connection, {UUID(one): digest for one in events})
+            await closed_store.take_primary_outcomes(connection, [{"number": 0, "digest_id": digest}])
+            await closed_store.move_events(connection, {UUID(one): digest for one in events})
         for sent in watched.forget():
             for mode in ("force_custom_plan", "force_generic_plan"):
                 async with watched.transaction(limit=60) as connection:
@@ -93,7 +93,7 @@ async def test_seen_event_is_found_by_group_and_user(comments, open_quiet):
     async with watching(open_quiet.keywords["database_url"]) as watched:
         async with watched.transaction(limit=60) as connection:
             events = await store.lock(connection, [{"id": event, "fallback_id": None}])
-            assert await store.already_seen(connection, events) == {event}
+            assert await store.find_seen_events(connection, events) == {event}
         _, sent = watched.forget()
         for mode in ("force_custom_plan", "force_generic_plan"):
             async with watched.transaction(limit=60) as connection:

@@ -7,7 +7,7 @@ import pytest
 from gateway.sending.digests.conftest import WAITING, Comments
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Contact, Preferences, StoredQuietHours
-from tidings.gateway.sending.digests.timing import open_until
+from tidings.gateway.sending.digests.timing import quiet_hours_end
 from tidings.kit.ids import new_id, now
 
 LONG_AGO = "update notifications set accepted_at = accepted_at - interval '8 days' where user_id = $1"
@@ -52,4 +52,4 @@ def test_endless_quiet_hours_hold_nothing():
     """Quiet hours that never end are left to the worker, which suppresses the notification."""
     hours = [StoredQuietHours(start="00:00", end="00:00")]
     contact = Contact(user_id=new_id(), preferences=Preferences(quiet_hours=hours))
-    assert open_until(None, contact, Channel.EMAIL, now()) is None
+    assert quiet_hours_end(None, contact, Channel.EMAIL, now()) is None

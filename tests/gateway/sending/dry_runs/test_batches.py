@@ -23,7 +23,7 @@ from tidings.contracts.batches import NewBatch
 from tidings.contracts.explaining import ChannelDryRun, Would
 from tidings.contracts.notifications import NewNotification
 from tidings.gateway.app import open_app
-from tidings.gateway.sending.batches.dry_runs import AT_ONCE
+from tidings.gateway.sending.batches.dry_runs import CONCURRENCY
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.ids import now
 
@@ -138,10 +138,10 @@ async def test_dry_runs_of_batches_share_a_concurrency_limit(
     ):
         workers.speak.clear()
         batches = [group.create_task(dry_batch(client, items)) for _ in range(2)]
-        await eventually(lambda: len(workers.requests) == AT_ONCE)
+        await eventually(lambda: len(workers.requests) == CONCURRENCY)
         single = group.create_task(dry(client, body))
-        await eventually(lambda: len(workers.requests) > AT_ONCE)
-        assert len(workers.requests) == AT_ONCE + 1
+        await eventually(lambda: len(workers.requests) > CONCURRENCY)
+        assert len(workers.requests) == CONCURRENCY + 1
         assert body["request_id"].encode() + b'"' in workers.requests[-1]
         workers.speak.set()
     assert (await single)["would"] == "send"

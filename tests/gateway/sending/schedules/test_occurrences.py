@@ -9,7 +9,7 @@ from dateutil.rrule import rrulestr
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tidings.gateway.sending.schedules.occurrences import HORIZON, Occurrence, Recurrence, beginning
+from tidings.gateway.sending.schedules.occurrences import HORIZON, Occurrence, Recurrence, start_in_utc
 from tidings.gateway.sending.schedules.rule import parse_rule
 
 wall = datetime.fromisoformat
@@ -29,7 +29,7 @@ def found(rule: str, start: datetime = START) -> Recurrence:
 
 def moments(rule: str, start: datetime, zone: ZoneInfo, *, most: int | None = None) -> list[Occurrence]:
     """The first occurrences of a rule."""
-    since = Occurrence(start, beginning(start, zone))
+    since = Occurrence(start, start_in_utc(start, zone))
     return list(islice(found(rule, start).occurrences(zone, since=since), most))
 
 
@@ -129,7 +129,7 @@ starts = st.datetimes(wall("2020-01-01"), wall("2040-01-01")).map(lambda one: on
 @given(rules(), starts)
 def test_occurrences_match_dateutil(rule: str, start: datetime) -> None:
     """The first occurrences of a rule are the same as in dateutil."""
-    walls = list(islice(found(rule, start).walls(since=start), 12))
+    walls = list(islice(found(rule, start).local_times(since=start), 12))
     # For missing occurrences, dateutil would search 8,000 years.
     assert not walls or list(islice(rrulestr(rule, dtstart=start), len(walls))) == walls
 
@@ -141,8 +141,8 @@ def test_occurrences_from_a_later_time(
     """Looking at a rule later gives the same remaining occurrences."""
     rule = rule if count is None else f"{rule};COUNT={count}"
     since = start + later
-    whole = islice(found(rule, start).walls(since=start), 200)
-    rest = list(islice(found(rule, start).walls(since=since), 5))
+    whole = islice(found(rule, start).local_times(since=start), 200)
+    rest = list(islice(found(rule, start).local_times(since=since), 5))
     seen = [one for one in whole if one >= since]
     assert [one for one, _ in zip(rest, seen, strict=False)] == seen[:5]
 
@@ -205,8 +205,8 @@ def test_hourly_rules_without_clock_changes(rule: str, start: datetime, days: in
     """If the clock never changes, elapsed hours and local times give the same result."""
     steady = ZoneInfo("UTC")
     since = start + timedelta(days=days)
-    walls = islice(found(rule, start).walls(since=since), 12)
-    passing = found(rule, start).occurrences(steady, since=Occurrence(since, beginning(since, steady)))
+    walls = islice(found(rule, start).local_times(since=since), 12)
+    passing = found(rule, start).occurrences(steady, since=Occurrence(since, start_in_utc(since, steady)))
     assert [one.wall for one in islice(passing, 12)] == list(walls)
 
 
@@ -237,11 +237,11 @@ def test_hourly_until_a_repeated_hour() -> None:
 def test_rule_without_occurrences(frequency: str) -> None:
     """A contradictory rule has no occurrences, and the search for them ends."""
     never = found(f"FREQ={frequency};BYMONTH=2;BYMONTHDAY=30")
-    assert list(never.walls(since=START)) == []
+    assert list(never.local_times(since=START)) == []
 
 
 def test_search_ends_after_five_years() -> None:
     """Later occurrences are not searched."""
     rare = found("FREQ=YEARLY;INTERVAL=6")
-    assert list(rare.walls(since=START + timedelta(days=1))) == []
-    assert list(rare.walls(since=START + timedelta(days=6 * 366) - HORIZON)) != []
+    assert list(rare.local_times(since=START + timedelta(days=1))) == []
+    assert list(rare.local_times(since=START + timedelta(days=6 * 366) - HORIZON)) != []

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tidings.gateway.sending.schedules.rule import normal_rule, parse_rule
+from tidings.gateway.sending.schedules.rule import normalize_rule, parse_rule
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from tidings.gateway.sending.schedules.rule import normal_rule, parse_rule
 )
 def test_equivalent_spellings(written: str, rule: str) -> None:
     """Full names, dates with hyphens, spaces and the prefix `RRULE:` are accepted."""
-    assert normal_rule(written) == rule
+    assert normalize_rule(written) == rule
     parse_rule(rule)
 
 
@@ -38,4 +38,4 @@ def test_equivalent_spellings(written: str, rule: str) -> None:
 def test_ambiguous_rules(written: str, words: str) -> None:
     """An ambiguous or meaningless rule is rejected with a form that would work."""
     with pytest.raises(ValueError, match=words):
-        parse_rule(normal_rule(written))
+        parse_rule(normalize_rule(written))

@@ -11,7 +11,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from tidings.gateway.sending.schedules.due import due_occurrence, first_after
-from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, beginning
+from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, start_in_utc
 from tidings.gateway.sending.schedules.rule import parse_rule
 
 QUARTER = timedelta(minutes=15)
@@ -48,7 +48,7 @@ def zone_at(stays: Sequence[Stay], at: datetime) -> ZoneInfo:
 
 def made(rule: str, start: datetime, stays: Sequence[Stay]) -> list[Occurrence]:
     """All occurrences in those days, if the schedule is updated when it is due and at each move."""
-    recurrence = Recurrence(parse_rule(rule), start, began_at=beginning(start, stays[0].zone))
+    recurrence = Recurrence(parse_rule(rule), start, began_at=start_in_utc(start, stays[0].zone))
     planned = first_after(recurrence, stays[0].zone, stays[0].since - timedelta(seconds=1))
     moves, found = [stay.since for stay in stays[1:]], []
     while planned is not None:
@@ -81,7 +81,7 @@ def test_daily_schedule_of_moving_user(stays: list[Stay], hours: list[int], minu
     """Each time occurs once, as soon as the user's clock shows it or has passed it."""
     rule = f"FREQ=DAILY;BYMINUTE={minute};BYHOUR={','.join(map(str, hours))}"
     start = stays[0].since.astimezone(stays[0].zone).replace(tzinfo=None)
-    times = list(Recurrence(parse_rule(rule), start).walls(since=start))[: 2 * DAYS + 4]
+    times = list(Recurrence(parse_rule(rule), start).local_times(since=start))[: 2 * DAYS + 4]
     assert [one.at for one in made(rule, start, stays)] == list(seen(times, stays))
 
 

@@ -11,7 +11,7 @@ from litestar.response.base import ASGIResponse
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.templates import DEFAULT_CATEGORY
-from tidings.gateway.sending.accept.warnings import unknown_category
+from tidings.gateway.sending.accept.warnings import unknown_category_warning
 
 _STORES: Final = re.compile(r"(POST|PUT) /v1/templates(/[^/]+(/(draft|publish|rollback|duplicate))?)?/?")
 
@@ -38,7 +38,10 @@ class TemplateCategories:
                 return response
         except (KeyError, ValueError, RemoteUnavailable, RemoteProblem):
             return response  # the template is stored, so the request must not fail
-        warnings = [*msgspec.json.decode(template["warnings"]), unknown_category(category, "$.category")]
+        warnings = [
+            *msgspec.json.decode(template["warnings"]),
+            unknown_category_warning(category, "$.category"),
+        ]
         headers = {name: value for name, value in response.headers.items() if name != "content-length"}
         body = msgspec.json.encode({**template, "warnings": warnings})
         return ASGIResponse(body=body, status_code=response.status_code, headers=headers)

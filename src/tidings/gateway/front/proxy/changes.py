@@ -19,7 +19,7 @@ from tidings.contracts.senders import NewSender, SendingDomains
 from tidings.contracts.users import Categories, NewCategory
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.outages import needing
-from tidings.gateway.sending.broadcasts.listing.needs import BroadcastNeeds
+from tidings.gateway.sending.broadcasts.listing.deletion_guard import DeletionGuard
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
 from tidings.kit.errors import Conflict, Unavailable, invalid_field
@@ -40,7 +40,7 @@ class ForwardedChanges:
         self,
         services: Mapping[str, ServiceHttp],
         api_keys: KeyStore,
-        needs: BroadcastNeeds,
+        needs: DeletionGuard,
         receivers: ReceiverCopier,
     ) -> None:
         self._users = services["users"]
@@ -63,7 +63,9 @@ class ForwardedChanges:
         if not request.user.may(Scope.USERS_READ if is_preview else Scope.USERS_WRITE):
             return
         if is_preview or (request.method, name) == ("PUT", "audiences"):
-            await self._receivers.name(_broadcasts_in(without_halves(await request.body())), request.user)
+            await self._receivers.start_copying(
+                _broadcasts_in(without_halves(await request.body())), request.user
+            )
         match request.method, name:
             case "PUT", "senders":
                 domain = _domain_in(without_halves(await request.body()))
@@ -74,9 +76,9 @@ class ForwardedChanges:
             # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
             case "DELETE", "senders" if is_slug(changed_id) and not request.user.senders:
                 await self._refuse_used_sender(changed_id)
-                await self._needs.keep_sender(changed_id)
+                await self._needs.check_sender_unused(changed_id)
             case "DELETE", "audiences" if is_slug(changed_id):
-                await self._needs.keep_audience(changed_id)
+                await self._needs.check_audience_unused(changed_id)
             case "DELETE", "categories" if is_slug(changed_id):
                 await self._refuse_used_category(changed_id)
 

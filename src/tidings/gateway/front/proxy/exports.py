@@ -22,7 +22,7 @@ from tidings.contracts.users.people import ExportedContent, WaitingBroadcast
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
-from tidings.gateway.sending.schedules.planner import Planner
+from tidings.gateway.sending.schedules.planner import SchedulePlanner
 from tidings.gateway.sending.schedules.store import ScheduleStore
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import Database
@@ -47,7 +47,7 @@ class UserExports:
     inboxes: InboxesClient | None
 
     async def complete(
-        self, request: Request[Principal, None, State], answer: ASGIResponse, planner: Planner
+        self, request: Request[Principal, None, State], answer: ASGIResponse, planner: SchedulePlanner
     ) -> ASGIResponse:
         """Add the gateway's data and the inbox to the response, if the caller may read them.
 
@@ -67,7 +67,7 @@ class UserExports:
         )
 
     async def _completed(
-        self, export: _Fields, planner: Planner, *, only_tests: bool
+        self, export: _Fields, planner: SchedulePlanner, *, only_tests: bool
     ) -> AsyncIterator[bytes]:
         user_id = msgspec.json.decode(export["user"], type=_User).id
         pages = _pages(SearchStore(self.database), str(user_id), only_tests=only_tests)

@@ -19,8 +19,8 @@ from tidings.gateway.front.proxy.withdrawals import cancel_fallback, cancel_for_
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.history.search.user_ids import UserIds
 from tidings.gateway.sending.cancel.canceller import Canceller
-from tidings.gateway.sending.removals.worker import Removals
-from tidings.gateway.sending.schedules.planner import Planner
+from tidings.gateway.sending.removals.worker import RemovalCanceller
+from tidings.gateway.sending.schedules.planner import SchedulePlanner
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.http.callers import until_caller_leaves
@@ -100,9 +100,9 @@ def _route(name: str) -> HTTPRouteHandler:
         forwarded_changes: NamedDependency[ForwardedChanges],
         user_exports: NamedDependency[UserExports],
         user_ids: NamedDependency[UserIds],
-        planner: NamedDependency[Planner],
+        planner: NamedDependency[SchedulePlanner],
         canceller: NamedDependency[Canceller],
-        removals: NamedDependency[Removals],
+        removals: NamedDependency[RemovalCanceller],
         template_categories: NamedDependency[TemplateCategories],
         upgrade_gate: NamedDependency[UpgradeGate],
     ) -> ASGIResponse:

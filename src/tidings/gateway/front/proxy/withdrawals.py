@@ -17,7 +17,7 @@ from tidings.gateway.access.credentials.reach import reached
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.sending.cancel.canceller import Canceller
-from tidings.gateway.sending.removals.worker import Removals
+from tidings.gateway.sending.removals.worker import RemovalCanceller
 from tidings.kit.errors import Conflict, NotFound
 from tidings.kit.security.auth import Principal
 
@@ -26,7 +26,7 @@ _REMOVAL: Final = re.compile(r"POST /v1/topics/.+|DELETE /v1/users/.+/topics/*",
 
 
 async def cancel_for_removed(
-    request: Request[Principal, None, State], response: ASGIResponse, removals: Removals
+    request: Request[Principal, None, State], response: ASGIResponse, removals: RemovalCanceller
 ) -> ASGIResponse:
     """Cancel the notifications of removed followers, and count them in the user service's response.
 

@@ -23,14 +23,14 @@ from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispat
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, ResolvedRequest
 from tidings.gateway.notifications.store import ROWS_AT_ONCE, KeyTaken, NotificationStore
-from tidings.gateway.sending.accept.email_options import Enclosed
-from tidings.gateway.sending.accept.fingerprints import fingerprint_as_written, fingerprint_of
+from tidings.gateway.sending.accept.email_options import ResolvedEmailOptions
+from tidings.gateway.sending.accept.fingerprints import fingerprint_of, legacy_fingerprint_of
 from tidings.gateway.sending.accept.ids import sibling_id
-from tidings.gateway.sending.accept.recipients import UserTurns
-from tidings.gateway.sending.accept.resolver import RequestResolver, no_channel
-from tidings.gateway.sending.accept.room import Room
+from tidings.gateway.sending.accept.quota import FanOutQuota
+from tidings.gateway.sending.accept.recipients import PerUserSequencer
+from tidings.gateway.sending.accept.resolver import RequestResolver, no_channel_error
 from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
-from tidings.gateway.sending.removals.worker import Removals
+from tidings.gateway.sending.removals.worker import RemovalCanceller
 from tidings.kit.concurrency.fair_queuing import URGENT, FairSemaphore, Flow, current_flow
 from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unavailable, Unprocessable, invalid_field
@@ -44,9 +44,9 @@ _ACCEPTED_ON = {channel: ACCEPTED.labels(channel) for channel in Channel}
 REPLAYED = Counter("tidings_replayed_total", "Repeated requests that got the first response")
 
 KEY_REUSED = "idempotency_key_reused"
-QUICK_BYTES = 64 * 1024
+MAX_BYTES_WITHOUT_THREAD = 64 * 1024
 """Attachments up to this size get their digests in 0.2 ms. Larger ones need a thread."""
-PATIENCE = 0.05
+LOOK_UP_WAIT_SECONDS = 0.05
 """How many seconds requests wait for the look-ups of others that arrived with them, to share their commit."""
 
 RANKS: Mapping[str, int] = {Priority.CRITICAL: URGENT, Priority.NORMAL: 0, Priority.BULK: 1}
@@ -61,8 +61,8 @@ class Submission:
     """A request on its way to a receipt or an error.
 
     `log_ids` are added to log lines about it. `batch_keys` are the idempotency keys of its batch, and
-    `shared` the checked email options that it shares with others. `body` is the JSON of a small request.
-    A request for several people needs a `room`.
+    `shared_email` the checked email options that it shares with others. `body` is the JSON of a small request.
+    A request for several people needs a `quota`.
     """
 
     request: NewNotification
@@ -71,9 +71,9 @@ class Submission:
     usage: RateLimitUsage
     log_ids: dict[str, Any] = field(default_factory=log_ids)
     batch_keys: frozenset[str] = frozenset()
-    shared: Enclosed | None = None
+    shared_email: ResolvedEmailOptions | None = None
     body: bytes | None = None
-    room: Room | None = None
+    quota: FanOutQuota | None = None
     key: str = ""
     fingerprint: bytes = b""
     counted: CountedNotifications | None = None
@@ -83,16 +83,16 @@ class Submission:
     error: Exception | None = None
 
     @property
-    def is_open(self) -> bool:
+    def is_pending(self) -> bool:
         """Whether it has neither a receipt nor an error yet."""
         return self.receipt is None and self.error is None
 
     @property
-    def flow(self) -> Flow:
+    def traffic_class(self) -> Flow:
         """Its flow as a single request."""
         return Flow(RANKS[self.request.priority], self.caller.owner)
 
-    def to_count(self) -> tuple[RateLimitUsage, str | None, Sequence[Channel]]:
+    def rate_limit_charge(self) -> tuple[RateLimitUsage, str | None, Sequence[Channel]]:
         """The recipient and the channels. The recipient is None before the look-up, or among several."""
         if self.resolved is None:
             user_id = self.request.user_id if self.request.is_explicit else None
@@ -101,15 +101,15 @@ class Submission:
         user_id = recipients[0].user_id if len(recipients) == 1 else None
         return self.usage, user_id, self.resolved.channels
 
-    def identify(self, digests: msgspec.Raw | None = None) -> None:
+    def set_key_and_fingerprint(self, digests: msgspec.Raw | None = None) -> None:
         """Set the key and the fingerprint. `digests` are those of shared email options.
 
         Raises:
             ProblemError: the request has no channel or no key, or cannot be stored.
         """
         if self.request.channel is None and self.request.template_id is None and not self.request.content:
-            raise no_channel()
-        key = key_of(self.request, self.idempotency_key)
+            raise no_channel_error()
+        key = idempotency_key_of(self.request, self.idempotency_key)
         self.fingerprint = fingerprint_of(self.request, key, digests)
         self.key = key
 
@@ -117,7 +117,7 @@ class Submission:
 Respond = Callable[[Mapping[Submission, Outcome]], Awaitable[None]]
 
 
-class Acceptance:
+class RequestAcceptor:
     """Admits, resolves and commits requests, and hands what is due now to the dispatcher.
 
     Requests that take a step together share its round trips. Each has its own outcome, and a common key goes
@@ -131,7 +131,7 @@ class Acceptance:
         store: NotificationStore,
         dispatcher: NotificationDispatcher,
         resolver: RequestResolver,
-        removals: Removals,
+        removals: RemovalCanceller,
     ) -> None:
         self._removals = removals
         self._store = store
@@ -140,7 +140,7 @@ class Acceptance:
         self._tasks: set[asyncio.Task[None]] = set()
         self.large_batch = FairSemaphore(1)
         """Held by the large batch that is being accepted, so that others wait and small requests do not."""
-        self.room = resolver.room
+        self.new_quota = resolver.new_quota
 
     async def accept(self, submission: Submission) -> tuple[Accepted, bool]:
         """Commit a notification. The second value tells whether an earlier request had done so.
@@ -153,8 +153,8 @@ class Acceptance:
             Unavailable: the database is not responding, or only the user service knows the recipient and it
                 is not responding. The notification may be stored, so a retry needs the same key.
         """
-        current_flow.set(submission.flow)
-        with self.room() as submission.room:
+        current_flow.set(submission.traffic_class)
+        with self.new_quota() as submission.quota:
             (outcome,) = await self.accept_each([submission])
         add_log_ids(**submission.log_ids)
         if isinstance(outcome, Exception):
@@ -163,29 +163,29 @@ class Acceptance:
 
     async def accept_each(self, submissions: Sequence[Submission]) -> list[Outcome]:
         """Take requests through all steps together. If one waits for another service, all others wait too."""
-        await self._admit(submissions)
-        await self._find_repeated(submissions)
+        await self._admit_requests(submissions)
+        await self._find_repeated_requests(submissions)
         await self.resolve_all(submissions)
-        return await self._finish(submissions)
+        return await self._finish_requests(submissions)
 
-    async def accept_promptly(self, submissions: Sequence[Submission], respond: Respond) -> int:
+    async def accept_and_respond(self, submissions: Sequence[Submission], respond: Respond) -> int:
         """Accept requests of one flow together, and return how many had to wait for a look-up.
 
         Those that take too long finish after this has returned.
         One task resolves the requests in turn, because a task for each would cost as much as resolving. If it
         has to wait for one request, the remaining requests get a task each, and share their look-ups.
         """
-        current_flow.set(submissions[0].flow)
-        await self._admit(submissions)
+        current_flow.set(submissions[0].traffic_class)
+        await self._admit_requests(submissions)
         unresolved, awaited, is_late = deque(submissions), set(submissions), False
         all_resolved = asyncio.Event()
         ready: list[Submission] = []
 
-        async def resolve_in_turn() -> None:
+        async def resolve_queued() -> None:
             while unresolved:
                 one = unresolved.popleft()
-                await self._find_repeated([one])
-                await self._resolve(one)
+                await self._find_repeated_requests([one])
+                await self._resolve_request(one)
                 awaited.remove(one)
                 if not awaited:
                     all_resolved.set()
@@ -196,45 +196,45 @@ class Acceptance:
                     return
                 ready.append(one)
 
-        self._start(resolve_in_turn())
+        self._start_task(resolve_queued())
         await asyncio.sleep(0)
         if unresolved:
             for _ in unresolved:
-                self._start(resolve_in_turn())
+                self._start_task(resolve_queued())
             await asyncio.sleep(0)
         if waited := len(awaited):
-            await is_set_within(all_resolved, PATIENCE)
+            await is_set_within(all_resolved, LOOK_UP_WAIT_SECONDS)
         is_late = True
         await self._finish_and_respond(ready, respond)
         return waited
 
-    def _start(self, work: Coroutine[None, None, None]) -> None:
+    def _start_task(self, work: Coroutine[None, None, None]) -> None:
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     async def _finish_and_respond(self, submissions: Sequence[Submission], respond: Respond) -> None:
         try:
-            outcomes = await self._finish(submissions)
+            outcomes = await self._finish_requests(submissions)
         except Exception as error:  # noqa: BLE001 - even after a bug, each request gets a response
             outcomes = [error] * len(submissions)
         await respond(dict(zip(submissions, outcomes, strict=True)))
 
-    async def _admit(self, submissions: Sequence[Submission]) -> None:
+    async def _admit_requests(self, submissions: Sequence[Submission]) -> None:
         """Identify requests, and count them against their callers' limits."""
         # Before the recipients are looked up, so that a repeated request stays the same whatever has
         # happened to the user.
-        await _identify(submissions)
-        await self._count(submissions)
+        await _set_keys_and_fingerprints(submissions)
+        await self._charge_rate_limits(submissions)
 
-    async def _find_repeated(self, submissions: Sequence[Submission]) -> None:
+    async def _find_repeated_requests(self, submissions: Sequence[Submission]) -> None:
         """Find repeated requests first, if resolving could store an erased user again or need a service."""
-        if named := [one for one in submissions if not one.request.is_for_one_id and one.is_open]:
-            await self.find_earlier(named)
+        if named := [one for one in submissions if not one.request.is_for_one_id and one.is_pending]:
+            await self.find_earlier_receipts(named)
 
-    async def _resolve(self, one: Submission) -> None:
+    async def _resolve_request(self, one: Submission) -> None:
         """Resolve a request, unless it has its receipt or an error already."""
-        if not one.is_open:
+        if not one.is_pending:
             return
         add_log_ids(**one.log_ids)
         try:
@@ -243,68 +243,72 @@ class Acceptance:
                 one.key,
                 one.fingerprint,
                 one.caller,
-                shared=one.shared,
+                shared_email=one.shared_email,
                 batch_keys=one.batch_keys,
-                room=one.room,
+                quota=one.quota,
             )
         except Exception as error:  # noqa: BLE001 - it belongs to this request alone
             one.error = error
 
     async def resolve_all(self, submissions: Sequence[Submission]) -> None:
         """Resolve requests at the same time, so that they share look-ups."""
-        unresolved = _open(submissions)
+        unresolved = _pending_submissions(submissions)
         if len(unresolved) == 1:
-            await self._resolve(unresolved[0])
+            await self._resolve_request(unresolved[0])
         else:
-            turns = UserTurns(one.request for one in unresolved)
-            await asyncio.gather(*(turns.run(one.request, self._resolve(one)) for one in unresolved))
+            sequencer = PerUserSequencer(one.request for one in unresolved)
+            await asyncio.gather(
+                *(sequencer.run(one.request, self._resolve_request(one)) for one in unresolved)
+            )
 
-    async def _finish(self, submissions: Sequence[Submission]) -> list[Outcome]:
+    async def _finish_requests(self, submissions: Sequence[Submission]) -> list[Outcome]:
         """Commit the requests that were resolved, and return the outcome of every request."""
         await self.commit(submissions)
         # A repeated request gets its first response, even if its template has changed or cannot be read, or a
         # limit is used up. Requests that come too often are not worth a query.
-        await self.find_earlier([one for one in submissions if one.key and _may_repeat(one.error)])
-        return [await self.outcome(one) for one in submissions]
+        await self.find_earlier_receipts(
+            [one for one in submissions if one.key and _may_be_repeated_request(one.error)]
+        )
+        return [await self.build_outcome(one) for one in submissions]
 
     async def commit(self, submissions: Sequence[Submission], *, all_or_nothing: bool = False) -> None:
         """Commit resolved requests. Their notifications are published, and all others are refunded."""
         try:
-            await self._count(submissions)
+            await self._charge_rate_limits(submissions)
             for one in submissions:
-                if one.resolved and len(one.resolved.recipients) > 1 and one.is_open:
-                    await _count_event(one, one.resolved)
-            ready = _open(submissions)
+                if one.resolved and len(one.resolved.recipients) > 1 and one.is_pending:
+                    await _charge_event(one, one.resolved)
+            ready = _pending_submissions(submissions)
             resolved = [one.resolved for one in ready if one.resolved]
             with span("commit"):
                 if not all_or_nothing:
-                    await _add_receipts(ready, self._store.commit(resolved))
+                    await _await_receipts(ready, self._store.commit(resolved))
                 elif len(ready) == len(submissions):
-                    await self._commit_together(ready, resolved)
+                    await self._commit_all_or_nothing(ready, resolved)
             if events := [one.first for one in resolved if one.is_event and one.first.topic]:
-                await self._removals.catch_up(events)
+                await self._removals.apply_missed_removals(events)
         finally:
             for one in submissions:
                 made = one.receipt.stored or one.resolved if one.receipt and one.receipt.made else None
                 if one.counted_event is not None:
-                    await self._settle_event(one, one.counted_event, made)
+                    await self._dispatch_and_refund_event(one, one.counted_event, made)
                 elif made is not None:
-                    self.hand_over(made.rows if made.recipients else ())
+                    self.dispatch_rows(made.rows if made.recipients else ())
                 elif one.counted is not None:
                     one.counted.refund()
 
-    async def _settle_event(
+    async def _dispatch_and_refund_event(
         self, one: Submission, counted: CountedEvent, made: ResolvedRequest | None
     ) -> None:
         """Publish what was committed for several people, and refund the rest."""
         rows = made.rows if made else ()
         for start in range(0, len(rows), ROWS_AT_ONCE):
-            self.hand_over(rows[start : start + ROWS_AT_ONCE])
+            self.dispatch_rows(rows[start : start + ROWS_AT_ONCE])
             await asyncio.sleep(0)
         wanted, reached = (set(found.user_ids if found else ()) for found in (one.resolved, made))
         await counted.refund(wanted - reached)
 
-    async def _commit_together(
+    async def _commit_all_or_nothing(
         self, submissions: Sequence[Submission], resolved: Sequence[ResolvedRequest]
     ) -> None:
         try:
@@ -315,22 +319,22 @@ class Acceptance:
         for one, receipt in zip(submissions, receipts, strict=True):
             one.receipt = receipt
 
-    async def _count(self, submissions: Sequence[Submission]) -> None:
+    async def _charge_rate_limits(self, submissions: Sequence[Submission]) -> None:
         """Count requests, and their notifications as soon as the recipient is known. Both count only once."""
-        uncounted = [one for one in submissions if one.counted is None and one.is_open]
+        uncounted = [one for one in submissions if one.counted is None and one.is_pending]
         if not uncounted:
             return
-        counts = await count_together([one.to_count() for one in uncounted])
+        counts = await count_together([one.rate_limit_charge() for one in uncounted])
         for one, counted in zip(uncounted, counts, strict=True):
             if isinstance(counted, TooManyRequests):
                 one.error = counted
             elif one.resolved or one.request.is_explicit:
                 one.counted = counted
 
-    async def find_earlier(self, submissions: Sequence[Submission]) -> None:
+    async def find_earlier_receipts(self, submissions: Sequence[Submission]) -> None:
         """Find the receipts of requests whose keys were used before, and make sure that they are durable."""
         began = monotonic()
-        await _add_receipts(
+        await _await_receipts(
             submissions, [self._store.receipt(one.caller.owner, one.key) for one in submissions]
         )
         if repeated := [one for one in submissions if one.receipt]:
@@ -346,7 +350,7 @@ class Acceptance:
         if one.receipt is None:
             return one.error
         stored = one.receipt.fingerprint
-        if stored == one.fingerprint or (one.body and stored == fingerprint_as_written(one.body, one.key)):
+        if stored == one.fingerprint or (one.body and stored == legacy_fingerprint_of(one.body, one.key)):
             return None
         hours = self._store.lifetime.total_seconds() / 3600
         return Unprocessable(
@@ -355,7 +359,7 @@ class Acceptance:
             code=KEY_REUSED,
         )
 
-    async def outcome(self, one: Submission) -> Outcome:
+    async def build_outcome(self, one: Submission) -> Outcome:
         """The outcome of a request that has taken all steps."""
         if one.receipt is None:
             return one.error or AssertionError("A request has neither a receipt nor an error")
@@ -366,10 +370,12 @@ class Acceptance:
             REPLAYED.inc()
         if one.receipt.response is not None:
             return one.receipt.response, not one.receipt.fresh
-        warnings = one.resolved.warnings if one.resolved else await self._resolver.warnings_again(one.request)
-        return _response(one.request, one.receipt, warnings), not one.receipt.fresh
+        warnings = (
+            one.resolved.warnings if one.resolved else await self._resolver.warnings_for_repeat(one.request)
+        )
+        return _build_response(one.request, one.receipt, warnings), not one.receipt.fresh
 
-    def hand_over(self, rows: Sequence[NewRow]) -> None:
+    def dispatch_rows(self, rows: Sequence[NewRow]) -> None:
         """Publish committed notifications soon. Later ones are published when they are due."""
         for row in rows:
             _ACCEPTED_ON[row.message.channel].inc()
@@ -377,7 +383,7 @@ class Acceptance:
                 self._dispatcher.hand_over(Dispatch.of(row))
 
 
-async def _add_receipts(
+async def _await_receipts(
     submissions: Sequence[Submission], receipts: Sequence[Awaitable[AcceptReceipt | None]]
 ) -> None:
     for one, receipt in zip(submissions, receipts, strict=True):
@@ -387,7 +393,7 @@ async def _add_receipts(
             one.error = error
 
 
-async def _count_event(one: Submission, resolved: ResolvedRequest) -> None:
+async def _charge_event(one: Submission, resolved: ResolvedRequest) -> None:
     """Count the notifications to several people, and leave out those whose own limit is used up."""
     try:
         one.counted_event = await one.usage.count_event(resolved.user_ids, resolved.channels)
@@ -397,29 +403,32 @@ async def _count_event(one: Submission, resolved: ResolvedRequest) -> None:
         one.resolved = resolved.without(one.counted_event.limited, "rate_limited")
 
 
-def _open(submissions: Sequence[Submission]) -> list[Submission]:
-    return [one for one in submissions if one.is_open]
+def _pending_submissions(submissions: Sequence[Submission]) -> list[Submission]:
+    return [one for one in submissions if one.is_pending]
 
 
-async def _identify(submissions: Sequence[Submission]) -> None:
+async def _set_keys_and_fingerprints(submissions: Sequence[Submission]) -> None:
     for one in submissions:
         email = one.request.email
         try:
-            if email and sum(len(file.content or b"") for file in email.attachments) > QUICK_BYTES:
-                await asyncio.to_thread(one.identify)
+            if (
+                email
+                and sum(len(file.content or b"") for file in email.attachments) > MAX_BYTES_WITHOUT_THREAD
+            ):
+                await asyncio.to_thread(one.set_key_and_fingerprint)
             else:
-                one.identify()
+                one.set_key_and_fingerprint()
         except Exception as error:  # noqa: BLE001 - it belongs to this request alone
             one.error = error
 
 
-def _may_repeat(error: Exception | None) -> bool:
+def _may_be_repeated_request(error: Exception | None) -> bool:
     if isinstance(error, Unavailable):
         return error.code == "templates_unavailable"
     return isinstance(error, Unprocessable | TooManyRequests) and error.limit != "requests"
 
 
-def key_of(request: NewNotification, idempotency_key: str | None) -> str:
+def idempotency_key_of(request: NewNotification, idempotency_key: str | None) -> str:
     """The key that makes a request safe to repeat.
 
     Raises:
@@ -435,7 +444,7 @@ def key_of(request: NewNotification, idempotency_key: str | None) -> str:
     return key
 
 
-def _response(
+def _build_response(
     request: NewNotification, receipt: AcceptReceipt, warnings: Sequence[RequestWarning]
 ) -> Accepted:
     status = Status.SCHEDULED if receipt.scheduled else Status.ACCEPTED

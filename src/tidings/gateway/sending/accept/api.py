@@ -14,8 +14,8 @@ from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, r
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.history.explain.examples import DRY_RUN_ANSWER
 from tidings.gateway.sending.accept import examples
-from tidings.gateway.sending.accept.acceptance import QUICK_BYTES, Acceptance, Submission
-from tidings.gateway.sending.accept.dry_runs import DryRuns
+from tidings.gateway.sending.accept.acceptance import MAX_BYTES_WITHOUT_THREAD, RequestAcceptor, Submission
+from tidings.gateway.sending.accept.dry_runs import DryRunner
 from tidings.gateway.sending.accept.reading import decode_files, read_notification
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.kit.concurrency.fair_queuing import current_flow
@@ -54,7 +54,7 @@ TOO_LARGE = (
     "`event_too_large`: Send it to fewer users at a time"
 )
 BUSY = "`busy`: Too many of your requests are waiting. Retry after `Retry-After`"
-AWAY = (
+SERVICE_DOWN = (
     "`database_unavailable`, `users_unavailable`, `templates_unavailable` or `busy`: Nothing is confirmed. "
     "Send the same request again after `Retry-After`"
 )
@@ -62,7 +62,9 @@ MAX_BODY_BYTES = 16 * 1024 * 1024
 """Room for 10 MiB of attachments in base64, and 2 MiB besides."""
 
 
-def explain_size(request: Request[Any, Any, Any], _error: RequestEntityTooLarge) -> Response[Problem]:
+def render_body_too_large(
+    request: Request[Any, Any, Any], _error: RequestEntityTooLarge
+) -> Response[Problem]:
     """The response to a body that is too large to read."""
     size = request.headers.get("content-length")
     message = (
@@ -79,18 +81,18 @@ routes = Routes(PATH, guards=[requires(SCOPE)], tags=["notifications"])
 @routes.post(
     status_code=202,
     summary="Send a notification",
-    responses={202: examples.ACCEPTED_ANSWER},
+    responses={202: examples.ACCEPTED_RESPONSE},
     operation_class=example_of(requests=examples.REQUESTS),
     request_max_body_size=MAX_BODY_BYTES,
-    exception_handlers={RequestEntityTooLarge: explain_size},
+    exception_handlers={RequestEntityTooLarge: render_body_too_large},
     opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
-    errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: UNPROCESSABLE, 429: BUSY, 503: AWAY},
+    errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: UNPROCESSABLE, 429: BUSY, 503: SERVICE_DOWN},
 )
 async def send_notification(
     data: SkipValidation[JSONBody[NewNotification]],
     request: Request[Principal, None, State],
-    acceptance: NamedDependency[Acceptance],
-    dry_runs: NamedDependency[DryRuns],
+    acceptance: NamedDependency[RequestAcceptor],
+    dry_runs: NamedDependency[DryRunner],
     idempotency_key: IdempotencyKey = None,
     *,
     dry_run: DryRunFlag = False,
@@ -105,9 +107,11 @@ async def send_notification(
     notification = read_notification(data)
     key = None if idempotency_key is None else read_key(idempotency_key)
     usage, body = usage_of(request), await request.body()
-    one = Submission(notification, key, request.user, usage, body=body if len(body) <= QUICK_BYTES else None)
+    one = Submission(
+        notification, key, request.user, usage, body=body if len(body) <= MAX_BYTES_WITHOUT_THREAD else None
+    )
     if dry_run or is_dry_run(request):
-        current_flow.set(one.flow)
+        current_flow.set(one.traffic_class)
         return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)
     accepted, replayed = await acceptance.accept(one)
     return Response(accepted, status_code=202, headers=accepted_headers(accepted, replayed=replayed))

@@ -27,14 +27,14 @@ class ChannelServices:
         """
         service = self._services.get(message.channel)
         if service is None:
-            return _unknown(_no_address(message.channel))
+            return _unknown_outcome(_missing_url_message(message.channel))
         try:
             request = NewChannelDryRun(message=message, at=at, contact=contact)
             return (await service.call("POST", "/rehearsals", body=request)).read(ChannelDryRun)
         except (RemoteUnavailable, RemoteProblem):
-            return _unknown(f"The {message.channel} service is not responding")
+            return _unknown_outcome(f"The {message.channel} service is not responding")
 
-    async def content(self, message: DeliveryMessage) -> NotificationContent:
+    async def render_content(self, message: DeliveryMessage) -> NotificationContent:
         """The content of a message, rendered again.
 
         Raises:
@@ -43,7 +43,7 @@ class ChannelServices:
         """
         service = self._services.get(message.channel)
         if service is None:
-            raise Unavailable(_no_address(message.channel), code="channel_unavailable")
+            raise Unavailable(_missing_url_message(message.channel), code="channel_unavailable")
         try:
             return (await service.call("POST", "/contents", body=message)).read(NotificationContent)
         except RemoteUnavailable as error:
@@ -58,12 +58,12 @@ class ChannelServices:
             raise Conflict(refused.problem.detail, code="content_lost") from refused
 
 
-def _no_address(channel: str) -> str:
+def _missing_url_message(channel: str) -> str:
     name = f"TIDINGS_GATEWAY_{channel}_URL".upper()
     return f"The gateway does not know the address of the {channel} service. Set {name}"
 
 
-def _unknown(detail: str) -> ChannelDryRun:
+def _unknown_outcome(detail: str) -> ChannelDryRun:
     return ChannelDryRun(
         would=Would.UNKNOWN,
         reason=Reason.SERVICE_UNAVAILABLE,

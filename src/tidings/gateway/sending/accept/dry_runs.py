@@ -23,11 +23,11 @@ from tidings.gateway.notifications.storage.resolved import (
     ResolvedRequest,
 )
 from tidings.gateway.notifications.store import NotificationStore
-from tidings.gateway.sending.accept.acceptance import key_of
+from tidings.gateway.sending.accept.acceptance import idempotency_key_of
 from tidings.gateway.sending.accept.client import ChannelServices
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of
+from tidings.gateway.sending.accept.quota import FanOutQuota
 from tidings.gateway.sending.accept.resolver import RequestResolver
-from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
 from tidings.kit.errors import (
     ContentTooLarge,
@@ -46,7 +46,7 @@ MOST_TRIED = 100
 MOST_TRIED_IN_BATCH = 2_000
 """The events of a batch, which has up to 1,000, share this number equally."""
 _BEST_FIRST = (Would.SEND, Would.WAIT, Would.UNKNOWN, Would.NOT_SEND)
-_AT_ONCE, _NEVER = datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)
+_IMMEDIATELY, _NEVER = datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)
 _STEPS = {
     "unknown_user": Step.CONTACT,
     "unknown_template": Step.TEMPLATE,
@@ -61,16 +61,16 @@ _STEPS = {
 }
 
 
-def refused(before: Sequence[ExplainedStep], error: ProblemError) -> DryRun:
+def rejected_dry_run(before: Sequence[ExplainedStep], error: ProblemError) -> DryRun:
     """The response if the request would be refused with `error`."""
     name = _STEPS.get(error.code, Step.REQUEST)
     step = ExplainedStep(step=name, verdict=Verdict.STOPPED, detail=f"{error.code}: {error.detail}")
     return DryRun(would=Would.NOT_SEND, code=error.code, detail=error.detail, steps=[*before, step])
 
 
-def taken(steps: list[ExplainedStep], channels: list[ChannelOutlook]) -> DryRun:
+def accepted_dry_run(steps: list[ExplainedStep], channels: list[ChannelOutlook]) -> DryRun:
     """The response if the request would be accepted: the best outcome of its channels."""
-    best = min(channels, key=_rank)
+    best = min(channels, key=_outcome_sort_key)
     return DryRun(
         would=best.would,
         reason=best.reason,
@@ -81,12 +81,12 @@ def taken(steps: list[ExplainedStep], channels: list[ChannelOutlook]) -> DryRun:
     )
 
 
-def _rank(outcome: ChannelOutlook | DryRun) -> tuple[int, datetime]:
+def _outcome_sort_key(outcome: ChannelOutlook | DryRun) -> tuple[int, datetime]:
     return _BEST_FIRST.index(outcome.would), outcome.until or _NEVER
 
 
 @dataclass(frozen=True, slots=True)
-class DryRuns:
+class DryRunner:
     """Runs requests dry. A dry run counts against the limits on requests, and not on notifications."""
 
     resolver: RequestResolver
@@ -109,17 +109,24 @@ class DryRuns:
             TooManyRequests: the caller sends too many requests.
         """
         steps: list[ExplainedStep] = []
-        most = min(MOST_TRIED, MOST_TRIED_IN_BATCH // batch_size)
+        max_checked = min(MOST_TRIED, MOST_TRIED_IN_BATCH // batch_size)
         try:
-            key = key_of(request, idempotency_key)
-            with self.resolver.room() as room:
-                return await self._run(
-                    request, key, caller, usage, steps, batch_keys=batch_keys, room=room, most=most
+            key = idempotency_key_of(request, idempotency_key)
+            with self.resolver.new_quota() as quota:
+                return await self._simulate_accept(
+                    request,
+                    key,
+                    caller,
+                    usage,
+                    steps,
+                    batch_keys=batch_keys,
+                    quota=quota,
+                    max_checked=max_checked,
                 )
         except (Unprocessable, ContentTooLarge, Forbidden) as error:
-            return refused(steps, error)
+            return rejected_dry_run(steps, error)
 
-    async def _run(
+    async def _simulate_accept(
         self,
         request: NewNotification,
         key: str,
@@ -128,26 +135,28 @@ class DryRuns:
         steps: list[ExplainedStep],
         *,
         batch_keys: frozenset[str],
-        room: Room,
-        most: int,
+        quota: FanOutQuota,
+        max_checked: int,
     ) -> DryRun:
         """The outcome after the steps of `Acceptance`, in the same order."""
         fingerprint = await asyncio.to_thread(fingerprint_of, request, key)
         earlier = await self.keys.receipt(caller.owner, key)
         if earlier is not None:
-            return _repeated(earlier, fingerprint)
+            return _dry_run_for_used_key(earlier, fingerprint)
         steps.append(ExplainedStep(step=Step.IDEMPOTENCY, verdict=Verdict.PASSED))
         named = request.user_id if request.is_explicit else None
         if named is None:
             await usage.count_request()
-        elif limited := await _limited(in_one_form(named), request.channels, usage, steps):
+        elif limited := await _check_rate_limits(in_one_form(named), request.channels, usage, steps):
             return limited
         try:
             resolved = await self.resolver.resolve(
-                request, key, fingerprint, caller, batch_keys=batch_keys, room=room, dry_run=True
+                request, key, fingerprint, caller, batch_keys=batch_keys, quota=quota, dry_run=True
             )
         except Unavailable as error:
-            return _stopped(steps, Step.REQUEST, error.detail, code=error.code, verdict=Verdict.UNKNOWN)
+            return _stopped_dry_run(
+                steps, Step.REQUEST, error.detail, code=error.code, verdict=Verdict.UNKNOWN
+            )
         if any(one.named.contact for one in resolved.recipients):
             message = "The user would be stored or updated with the details in `to`"
             steps.append(ExplainedStep(step=Step.CONTACT, verdict=Verdict.PASSED, detail=message))
@@ -155,63 +164,84 @@ class DryRuns:
             try:
                 counted = await usage.count_event(resolved.user_ids, resolved.channels, dry_run=True)
             except TooManyRequests as error:
-                return _stopped(steps, Step.LIMITS, error.detail, code=error.code)
+                return _stopped_dry_run(steps, Step.LIMITS, error.detail, code=error.code)
             resolved = resolved.without(counted.limited, "rate_limited")
-            steps.append(_within_limits(usage))
+            steps.append(_within_limits_step(usage))
         elif named is None and (
-            limited := await _limited(resolved.first.user_id, resolved.channels, usage, steps)
+            limited := await _check_rate_limits(resolved.first.user_id, resolved.channels, usage, steps)
         ):
             return limited
-        steps += [ExplainedStep(step=Step.REQUEST, verdict=Verdict.PASSED), _template(resolved.first)]
-        return await self._committed(resolved, steps, most)
+        steps += [
+            ExplainedStep(step=Step.REQUEST, verdict=Verdict.PASSED),
+            _template_check_step(resolved.first),
+        ]
+        return await self._simulate_delivery(resolved, steps, max_checked)
 
-    async def _committed(self, resolved: ResolvedRequest, steps: list[ExplainedStep], most: int) -> DryRun:
-        """The outcome from the commit on. The channels are asked about `most` recipients at most."""
+    async def _simulate_delivery(
+        self, resolved: ResolvedRequest, steps: list[ExplainedStep], max_checked: int
+    ) -> DryRun:
+        """The outcome from the commit on. The channels are asked about `max_checked` recipients at most."""
         if not resolved.is_event:
-            steps += _waits(resolved.first_row)
+            steps += _waiting_steps(resolved.first_row)
         if resolved.claims:
             holders = await self.keys.holders(resolved)
             resolved = resolved.without(holders, "deduplicated")
             if not resolved.recipients:
                 earlier, is_other = next(iter(holders.values()))
                 message = f"An earlier notification has this `dedupe_key`: {earlier}"
-                stopped = _stopped(steps, Step.DEDUPE, message, replay_of=earlier)
+                stopped = _stopped_dry_run(steps, Step.DEDUPE, message, replay_of=earlier)
                 warnings = [OTHER_RECIPIENT] if is_other and not resolved.is_event else []
-                return _with_people(msgspec.structs.replace(stopped, warnings=warnings), resolved)
+                return _with_warnings_and_recipients(
+                    msgspec.structs.replace(stopped, warnings=warnings), resolved
+                )
             steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED))
         if not resolved.is_event:
-            return _with_people(taken(steps, await self._outlooks(resolved.recipients[0])), resolved)
+            return _with_warnings_and_recipients(
+                accepted_dry_run(steps, await self._dry_run_channels(resolved.recipients[0])), resolved
+            )
         if not resolved.recipients:
-            stopped = _stopped(steps, Step.RECIPIENTS, _count_of(resolved))
-            return _with_people(msgspec.structs.replace(stopped, reason=Reason.NO_RECIPIENTS), resolved)
-        return _with_people(await self._best_of(resolved, steps, most), resolved)
+            stopped = _stopped_dry_run(steps, Step.RECIPIENTS, _describe_recipient_counts(resolved))
+            return _with_warnings_and_recipients(
+                msgspec.structs.replace(stopped, reason=Reason.NO_RECIPIENTS), resolved
+            )
+        return _with_warnings_and_recipients(
+            await self._find_best_outcome(resolved, steps, max_checked), resolved
+        )
 
-    async def _best_of(self, event: ResolvedRequest, steps: list[ExplainedStep], most: int) -> DryRun:
+    async def _find_best_outcome(
+        self, event: ResolvedRequest, steps: list[ExplainedStep], max_checked: int
+    ) -> DryRun:
         """The best outcome among the recipients of an event. They are tried in the order of their times."""
         tried: list[DryRun] = []
-        for one in sorted(event.recipients, key=_due)[:most]:
-            if any(_decides(outcome, one) for outcome in tried):
+        for one in sorted(event.recipients, key=_earliest_send_time)[:max_checked]:
+            if any(_can_skip_recipient(outcome, one) for outcome in tried):
                 break
             check_caller()
-            detail = f"{_count_of(event)}. The channels are those of the user {one.user_id}"
+            detail = f"{_describe_recipient_counts(event)}. The channels are those of the user {one.user_id}"
             step = ExplainedStep(step=Step.RECIPIENTS, verdict=Verdict.PASSED, detail=detail)
-            tried.append(taken([*steps, step, *_waits(one.rows[0])], await self._outlooks(one)))
-        best = min(tried, key=_rank)
+            tried.append(
+                accepted_dry_run(
+                    [*steps, step, *_waiting_steps(one.rows[0])], await self._dry_run_channels(one)
+                )
+            )
+        best = min(tried, key=_outcome_sort_key)
         if best.would is Would.NOT_SEND and len(tried) < len(event.recipients):
             detail = f"{len(tried):,} recipients were checked, and none would get it. The others may get it"
             return msgspec.structs.replace(best, would=Would.UNKNOWN, reason=None, detail=detail)
         return best
 
-    async def _outlooks(self, recipient: ResolvedRecipient) -> list[ChannelOutlook]:
+    async def _dry_run_channels(self, recipient: ResolvedRecipient) -> list[ChannelOutlook]:
         outlooks: list[ChannelOutlook] = []
         contact = recipient.named.contact
         for row in recipient.rows:
             # A fallback is due immediately if the first notification fails.
             at_once = row.fallback_of is not None and outlooks[0].would is Would.NOT_SEND
-            outlooks.append(await self._outlook(row, None if at_once else row.send_at, contact))
+            outlooks.append(await self._dry_run_channel(row, None if at_once else row.send_at, contact))
         return outlooks
 
-    async def _outlook(self, row: NewRow, due: datetime | None, contact: Contact | None) -> ChannelOutlook:
+    async def _dry_run_channel(
+        self, row: NewRow, due: datetime | None, contact: Contact | None
+    ) -> ChannelOutlook:
         message, steps = _without_files(row.message)
         found = await self.services.dry_run(message, due or now(), contact)
         would, until = found.would, found.until
@@ -228,23 +258,23 @@ class DryRuns:
         )
 
 
-def _due(recipient: ResolvedRecipient) -> datetime:
-    return min(row.send_at or _AT_ONCE for row in recipient.rows)
+def _earliest_send_time(recipient: ResolvedRecipient) -> datetime:
+    return min(row.send_at or _IMMEDIATELY for row in recipient.rows)
 
 
-def _decides(outcome: DryRun, recipient: ResolvedRecipient) -> bool:
+def _can_skip_recipient(outcome: DryRun, recipient: ResolvedRecipient) -> bool:
     """Whether a further recipient needs no check: they cannot do better, or a service is down."""
     if outcome.would is Would.WAIT:
-        return (outcome.until or _NEVER) <= _due(recipient)
+        return (outcome.until or _NEVER) <= _earliest_send_time(recipient)
     return outcome.would is not Would.NOT_SEND
 
 
-def _waits(row: NewRow) -> list[ExplainedStep]:
+def _waiting_steps(row: NewRow) -> list[ExplainedStep]:
     name = Step.DIGEST if row.digest_key else Step.SCHEDULE
     return [ExplainedStep(step=name, verdict=Verdict.WAITS, until=row.send_at)] if row.send_at else []
 
 
-def _stopped(
+def _stopped_dry_run(
     steps: Sequence[ExplainedStep],
     last: Step,
     detail: str,
@@ -263,28 +293,28 @@ def _stopped(
     )
 
 
-def _repeated(earlier: AcceptReceipt, fingerprint: bytes) -> DryRun:
+def _dry_run_for_used_key(earlier: AcceptReceipt, fingerprint: bytes) -> DryRun:
     if earlier.fingerprint == fingerprint:
         code, detail = None, f"The response would name notification {earlier.notification_id} again"
     else:
         code = "idempotency_key_reused"
         detail = f"The key was used for another request; it became notification {earlier.notification_id}"
-    return _stopped([], Step.IDEMPOTENCY, detail, code=code, replay_of=earlier.notification_id)
+    return _stopped_dry_run([], Step.IDEMPOTENCY, detail, code=code, replay_of=earlier.notification_id)
 
 
-async def _limited(
+async def _check_rate_limits(
     user_id: str, channels: Sequence[Channel], usage: RateLimitUsage, steps: list[ExplainedStep]
 ) -> DryRun | None:
     """The response if a limit is used up; otherwise the step is added to `steps`."""
     spent = await usage.look_for(user_id, channels)
     if spent is not None:
         detail = f"The limit `{spent.limit.name}` is used up: {spent.limit.quota:,} {spent.limit.words}"
-        return _stopped(steps, Step.LIMITS, detail, code="rate_limited")
-    steps.append(_within_limits(usage))
+        return _stopped_dry_run(steps, Step.LIMITS, detail, code="rate_limited")
+    steps.append(_within_limits_step(usage))
     return None
 
 
-def _within_limits(usage: RateLimitUsage) -> ExplainedStep:
+def _within_limits_step(usage: RateLimitUsage) -> ExplainedStep:
     if usage.standings:
         return ExplainedStep(step=Step.LIMITS, verdict=Verdict.PASSED)
     return ExplainedStep(
@@ -292,7 +322,7 @@ def _within_limits(usage: RateLimitUsage) -> ExplainedStep:
     )
 
 
-def _with_people(outcome: DryRun, resolved: ResolvedRequest) -> DryRun:
+def _with_warnings_and_recipients(outcome: DryRun, resolved: ResolvedRequest) -> DryRun:
     """The outcome with the warnings of the request, and with the people of an event."""
     outcome = msgspec.structs.replace(outcome, warnings=[*outcome.warnings, *resolved.warnings])
     if not resolved.is_event:
@@ -306,13 +336,13 @@ def _with_people(outcome: DryRun, resolved: ResolvedRequest) -> DryRun:
     )
 
 
-def _count_of(event: ResolvedRequest) -> str:
+def _describe_recipient_counts(event: ResolvedRequest) -> str:
     reasons = Counter(one.reason for one in event.left_out)
     left_out = ", ".join(f"{count:,} {reason}" for reason, count in reasons.items())
     return f"Recipients: {len(event.recipients):,}. Left out: {left_out or 'no one'}"
 
 
-def _template(message: DeliveryMessage) -> ExplainedStep:
+def _template_check_step(message: DeliveryMessage) -> ExplainedStep:
     if message.content is not None:
         return ExplainedStep(step=Step.TEMPLATE, verdict=Verdict.SKIPPED, detail=INLINE)
     if message.template_version is None:

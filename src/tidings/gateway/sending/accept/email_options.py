@@ -49,14 +49,14 @@ def content_type_of(filename: str) -> str:
 Check = tuple[str, Callable[[str], object], str]
 
 
-class Enclosed(msgspec.Struct, frozen=True):
+class ResolvedEmailOptions(msgspec.Struct, frozen=True):
     """The additions to one email: `parts` in the broker's message, and the files that these refer to."""
 
     parts: EmailParts | None = None
     files: tuple[KeptFile, ...] = ()
 
 
-def enclosed(options: EmailOptions, channels: Collection[Channel]) -> Enclosed:
+def resolve_email_options(options: EmailOptions, channels: Collection[Channel]) -> ResolvedEmailOptions:
     """The additions to the email of a request for these channels.
 
     Raises:
@@ -65,20 +65,24 @@ def enclosed(options: EmailOptions, channels: Collection[Channel]) -> Enclosed:
     """
     if Channel.EMAIL not in channels:
         named = " and ".join(channels)
-        raise invalid_fields([_fault("", f"These options are only for emails, and the channel is {named}")])
-    _refuse_too_large(options.attachments)
-    faults = list(_faults(options))
+        raise invalid_fields(
+            [_email_field_error("", f"These options are only for emails, and the channel is {named}")]
+        )
+    _check_attachments_size(options.attachments)
+    faults = list(_find_invalid_fields(options))
     if faults:
         raise invalid_fields(faults)
-    return _split(options)
+    return _split_parts_and_files(options)
 
 
-def only_sender(options: EmailOptions | None) -> Enclosed:
+def keep_only_sender(options: EmailOptions | None) -> ResolvedEmailOptions:
     """The options that remain if a template chooses no email. A sender applies to every channel."""
-    return Enclosed(EmailParts(sender=options.sender) if options and options.sender else None)
+    return ResolvedEmailOptions(EmailParts(sender=options.sender) if options and options.sender else None)
 
 
-def parts_for(channel: Channel, parts: EmailParts | None, key_senders: Sequence[str]) -> EmailParts | None:
+def email_parts_for_channel(
+    channel: Channel, parts: EmailParts | None, key_senders: Sequence[str]
+) -> EmailParts | None:
     """The part of the options that the message on one channel carries, with the senders of the API key.
 
     Other channels get only the senders.
@@ -90,7 +94,7 @@ def parts_for(channel: Channel, parts: EmailParts | None, key_senders: Sequence[
     return msgspec.structs.replace(parts or EmailParts(), key_senders=list(key_senders))
 
 
-def _refuse_too_large(attachments: Iterable[NewAttachment]) -> None:
+def _check_attachments_size(attachments: Iterable[NewAttachment]) -> None:
     size = sum(len(one.content) for one in attachments if one.content is not None)
     if size > MAX_FILE_BYTES:
         message = (
@@ -98,34 +102,38 @@ def _refuse_too_large(attachments: Iterable[NewAttachment]) -> None:
             "(10 MiB), including files given by `url`. Link to larger files instead of attaching "
             "them"
         )
-        raise ContentTooLarge(message, code="attachments_too_large", errors=[_fault(".attachments", message)])
+        raise ContentTooLarge(
+            message, code="attachments_too_large", errors=[_email_field_error(".attachments", message)]
+        )
 
 
-def _faults(options: EmailOptions) -> Iterator[FieldFault]:
-    for place, check, value in (*_address_checks(options), *_attachment_checks(options)):
+def _find_invalid_fields(options: EmailOptions) -> Iterator[FieldFault]:
+    for path, check, value in (*_address_checks(options), *_attachment_checks(options)):
         try:
             check(value)
         except ValueError as error:
-            yield _fault(place, str(error))
+            yield _email_field_error(path, str(error))
     for name, message in check_headers(options.headers).items():
-        yield _fault(f".headers.{name}", message)
+        yield _email_field_error(f".headers.{name}", message)
     uses = Counter(one.content_id for one in options.attachments if one.content_id is not None)
     for number, one in enumerate(options.attachments):
         if (one.content is None) == (one.url is None):
-            yield _fault(f".attachments[{number}]", "Give either `content` or `url`")
+            yield _email_field_error(f".attachments[{number}]", "Give either `content` or `url`")
         if one.content_id is not None and uses[one.content_id] > 1:
-            yield _fault(f".attachments[{number}].content_id", "Another attachment has the same `content_id`")
+            yield _email_field_error(
+                f".attachments[{number}].content_id", "Another attachment has the same `content_id`"
+            )
 
 
 def _address_checks(options: EmailOptions) -> Iterator[Check]:
     if isinstance(options.reply_to, str):
-        yield ".reply_to", _usable_address, options.reply_to
+        yield ".reply_to", _validate_address, options.reply_to
     if options.from_name_for:
         yield ".from_name_for", ascii_address, options.from_name_for
     several = options.reply_to if isinstance(options.reply_to, list) else []
     for name, addresses in (("reply_to", several), ("cc", options.cc), ("bcc", options.bcc)):
         for number, address in enumerate(addresses):
-            yield f".{name}[{number}]", _usable_address, address
+            yield f".{name}[{number}]", _validate_address, address
     for name, shown in (("shown_to", options.shown_to), ("shown_cc", options.shown_cc)):
         for number, one in enumerate(shown):
             # Nothing is sent to it, so it may be at a private domain.
@@ -134,32 +142,34 @@ def _address_checks(options: EmailOptions) -> Iterator[Check]:
 
 def _attachment_checks(options: EmailOptions) -> Iterator[Check]:
     for number, one in enumerate(options.attachments):
-        place = f".attachments[{number}]"
-        yield f"{place}.filename", check_filename, one.filename
+        path = f".attachments[{number}]"
+        yield f"{path}.filename", check_filename, one.filename
         if one.content_type is not None:
-            yield f"{place}.content_type", check_content_type, one.content_type
+            yield f"{path}.content_type", check_content_type, one.content_type
         if one.content_id is not None:
-            yield f"{place}.content_id", check_content_id, one.content_id
+            yield f"{path}.content_id", check_content_id, one.content_id
 
 
-def _usable_address(address: str) -> str:
+def _validate_address(address: str) -> str:
     normal = normal_email(address)
     ascii_address(normal)
     return normal
 
 
-def _split(options: EmailOptions) -> Enclosed:
-    pairs = [_reference(one) for one in options.attachments]
+def _split_parts_and_files(options: EmailOptions) -> ResolvedEmailOptions:
+    pairs = [_split_attachment(one) for one in options.attachments]
     given = [options.reply_to] if isinstance(options.reply_to, str) else options.reply_to or []
     replies = list(dict.fromkeys(map(normal_email, given)))
-    leaving = {name: value for name, value in options.headers.items() if name.lower() in UNSUBSCRIBE_HEADERS}
+    unsubscribe_headers = {
+        name: value for name, value in options.headers.items() if name.lower() in UNSUBSCRIBE_HEADERS
+    }
     parts = EmailParts(
         reply_to=replies[0] if replies else None,
         further_reply_to=replies[1:],
         cc=[normal_email(address) for address in options.cc],
         bcc=[normal_email(address) for address in options.bcc],
-        headers={name: value for name, value in options.headers.items() if name not in leaving},
-        unsubscribe_headers=leaving,
+        headers={name: value for name, value in options.headers.items() if name not in unsubscribe_headers},
+        unsubscribe_headers=unsubscribe_headers,
         from_name=options.from_name or None,
         from_name_for=ascii_address(options.from_name_for) if options.from_name_for else None,
         attachments=[reference for reference, _ in pairs],
@@ -167,10 +177,10 @@ def _split(options: EmailOptions) -> Enclosed:
         shown_to=options.shown_to,
         shown_cc=options.shown_cc,
     )
-    return Enclosed(parts, tuple(kept for _, kept in pairs if kept is not None))
+    return ResolvedEmailOptions(parts, tuple(kept for _, kept in pairs if kept is not None))
 
 
-def _reference(one: NewAttachment) -> tuple[Attachment, KeptFile | None]:
+def _split_attachment(one: NewAttachment) -> tuple[Attachment, KeptFile | None]:
     """The reference to a file in the broker's message, and the file itself if the request contains it."""
     reference = Attachment(
         filename=one.filename,
@@ -184,5 +194,5 @@ def _reference(one: NewAttachment) -> tuple[Attachment, KeptFile | None]:
     return msgspec.structs.replace(reference, id=kept.id, size=len(kept.content)), kept
 
 
-def _fault(place: str, message: str) -> FieldFault:
-    return FieldFault(field=f"$.email{place}", message=message)
+def _email_field_error(path: str, message: str) -> FieldFault:
+    return FieldFault(field=f"$.email{path}", message=message)

@@ -81,7 +81,7 @@ REQUESTS = {
     )
 }
 """An example for each way to send. Each has its own key, so that all can be tried."""
-ACCEPTED_ANSWER = ResponseSpec(
+ACCEPTED_RESPONSE = ResponseSpec(
     Accepted,
     description="The notification is committed",
     examples=[Example(value=ACCEPTED), Example(value=ACCEPTED_WITH_FALLBACK)],

@@ -15,13 +15,13 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import Contact
 from tidings.gateway.notifications.storage.resolved import LeftOutReason, ResolvedRecipient, leave_out
 from tidings.gateway.sending.accept.ids import group_id_of, sibling_id
-from tidings.gateway.sending.accept.recipients import People, RecipientFinder
-from tidings.gateway.sending.accept.room import Room
-from tidings.gateway.sending.accept.timing import timing_of
+from tidings.gateway.sending.accept.quota import FanOutQuota
+from tidings.gateway.sending.accept.recipients import EventParticipants, RecipientFinder
+from tidings.gateway.sending.accept.timing import resolve_send_time
 from tidings.gateway.sending.time_zones import DEFAULT_ZONE, zone_in
 
 
-class Copy(NamedTuple):
+class RecipientCopy(NamedTuple):
     """The messages of an event for one recipient, one for each channel, and their time."""
 
     recipient: ResolvedRecipient
@@ -42,7 +42,7 @@ class FanOut:
         request: NewNotification,
         category_id: str | None,
         common: Sequence[DeliveryMessage],
-        people: People,
+        people: EventParticipants,
     ) -> None:
         self._finder = finder
         self._request = request
@@ -53,23 +53,23 @@ class FanOut:
         self.group_id = group_id_of(common[0].notification_id)
         firsts: dict[str, ResolvedRecipient] = {}
 
-        def reason_for(one: ResolvedRecipient) -> LeftOutReason | None:
+        def reason_to_leave_out(one: ResolvedRecipient) -> LeftOutReason | None:
             if not one.user_id:
                 return "unknown_user"
             if one.user_id in people.actor_ids:
                 return "actor"
             return None if firsts.setdefault(one.user_id, one) is one else "repeated"
 
-        self.everyone, self.left_out = leave_out(people.named, reason_for)
+        self.everyone, self.left_out = leave_out(people.named, reason_to_leave_out)
 
-    async def enter(self, room: Room) -> None:
+    async def reserve_quota(self, quota: FanOutQuota) -> None:
         """Take room for the copies for everyone.
 
         Raises:
-            ProblemError: as `Room.take`.
+            ProblemError: as `FanOutQuota.reserve`.
         """
         people = len(self.everyone)
-        await room.take(people * len(self._common), people * len(msgspec.json.encode(self._common)))
+        await quota.reserve(people * len(self._common), people * len(msgspec.json.encode(self._common)))
 
     async def without_muted(
         self, part: Sequence[ResolvedRecipient], contacts: dict[str, Contact]
@@ -84,26 +84,28 @@ class FanOut:
         )
         contacts |= {user_id: contact for user_id, contact in stored.items() if contact}
 
-        def reason_for(one: ResolvedRecipient) -> LeftOutReason | None:
+        def reason_to_leave_out(one: ResolvedRecipient) -> LeftOutReason | None:
             contact = contacts.get(one.user_id)
             if contact is None:
                 return "unknown_user" if one.user_id in stored else None
             return "muted" if contact.mutes and self._has_muted(contact) else None
 
-        staying, left_out = leave_out(part, reason_for)
+        staying, left_out = leave_out(part, reason_to_leave_out)
         self.left_out += left_out
         return staying
 
-    async def copies(self, part: Sequence[ResolvedRecipient], contacts: Mapping[str, Contact]) -> list[Copy]:
+    async def build_copies(
+        self, part: Sequence[ResolvedRecipient], contacts: Mapping[str, Contact]
+    ) -> list[RecipientCopy]:
         """The copies for the next recipients.
 
         Raises:
             ProblemError: the times do not fit, or cannot be found.
         """
-        copies: list[Copy] = []
+        copies: list[RecipientCopy] = []
         for recipient in part:
             if not copies or self._request.send_at_local:
-                send_at = await self._timing(recipient.user_id, contacts)
+                send_at = await self._resolve_send_time(recipient.user_id, contacts)
             number = next(self._numbers)
             messages = [
                 replace(
@@ -114,16 +116,16 @@ class FanOut:
                 )
                 for channel, one in enumerate(self._common)
             ]
-            copies.append(Copy(recipient, messages, send_at))
+            copies.append(RecipientCopy(recipient, messages, send_at))
         return copies
 
-    async def unsent(self) -> DeliveryMessage:
+    async def build_unsent_message(self) -> DeliveryMessage:
         """The message that records the event if no one is left.
 
         Raises:
             Unprocessable: the times do not fit.
         """
-        await self._timing(None, {})
+        await self._resolve_send_time(None, {})
         return replace(self._common[0], notification_id=self.group_id)
 
     def _has_muted(self, contact: Contact) -> bool:
@@ -132,10 +134,12 @@ class FanOut:
         category = self._finder.category(self._category_id)
         return all(contact.has_muted(self._request.topic, category, one) for one in self._request.channels)
 
-    async def _timing(self, user_id: str | None, contacts: Mapping[str, Contact]) -> datetime | None:
+    async def _resolve_send_time(
+        self, user_id: str | None, contacts: Mapping[str, Contact]
+    ) -> datetime | None:
         async def find_zone() -> ZoneInfo:
             if user_id is None:
                 return DEFAULT_ZONE
             return zone_in(contacts[user_id]) if user_id in contacts else await self._finder.zone_of(user_id)
 
-        return await timing_of(self._request, find_zone)
+        return await resolve_send_time(self._request, find_zone)

@@ -61,15 +61,15 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
         # Relays before 1.0 send the same row without it.
         request = msgspec.structs.replace(request, send_at=None)
     if request.email is not None:
-        request = msgspec.structs.replace(request, email=digests or with_digests(request.email))
+        request = msgspec.structs.replace(request, email=digests or encode_with_file_digests(request.email))
     others = {
         name: value
         for name, default in _OTHER_DEFAULTS.items()
         if (value := getattr(request, name)) != default
     }
-    encoded = storable(_Ordered(*_ordered_values(request), others or msgspec.UNSET))
+    encoded = encode_storable(_Ordered(*_ordered_values(request), others or msgspec.UNSET))
     if "\0" in key:
-        raise _holds_nul()
+        raise _nul_character_error()
     for ending in _ENDINGS:
         if encoded.endswith(ending):
             encoded = encoded.removesuffix(ending) + b"}"
@@ -77,7 +77,7 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
     return sha256(encoded).digest()
 
 
-def fingerprint_as_written(body: bytes, key: str) -> bytes | None:
+def legacy_fingerprint_of(body: bytes, key: str) -> bytes | None:
     """The fingerprint that builds before 1.0 gave a plain request: they kept the extensions of its locale."""
     try:
         return fingerprint_of(msgspec.json.decode(body, type=NewNotification), key)
@@ -85,7 +85,7 @@ def fingerprint_as_written(body: bytes, key: str) -> bytes | None:
         return None
 
 
-def storable(request: msgspec.Struct) -> bytes:
+def encode_storable(request: msgspec.Struct) -> bytes:
     """The JSON of a request or message, which can be stored.
 
     Raises:
@@ -100,8 +100,12 @@ def storable(request: msgspec.Struct) -> bytes:
             code="body_too_large",
         )
     if b"\\u0000" in encoded and _NUL.search(encoded):  # the pattern alone takes 45 ms per MiB
-        raise _holds_nul()
-    if len(encoded) > _SHORT and _zeros(encoded) > MAX_ZEROS and _zeros(_TEXT.sub(b"", encoded)) > MAX_ZEROS:
+        raise _nul_character_error()
+    if (
+        len(encoded) > _SHORT
+        and _count_exponent_zeros(encoded) > MAX_ZEROS
+        and _count_exponent_zeros(_TEXT.sub(b"", encoded)) > MAX_ZEROS
+    ):
         raise ContentTooLarge(
             "The numbers in the request are too long. Written out, as in 1000 for 1e3, they have "
             f"more than {MAX_ZEROS:,} zeros. Send them as strings",
@@ -110,18 +114,18 @@ def storable(request: msgspec.Struct) -> bytes:
     return encoded
 
 
-def _zeros(encoded: bytes) -> int:
+def _count_exponent_zeros(encoded: bytes) -> int:
     """The number of zeros that exponents stand for. Text that looks like an exponent counts as well."""
     return sum(map(int, _EXPONENT.findall(encoded)))
 
 
-def _holds_nul() -> Unprocessable:
+def _nul_character_error() -> Unprocessable:
     return Unprocessable(
         "The request contains the character U+0000, which cannot be stored", code="invalid_request"
     )
 
 
-def with_digests(email: EmailOptions) -> msgspec.Raw:
+def encode_with_file_digests(email: EmailOptions) -> msgspec.Raw:
     """Email options as they are in a fingerprint: JSON with a digest instead of each file."""
     attachments = [
         one if one.content is None else msgspec.structs.replace(one, content=sha256(one.content).digest())

@@ -54,8 +54,8 @@ def content_faults(content: InlineContent, channels: Mapping[Channel, str]) -> I
         if on_channel := content.on(channel):
             if content.fill_unsubscribe_url:
                 on_channel = part_with_link(on_channel, _SHORT_LINK)
-            for place, message in on_channel.faults():
-                yield FieldFault(field=f"$.content.{channel}{place}", message=message)
+            for path, message in on_channel.faults():
+                yield FieldFault(field=f"$.content.{channel}{path}", message=message)
 
 
 def check_content(content: InlineContent, request: NewNotification, channels: Mapping[Channel, str]) -> None:

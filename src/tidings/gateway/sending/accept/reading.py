@@ -11,7 +11,7 @@ from tidings.kit.errors import invalid_field
 from tidings.kit.http.json_bodies import read_as
 from tidings.kit.http.spellings import respelled
 
-PlainNotification = cast("type[NewNotification]", NewNotification.__base__)
+BaseNotification = cast("type[NewNotification]", NewNotification.__base__)
 """The same request without `as_written`, which only clients need. Its attributes are four times as fast."""
 _NEVER_NULL = ("priority", "variables", "metadata")
 """The fields whose default is not None. Null stands for their default."""
@@ -19,7 +19,7 @@ _SLICE = 256 * 1024
 """So many characters of base64 are decoded at a time."""
 
 
-class ToFollowers(PlainNotification):  # type: ignore[misc, valid-type] # it is a class
+class ToFollowers(BaseNotification):  # type: ignore[misc, valid-type] # it is a class
     """A request that had `"to": {"followers": true}`, which release 0.1 rejects."""
 
 
@@ -44,9 +44,9 @@ def read_notification(fields: object, *, subject: str = "request") -> NewNotific
         Unprocessable: it is not valid, or a null recipient would send it to all followers of its topic.
     """
     if not isinstance(fields, dict):
-        return read_as(PlainNotification, fields, subject=subject)
-    kind: type[NewNotification] = ToFollowers if names_followers(fields) else PlainNotification
-    request = read_as(kind, readable(fields), subject=subject)
+        return read_as(BaseNotification, fields, subject=subject)
+    kind: type[NewNotification] = ToFollowers if names_followers(fields) else BaseNotification
+    request = read_as(kind, drop_redundant_fields(fields), subject=subject)
     if names_followers(fields):
         if request.user_id is not None:
             raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
@@ -66,8 +66,8 @@ def names_followers(fields: dict[str, Any]) -> bool:
     return isinstance(to := fields.get("to"), dict) and "followers" in to
 
 
-def readable(fields: dict[str, Any], place: str = "$") -> dict[str, Any]:
-    """The fields without those that mean the same as leaving them out. `place` is their JSONPath.
+def drop_redundant_fields(fields: dict[str, Any], path: str = "$") -> dict[str, Any]:
+    """The fields without those that mean the same as leaving them out. `path` is their JSONPath.
 
     Raises:
         Unprocessable: `to` has the field `followers`, but is not exactly `{"followers": true}`.
@@ -76,6 +76,6 @@ def readable(fields: dict[str, Any], place: str = "$") -> dict[str, Any]:
     if names_followers(fields):
         if fields["to"]["followers"] is not True or len(fields["to"]) > 1:
             message = 'Write exactly `{"followers": true}`, or name a recipient without `followers`'
-            raise invalid_field(f"{place}.to.followers", message)
+            raise invalid_field(f"{path}.to.followers", message)
         needless.append("to")
     return {name: value for name, value in fields.items() if name not in needless} if needless else fields

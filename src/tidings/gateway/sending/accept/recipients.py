@@ -28,7 +28,7 @@ from tidings.kit.errors import FieldFault, Forbidden, Unprocessable, invalid_fie
 from tidings.kit.ids import id_text, in_one_form, may_be_ours, uuid_of
 from tidings.kit.security.auth import Principal
 
-AT_ONCE = 100
+LOOK_UP_BATCH_SIZE = 100
 """How many entries of a list are looked up together, and how many actors."""
 _UNNAMED = FoundRecipient()
 
@@ -37,7 +37,7 @@ T = TypeVar("T")
 log = structlog.get_logger(__name__)
 
 
-class People(NamedTuple):
+class EventParticipants(NamedTuple):
     """The people of an event: everyone that it names, in order, and its actor.
 
     `actor_ids` has the actor's id first, then those of paired users. `may_have_muted` has the ids of those
@@ -56,8 +56,8 @@ class RecipientFinder:
     def __init__(self, users: UsersClient, gate: UpgradeGate) -> None:
         self._users = users
         self.gate = gate
-        self._actors = Batcher(self._find_actors, max_size=AT_ONCE, isolating=True)
-        self._owners: Batcher[str, UUID | None] = Batcher(self._find_owners, max_size=MOST_IN_LIST)
+        self._actors = Batcher(self._find_actors, max_size=LOOK_UP_BATCH_SIZE, isolating=True)
+        self._owners: Batcher[str, UUID | None] = Batcher(self._find_users_by_ids, max_size=MOST_IN_LIST)
 
     async def find(
         self, request: NewNotification, caller: Principal, *, dry_run: bool = False
@@ -77,14 +77,18 @@ class RecipientFinder:
                 message = 'Name the recipient, for example `"to": "ada@example.com"`, or give a `user_id`'
                 raise invalid_field("$.to", message)
             return await self._find_by_user_id(request.user_id, caller, dry_run=dry_run), _UNNAMED
-        (wanted,) = _wanted(request, caller)
-        if name := _bare_name(wanted.to):
-            stored = await _asked(self._find_stored(name, caller, dry_run=dry_run), "the recipient in `to`")
+        (wanted,) = _build_recipient_queries(request, caller)
+        if name := _as_bare_user_id(wanted.to):
+            stored = await _await_user_service(
+                self._find_existing_user(name, caller, dry_run=dry_run), "the recipient in `to`"
+            )
             if stored is not None:
                 return stored, _UNNAMED
-        found = await _asked(self._users.recipients.find(wanted, dry_run=dry_run), "the recipient in `to`")
+        found = await _await_user_service(
+            self._users.recipients.find(wanted, dry_run=dry_run), "the recipient in `to`"
+        )
         if found.errors:
-            raise invalid_fields(_faults(found, "$.to"))
+            raise invalid_fields(_field_errors_at(found, "$.to"))
         if found.user_id is None:
             text = (
                 "No user has this `external_id`. To create the user, add an `email`, a `phone` or a `device`"
@@ -92,7 +96,9 @@ class RecipientFinder:
             raise invalid_field("$.to.external_id", text, code="unknown_user")
         return str(found.user_id), found
 
-    async def find_people(self, request: NewNotification, caller: Principal, *, dry_run: bool) -> People:
+    async def find_participants(
+        self, request: NewNotification, caller: Principal, *, dry_run: bool
+    ) -> EventParticipants:
         """The people of an event. No one is left out yet.
 
         Raises:
@@ -100,23 +106,29 @@ class RecipientFinder:
         """
         if request.is_for_several and request.to is None:
             query = ParticipantQuery(actor=request.actor, topic=request.topic)
-            found = await _asked(self._users.participants(query), "the followers")
+            found = await _await_user_service(self._users.participants(query), "the followers")
             named = []
             for number, user_id in enumerate(found.followers, start=1):
                 named.append(ResolvedRecipient(id_text(user_id)))
                 if number % 1_000 == 0:
                     await asyncio.sleep(0)
-            return People(named, _actor_in(found), set(map(id_text, found.muting)))
+            return EventParticipants(named, _actor_ids_in(found), set(map(id_text, found.muting)))
         if request.is_for_several:
-            named = await self._find_listed(_wanted(request, caller), dry_run=dry_run)
+            named = await self._find_listed_recipients(
+                _build_recipient_queries(request, caller), dry_run=dry_run
+            )
         else:
             only, addresses = await self.find(request, caller, dry_run=dry_run)
             named = [ResolvedRecipient(only, None, addresses)]
         # After the recipients, because `to` may just have stored the actor.
-        actor = await _asked(self._actors.submit(request.actor), "the actor") if request.actor else None
-        actor_ids = _actor_in(actor or Participants()) or _unstored_actor(request, named)
-        warnings = await self._warn_of_ids(request, named)
-        return People(named, actor_ids, {one.user_id for one in named}, warnings)
+        actor = (
+            await _await_user_service(self._actors.submit(request.actor), "the actor")
+            if request.actor
+            else None
+        )
+        actor_ids = _actor_ids_in(actor or Participants()) or _unstored_actor(request, named)
+        warnings = await self._warn_of_ambiguous_addresses(request, named)
+        return EventParticipants(named, actor_ids, {one.user_id for one in named}, warnings)
 
     async def contacts(self, user_ids: Sequence[str]) -> dict[str, Contact | None]:
         """The contacts by id, None for unknown users. Empty if the user service is not responding."""
@@ -130,7 +142,7 @@ class RecipientFinder:
         """A category as of the last look-up of contacts. An unknown one can be muted like any other."""
         return self._users.categories.get(category_id) or Category(id=category_id, name=category_id)
 
-    async def check(self, user_id: str) -> None:
+    async def check_user_exists(self, user_id: str) -> None:
         """Check that a user exists. If the user service is not responding, the worker checks it.
 
         Raises:
@@ -142,7 +154,7 @@ class RecipientFinder:
             log.warning("accepted_unchecked", what="user", error=str(error))
             return
         if not exists:
-            raise _unknown(user_id)
+            raise _unknown_user_error(user_id)
 
     async def zone_of(self, user_id: str) -> ZoneInfo:
         """The time zone of a user; UTC if it is not known.
@@ -151,15 +163,15 @@ class RecipientFinder:
             Unprocessable: `unknown_user`.
             Unavailable: the user service is not responding.
         """
-        contact = await _asked(self._users.contact(user_id), "the recipient's time zone")
+        contact = await _await_user_service(self._users.contact(user_id), "the recipient's time zone")
         if contact is None:
-            raise _unknown(user_id)
+            raise _unknown_user_error(user_id)
         return zone_in(contact)
 
     async def _find_by_user_id(self, name: str, caller: Principal, *, dry_run: bool) -> str:
         """The user in `user_id`. If the user service is not responding, the worker checks an id of ours."""
         try:
-            user_id = await self._find_stored(name, caller, dry_run=dry_run)
+            user_id = await self._find_existing_user(name, caller, dry_run=dry_run)
         except (RemoteUnavailable, RemoteProblem) as error:
             if not may_be_ours(name):
                 with needing("users", to="look up the `external_id` in `user_id`"):
@@ -167,10 +179,10 @@ class RecipientFinder:
             log.warning("accepted_unchecked", what="user", error=str(error))
             return in_one_form(name)
         if user_id is None:
-            raise _unknown(name)
+            raise _unknown_user_error(name)
         return user_id
 
-    async def _find_stored(self, name: str, caller: Principal, *, dry_run: bool) -> str | None:
+    async def _find_existing_user(self, name: str, caller: Principal, *, dry_run: bool) -> str | None:
         """The user with this `id`, otherwise the one with this `external_id`. No user is created."""
         # `may_be_ours` is only the quicker check.
         if (may_be_ours(name) or uuid_of(name)) and await self._users.exists(user_id := in_one_form(name)):
@@ -192,7 +204,7 @@ class RecipientFinder:
                 return set(asked) - found.named.keys()
         return set()
 
-    async def _warn_of_ids(
+    async def _warn_of_ambiguous_addresses(
         self, request: NewNotification, named: Sequence[ResolvedRecipient]
     ) -> list[RequestWarning]:
         """A warning if addresses in `to` are also the `external_id` of other users than those they reach."""
@@ -215,20 +227,24 @@ class RecipientFinder:
         field = f"$.to[{doubtful[0]}]" if isinstance(request.to, list) else "$.to"
         return [RequestWarning(code="address_is_external_id", field=field, message=message)]
 
-    async def _find_owners(self, names: list[str]) -> Sequence[UUID | None]:
+    async def _find_users_by_ids(self, names: list[str]) -> Sequence[UUID | None]:
         """The user who has each name as an id. If the look-up fails, the request gets no warning."""
         found = Participants()
         with suppress(RemoteUnavailable, RemoteProblem):
             found = await self._users.participants(ParticipantQuery(names=names))
         return [found.named.get(name) for name in names]
 
-    async def _find_listed(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[ResolvedRecipient]:
+    async def _find_listed_recipients(
+        self, wanted: list[WantedRecipient], *, dry_run: bool
+    ) -> list[ResolvedRecipient]:
         """A person for each entry of a list. Unknown users have an empty id."""
         found: list[FoundRecipient] = []
-        for start in range(0, len(wanted), AT_ONCE):
-            asking = self._find_entries(wanted[start : start + AT_ONCE], dry_run=dry_run)
-            found += await _asked(asking, "the recipients in `to`")
-        if faults := [fault for index, one in enumerate(found) for fault in _faults(one, f"$.to[{index}]")]:
+        for start in range(0, len(wanted), LOOK_UP_BATCH_SIZE):
+            look_up = self._find_entries(wanted[start : start + LOOK_UP_BATCH_SIZE], dry_run=dry_run)
+            found += await _await_user_service(look_up, "the recipients in `to`")
+        if faults := [
+            fault for index, one in enumerate(found) for fault in _field_errors_at(one, f"$.to[{index}]")
+        ]:
             raise invalid_fields(faults)
         return [
             ResolvedRecipient(id_text(one.user_id) if one.user_id else "", index, one)
@@ -237,7 +253,7 @@ class RecipientFinder:
 
     async def _find_entries(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[FoundRecipient]:
         """The users in a list. A bare name is an `id`, otherwise an `external_id`, and creates no user."""
-        names = {index: name for index, one in enumerate(wanted) if (name := _bare_name(one.to))}
+        names = {index: name for index, one in enumerate(wanted) if (name := _as_bare_user_id(one.to))}
         for index, name in names.items():
             wanted[index] = WantedRecipient(to=Recipient(external_id=name), actor=wanted[index].actor)
         found = await self._users.recipients.find_all(wanted, dry_run=dry_run)
@@ -258,7 +274,7 @@ class RecipientFinder:
         return [found[distinct.index(one)] for one in actors]
 
 
-def _actor_in(found: Participants) -> list[str]:
+def _actor_ids_in(found: Participants) -> list[str]:
     return [str(one) for one in (found.actor_id, *found.paired_with_actor) if one]
 
 
@@ -268,7 +284,7 @@ def _unstored_actor(request: NewNotification, named: Sequence[ResolvedRecipient]
     return [id_text(one.user_id) for one in contacts if one and one.external_id == request.actor]
 
 
-def _wanted(request: NewNotification, caller: Principal) -> list[WantedRecipient]:
+def _build_recipient_queries(request: NewNotification, caller: Principal) -> list[WantedRecipient]:
     """The entries of `to`, as the user service takes them."""
     if request.user_id is not None:
         raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
@@ -287,7 +303,7 @@ def _wanted(request: NewNotification, caller: Principal) -> list[WantedRecipient
     ]
 
 
-def _bare_name(to: To) -> str | None:
+def _as_bare_user_id(to: To) -> str | None:
     """An entry that is neither an email address nor a phone number, if it can be the id of a user."""
     return to if isinstance(to, str) and not kind_of(to) and _may_be_external_id(to) else None
 
@@ -300,30 +316,31 @@ def _may_be_external_id(name: str) -> bool:
     return True
 
 
-async def _asked(asking: Awaitable[T], what: str) -> T:
+async def _await_user_service(look_up: Awaitable[T], what: str) -> T:
     with needing("users", to=f"look up {what}"):
-        return await asking
+        return await look_up
 
 
-def _faults(found: FoundRecipient, place: str) -> list[FieldFault]:
-    return [
-        FieldFault(field=place + one.field.removeprefix("$"), message=one.message) for one in found.errors
-    ]
+def _field_errors_at(found: FoundRecipient, path: str) -> list[FieldFault]:
+    return [FieldFault(field=path + one.field.removeprefix("$"), message=one.message) for one in found.errors]
 
 
-class UserTurns:
+class PerUserSequencer:
     """Orders concurrent requests that name one user differently: each sees what the earlier ones stored."""
 
     def __init__(self, requests: Iterable[NewNotification]) -> None:
         first: dict[str, To] = {}
         self._ordered = {
-            name for request in requests for name, to in _own_ids(request) if first.setdefault(name, to) != to
+            name
+            for request in requests
+            for name, to in _possible_external_ids(request)
+            if first.setdefault(name, to) != to
         }
         self._last: dict[str, asyncio.Event] = {}
 
     async def run(self, request: NewNotification, work: Awaitable[T]) -> T:
         """Do the work for a request after that for earlier requests with one of its users."""
-        names = {name for name, _ in _own_ids(request)} & self._ordered if self._ordered else ()
+        names = {name for name, _ in _possible_external_ids(request)} & self._ordered if self._ordered else ()
         if not names:
             return await work
         earlier, done = [self._last[name] for name in names if name in self._last], asyncio.Event()
@@ -336,7 +353,7 @@ class UserTurns:
             done.set()
 
 
-def _own_ids(request: NewNotification) -> list[tuple[str, To]]:
+def _possible_external_ids(request: NewNotification) -> list[tuple[str, To]]:
     """Each text that may be the `external_id` of a user, with the value that contains it."""
     named = [*(request.to if isinstance(request.to, list) else [request.to]), request.user_id, request.actor]
     return [
@@ -344,7 +361,7 @@ def _own_ids(request: NewNotification) -> list[tuple[str, To]]:
     ]
 
 
-def _unknown(user_id: str) -> Unprocessable:
+def _unknown_user_error(user_id: str) -> Unprocessable:
     return invalid_field("$.user_id", f"There is no user {user_id!r}", code="unknown_user")
 
 

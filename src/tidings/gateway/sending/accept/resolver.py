@@ -20,23 +20,28 @@ from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient, ResolvedRequest
-from tidings.gateway.sending.accept.email_options import Enclosed, enclosed, only_sender, parts_for
+from tidings.gateway.sending.accept.email_options import (
+    ResolvedEmailOptions,
+    email_parts_for_channel,
+    keep_only_sender,
+    resolve_email_options,
+)
 from tidings.gateway.sending.accept.fan_out import FanOut
 from tidings.gateway.sending.accept.ids import new_ids
 from tidings.gateway.sending.accept.inline_content import check_content, content_for
+from tidings.gateway.sending.accept.quota import FanOutQuota
 from tidings.gateway.sending.accept.reading import ToFollowers
 from tidings.gateway.sending.accept.recipients import RecipientFinder
-from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
-from tidings.gateway.sending.accept.timing import timing_of
+from tidings.gateway.sending.accept.timing import resolve_send_time
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
     UNKNOWN_ACTOR,
     channel_warnings,
     content_warnings,
 )
-from tidings.gateway.sending.digests.holding import DigestHolds, Holding, has_only_sender
+from tidings.gateway.sending.digests.holding import DigestPolicy, DigestScheduler, has_only_sender
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.errors import Unprocessable, invalid_field
@@ -47,7 +52,7 @@ from tidings.rendering.schemas.secrets import all_paths
 
 DEDUPE_SECONDS = 3_600
 """How long a business key applies, unless the request says otherwise."""
-PEOPLE_AT_ONCE = 200
+FAN_OUT_BATCH_SIZE = 200
 """How many people get their notifications before other requests get a turn: that takes about 5 ms."""
 
 
@@ -58,12 +63,12 @@ class _CheckedContent(NamedTuple):
     """
 
     channels: dict[Channel, str]
-    email: Enclosed
+    email: ResolvedEmailOptions
     template: CheckedTemplate
     by_template: bool
 
 
-class _Origin(msgspec.Struct, frozen=True):
+class _RequestOrigin(msgspec.Struct, frozen=True):
     """Where a request comes from. `key` is its idempotency key, and `batch_keys` are those of its batch."""
 
     caller: Principal
@@ -84,21 +89,21 @@ class RequestResolver:
         recipients: RecipientFinder,
         templates: TemplateChecks,
         senders: SenderChecks,
-        holds: DigestHolds,
+        digest_scheduler: DigestScheduler,
         *,
         absent: Container[Channel] = (),
     ) -> None:
         self.recipients = recipients
         self.templates = templates
         self.senders = senders
-        self._holds = holds
+        self._digest_scheduler = digest_scheduler
         self._absent = absent
         """The channels whose services this installation does not run."""
         self._large_event = FairSemaphore(1)
 
-    def room(self) -> Room:
+    def new_quota(self) -> FanOutQuota:
         """The room of one HTTP request, for a `with` block that lasts as long as it has notifications."""
-        return Room(self._large_event)
+        return FanOutQuota(self._large_event)
 
     async def resolve(
         self,
@@ -108,19 +113,19 @@ class RequestResolver:
         caller: Principal,
         *,
         schedule_id: UUID | None = None,
-        shared: Enclosed | None = None,
+        shared_email: ResolvedEmailOptions | None = None,
         batch_keys: frozenset[str] = frozenset(),
-        room: Room | None = None,
+        quota: FanOutQuota | None = None,
         dry_run: bool = False,
     ) -> ResolvedRequest:
         """The notifications of a request. A new recipient in `to` is stored, except in a `dry_run`.
 
-        `shared` are the request's email options, if several requests share them and they were checked before.
-        `batch_keys` are the idempotency keys of its batch. `room` limits a request for several people.
+        `shared_email` are the request's email options, if several requests share them and they were checked before.
+        `batch_keys` are the idempotency keys of its batch. `quota` limits a request for several people.
 
         Raises:
             Unprocessable: the request could never be delivered.
-            ContentTooLarge: the attachments are too large, or the notifications for the `room`.
+            ContentTooLarge: the attachments are too large, or the notifications for the `quota`.
             Forbidden: the caller may not store the recipient, or not use the sender.
             Unavailable: only the user service or the template service can answer, and it is not responding.
         """
@@ -129,14 +134,23 @@ class RequestResolver:
         request, version = request.with_content_channel(), None
         if request.channel is None and request.template_id is not None:
             request, version = await self._with_template_channels(request, request.template_id)
-        content = await self._content(request, caller, shared, version, by_template=version is not None)
+        content = await self._check_content(
+            request, caller, shared_email, version, by_template=version is not None
+        )
         # A request with a `user_id` should not have to wait for the user service.
-        warnings = await self._warnings(request, content.template.category, cached=request.to is None)
+        warnings = await self._find_content_warnings(
+            request, content.template.category, cached=request.to is None
+        )
         # Look up the recipients after the content, so that a rejected request stores no user.
-        origin = _Origin(caller, key, batch_keys, schedule_id)
+        origin = _RequestOrigin(caller, key, batch_keys, schedule_id)
         if not request.is_event:
-            recipients, holding = await self._to_one(request, content, origin, dry_run=dry_run)
-            rows, doubts = recipients[0].rows, await self._doubts(request, content, holding, recipients)
+            recipients, policy = await self._resolve_single_recipient(
+                request, content, origin, dry_run=dry_run
+            )
+            rows, delivery_warnings = (
+                recipients[0].rows,
+                await self._find_delivery_warnings(request, content, policy, recipients),
+            )
             return ResolvedRequest(
                 owner=caller.owner,
                 key=key,
@@ -144,22 +158,22 @@ class RequestResolver:
                 recipients=recipients,
                 dedupe_key=request.dedupe_key,
                 files=content.email.files,
-                warnings=warnings + doubts,
-                keeps_response=bool(doubts)
+                warnings=warnings + delivery_warnings,
+                keeps_response=bool(delivery_warnings)
                 or (len(rows) > 1 and (content.by_template or any(row.digest_key for row in rows))),
             )
         # The time of acceptance comes before the followers are read. So the removal of a follower finds the
         # events that still have them.
-        common = _messages(request, content, caller, key=key, user_id="", named=FoundRecipient())
-        people = await self.recipients.find_people(request, caller, dry_run=dry_run)
+        common = _build_messages(request, content, caller, key=key, user_id="", named=FoundRecipient())
+        people = await self.recipients.find_participants(request, caller, dry_run=dry_run)
         warnings += people.warnings
         if request.actor is not None and not people.actor_ids:
             warnings.append(UNKNOWN_ACTOR)
         event = FanOut(self.recipients, request, content.template.category, common, people)
-        if room is not None:
-            await event.enter(room)
-        holding = await self._holding(request, content, origin)
-        recipients = await self._to_everyone(request, origin, event, holding)
+        if quota is not None:
+            await event.reserve_quota(quota)
+        policy = await self._find_digest_policy(request, content, origin)
+        recipients = await self._resolve_event_recipients(request, origin, event, policy)
         return ResolvedRequest(
             owner=caller.owner,
             key=key,
@@ -167,16 +181,18 @@ class RequestResolver:
             recipients=recipients,
             dedupe_key=request.dedupe_key,
             files=content.email.files,
-            warnings=warnings + await self._doubts(request, content, holding, recipients),
+            warnings=warnings + await self._find_delivery_warnings(request, content, policy, recipients),
             keeps_response=True,
             is_event=True,
             left_out=event.left_out,
-            unsent=() if recipients else _rows(request, origin, [await event.unsent()], None, event.group_id),
+            unsent=()
+            if recipients
+            else _build_rows(request, origin, [await event.build_unsent_message()], None, event.group_id),
         )
 
-    async def _to_one(
-        self, request: NewNotification, content: _CheckedContent, origin: _Origin, *, dry_run: bool
-    ) -> tuple[Sequence[ResolvedRecipient], Holding | None]:
+    async def _resolve_single_recipient(
+        self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin, *, dry_run: bool
+    ) -> tuple[Sequence[ResolvedRecipient], DigestPolicy | None]:
         """The only recipient of a request with their rows, and the digest that the rows can wait for."""
         user_id, found = await self.recipients.find(request, origin.caller, dry_run=dry_run)
         contact = found.contact
@@ -185,30 +201,38 @@ class RequestResolver:
             return await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
 
         has_times = request.send_at or request.send_at_local or request.expires_at or request.fallback
-        send_at = await timing_of(request, find_zone) if has_times else None
-        messages = _messages(request, content, origin.caller, key=origin.key, user_id=user_id, named=found)
+        send_at = await resolve_send_time(request, find_zone) if has_times else None
+        messages = _build_messages(
+            request, content, origin.caller, key=origin.key, user_id=user_id, named=found
+        )
         group_id = messages[0].notification_id if len(messages) > 1 else None
-        rows = _rows(request, origin, messages, send_at, group_id)
-        recipient = ResolvedRecipient(user_id, None, found, rows, _claim(request, origin, messages[0]))
+        rows = _build_rows(request, origin, messages, send_at, group_id)
+        recipient = ResolvedRecipient(
+            user_id, None, found, rows, _build_dedupe_claim(request, origin, messages[0])
+        )
         contacts = {} if contact is None else {user_id: contact}
-        holding = await self._holding(request, content, origin)
-        return (await self._holds.hold((recipient,), holding, contacts) if holding else (recipient,)), holding
+        policy = await self._find_digest_policy(request, content, origin)
+        return (
+            await self._digest_scheduler.hold_for_digest((recipient,), policy, contacts)
+            if policy
+            else (recipient,)
+        ), policy
 
-    async def _holding(
-        self, request: NewNotification, content: _CheckedContent, origin: _Origin
-    ) -> Holding | None:
+    async def _find_digest_policy(
+        self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin
+    ) -> DigestPolicy | None:
         """The digest for a request. Occurrences of schedules and content with secrets never wait for one."""
         if origin.schedule_id is None and content.template.secrets == []:
-            return await self._holds.holding_for(request, content.template.compiled)
+            return await self._digest_scheduler.policy_for_request(request, content.template.compiled)
         return None
 
-    async def _to_everyone(
-        self, request: NewNotification, origin: _Origin, event: FanOut, holding: Holding | None
+    async def _resolve_event_recipients(
+        self, request: NewNotification, origin: _RequestOrigin, event: FanOut, policy: DigestPolicy | None
     ) -> Sequence[ResolvedRecipient]:
         """The recipients of an event, with their rows."""
         recipients: list[ResolvedRecipient] = []
-        for start in range(0, len(event.everyone), PEOPLE_AT_ONCE):
-            part: Sequence[ResolvedRecipient] = event.everyone[start : start + PEOPLE_AT_ONCE]
+        for start in range(0, len(event.everyone), FAN_OUT_BATCH_SIZE):
+            part: Sequence[ResolvedRecipient] = event.everyone[start : start + FAN_OUT_BATCH_SIZE]
             contacts = {one.user_id: one.named.contact for one in part if one.named.contact}
             # A schedule goes on while its topic is muted, and the worker suppresses each occurrence.
             if origin.schedule_id is None:
@@ -216,13 +240,17 @@ class RequestResolver:
             with_rows = [
                 msgspec.structs.replace(
                     recipient,
-                    rows=_rows(request, origin, messages, send_at, event.group_id),
-                    claim=_claim(request, origin, messages[0]),
+                    rows=_build_rows(request, origin, messages, send_at, event.group_id),
+                    claim=_build_dedupe_claim(request, origin, messages[0]),
                 )
-                for recipient, messages, send_at in await event.copies(part, contacts)
+                for recipient, messages, send_at in await event.build_copies(part, contacts)
             ]
-            recipients += await self._holds.hold(with_rows, holding, contacts) if holding else with_rows
-            if len(event.everyone) > PEOPLE_AT_ONCE:
+            recipients += (
+                await self._digest_scheduler.hold_for_digest(with_rows, policy, contacts)
+                if policy
+                else with_rows
+            )
+            if len(event.everyone) > FAN_OUT_BATCH_SIZE:
                 await asyncio.sleep(0)
         return recipients
 
@@ -239,7 +267,7 @@ class RequestResolver:
                 "`also` and `fallback` need a `channel`. Without them, the template chooses the channels"
             )
             raise invalid_field("$.channel", message)
-        template = await self.templates.choosing(template_id)
+        template = await self.templates.require_newest(template_id)
         if not template.channels:
             channel = next(iter(template.variables)) if len(template.variables) == 1 else Channel.EMAIL
             return msgspec.structs.replace(request, channel=channel), None
@@ -253,34 +281,36 @@ class RequestResolver:
         chosen = msgspec.structs.replace(request, channel=channels[0], also=channels[1:], fallback=fallback)
         return chosen, template.version
 
-    async def warnings_again(self, request: NewNotification) -> list[RequestWarning]:
+    async def warnings_for_repeat(self, request: NewNotification) -> list[RequestWarning]:
         """The warnings for a repeated request, which is not resolved again."""
         template = await self.templates.newest(request.template_id) if request.template_id else None
-        return await self._warnings(request, template.category if template else request.category, cached=True)
+        return await self._find_content_warnings(
+            request, template.category if template else request.category, cached=True
+        )
 
-    async def _warnings(
+    async def _find_content_warnings(
         self, request: NewNotification, category: str | None, *, cached: bool
     ) -> list[RequestWarning]:
         named = None if category == DEFAULT_CATEGORY else category
         unknown = named if named and await self.senders.lacks_category(named, cached=cached) else None
         return content_warnings(request, unknown) if unknown or request.content else []
 
-    async def _doubts(
+    async def _find_delivery_warnings(
         self,
         request: NewNotification,
         content: _CheckedContent,
-        holding: Holding | None,
+        policy: DigestPolicy | None,
         recipients: Sequence[ResolvedRecipient],
     ) -> list[RequestWarning]:
-        skips = holding and Channel.EMAIL in holding.channels and not has_only_sender(content.email.parts)
-        doubts = [SKIPS_DIGEST] if skips else []
+        skips = policy and Channel.EMAIL in policy.channels and not has_only_sender(content.email.parts)
+        delivery_warnings = [SKIPS_DIGEST] if skips else []
         if request.to is not None or request.fallback is not None:
-            doubts += await channel_warnings(
+            delivery_warnings += await channel_warnings(
                 request, recipients, self.recipients, by_template=content.by_template
             )
-        return doubts
+        return delivery_warnings
 
-    async def prototype(
+    async def build_broadcast_message(
         self, request: NewNotification, caller: Principal, version: int | None = None
     ) -> tuple[DeliveryMessage, str]:
         """The common message for all recipients of a broadcast, and its category.
@@ -292,15 +322,15 @@ class RequestResolver:
             Forbidden: the caller may not use the sender.
             Unavailable: the template service is not responding.
         """
-        content = await self._content(request, caller, None, version, fresh=True)
-        (message,) = _messages(request, content, caller, key="", user_id="", named=FoundRecipient())
+        content = await self._check_content(request, caller, None, version, fresh=True)
+        (message,) = _build_messages(request, content, caller, key="", user_id="", named=FoundRecipient())
         return message, content.template.category or DEFAULT_CATEGORY
 
-    async def _content(
+    async def _check_content(
         self,
         request: NewNotification,
         caller: Principal,
-        shared: Enclosed | None,
+        shared_email: ResolvedEmailOptions | None,
         version: int | None = None,
         *,
         fresh: bool = False,
@@ -308,9 +338,19 @@ class RequestResolver:
     ) -> _CheckedContent:
         """Check everything but the recipients and the times. `version` is that of the template."""
         channels = _fields_by_channel(request)
-        _refuse_absent(channels, self._absent)
-        email = shared if Channel.EMAIL in channels else only_sender(request.email) if by_template else None
-        email = email or (Enclosed() if request.email is None else enclosed(request.email, channels))
+        _check_channels_installed(channels, self._absent)
+        email = (
+            shared_email
+            if Channel.EMAIL in channels
+            else keep_only_sender(request.email)
+            if by_template
+            else None
+        )
+        email = email or (
+            ResolvedEmailOptions()
+            if request.email is None
+            else resolve_email_options(request.email, channels)
+        )
         _check_fields(request, channels)
         if request.template_id is None:
             template = CheckedTemplate(INLINE_VERSION, [], request.category or DEFAULT_CATEGORY)
@@ -324,7 +364,7 @@ class RequestResolver:
         return _CheckedContent(channels, email, template, by_template)
 
 
-def no_channel() -> Unprocessable:
+def no_channel_error() -> Unprocessable:
     """The error for a request whose channel is neither named nor clear from its template or content."""
     return invalid_field(
         "$.channel", "Give a `channel`, a `template_id`, or `content` for exactly one channel"
@@ -338,7 +378,7 @@ def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:
         Unprocessable: `repeated_channel`.
     """
     if request.channel is None:
-        raise no_channel()
+        raise no_channel_error()
     fields = {request.channel: "$.channel"}
     others = [(channel, f"$.also[{index}]") for index, channel in enumerate(request.also or ())]
     if request.fallback is not None:
@@ -351,7 +391,7 @@ def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:
     return fields
 
 
-def _refuse_absent(channels: Mapping[Channel, str], absent: Container[Channel]) -> None:
+def _check_channels_installed(channels: Mapping[Channel, str], absent: Container[Channel]) -> None:
     for channel, field in channels.items():
         if channel in absent:
             name = f"TIDINGS_GATEWAY_{channel}_URL".upper()
@@ -382,7 +422,7 @@ def _check_fields(request: NewNotification, channels: dict[Channel, str]) -> Non
         check_content(request.content, request, channels)
 
 
-def _messages(
+def _build_messages(
     request: NewNotification,
     content: _CheckedContent,
     caller: Principal,
@@ -412,7 +452,7 @@ def _messages(
             metadata=request.metadata,
             accepted_at=accepted_at,
             expires_at=request.expires_at,
-            email=parts_for(channel, email.parts, caller.senders) if has_options else None,
+            email=email_parts_for_channel(channel, email.parts, caller.senders) if has_options else None,
             sandbox=caller.sandbox,
             content=content_for(request.content, request.category, channel) if request.content else None,
             secrets=[[CONTENT, channel]] if request.confidential else secrets,
@@ -423,9 +463,9 @@ def _messages(
     ]
 
 
-def _rows(
+def _build_rows(
     request: NewNotification,
-    origin: _Origin,
+    origin: _RequestOrigin,
     messages: Sequence[DeliveryMessage],
     send_at: datetime | None,
     group_id: UUID | None,
@@ -456,7 +496,9 @@ def _rows(
     return rows
 
 
-def _claim(request: NewNotification, origin: _Origin, first: DeliveryMessage) -> BusinessKeyClaim | None:
+def _build_dedupe_claim(
+    request: NewNotification, origin: _RequestOrigin, first: DeliveryMessage
+) -> BusinessKeyClaim | None:
     """The claim of a recipient's `first` notification to the `dedupe_key`, if the request has one."""
     if request.dedupe_key is None:
         return None

@@ -31,15 +31,17 @@ class SenderChecks:
             Forbidden: `sender_not_allowed`.
             Unprocessable: `unknown_sender`.
         """
-        of_category = None if requested or category_id is None else await self._sender_of(category_id)
+        of_category = (
+            None if requested or category_id is None else await self._find_category_sender(category_id)
+        )
         choice = choose_sender(requested, of_category, key_senders)
-        _refuse(choice.refusal)
-        if not await self._exists(choice.id):
+        _raise_if_forbidden(choice.refusal)
+        if not await self._sender_exists(choice.id):
             message = f"There is no sender {choice.id}. Add it with PUT /v1/senders/{choice.id}"
             raise invalid_field("$.email.sender", message, code="unknown_sender")
         return choice.id
 
-    async def check_again(
+    async def check_resend(
         self, message: DeliveryMessage, category_id: str | None, key_senders: Sequence[str]
     ) -> DeliveryMessage:
         """A stored message that a caller with these `key_senders` sends, limited to the senders of both keys.
@@ -56,7 +58,7 @@ class SenderChecks:
         chosen = await self.check(first.sender, category_id, first.key_senders)
         if not key_senders:
             return message
-        _refuse(choose_sender(chosen, None, key_senders).refusal)
+        _raise_if_forbidden(choose_sender(chosen, None, key_senders).refusal)
         both = [one for one in key_senders if not first.key_senders or one in first.key_senders]
         # The chosen one is the first, so it stays the sender if nothing else names one.
         limited = msgspec.structs.replace(first, key_senders=list(dict.fromkeys([chosen, *both])))
@@ -71,7 +73,7 @@ class SenderChecks:
         except (RemoteUnavailable, RemoteProblem):
             return False
 
-    async def _sender_of(self, category_id: str) -> str | None:
+    async def _find_category_sender(self, category_id: str) -> str | None:
         try:
             category = await self._users.category(category_id)
         except (RemoteUnavailable, RemoteProblem) as error:
@@ -79,7 +81,7 @@ class SenderChecks:
             return None
         return None if category is None else category.sender
 
-    async def _exists(self, sender_id: str) -> bool:
+    async def _sender_exists(self, sender_id: str) -> bool:
         try:
             return sender_id == DEFAULT_SENDER or await self._users.sender(sender_id) is not None
         except (RemoteUnavailable, RemoteProblem) as error:
@@ -87,6 +89,6 @@ class SenderChecks:
             return True
 
 
-def _refuse(refusal: str | None) -> None:
+def _raise_if_forbidden(refusal: str | None) -> None:
     if refusal is not None:
         raise Forbidden(refusal, code="sender_not_allowed")

@@ -13,7 +13,7 @@ from tidings.gateway.sending.accept.timing import check_expiry
 from tidings.kit.errors import FieldFault, Unprocessable, invalid_fields
 
 
-async def resolve_again(
+async def revalidate_message(
     resolver: RequestResolver,
     message: DeliveryMessage,
     *,
@@ -30,14 +30,14 @@ async def resolve_again(
         Unprocessable: the message could not be delivered, has expired, or lacks a deleted secret value.
         Unavailable: `fresh` is set, and the template service is not responding.
     """
-    _refuse_deleted(message)
+    _reject_deleted_secrets(message)
     check_expiry(message.expires_at)
-    await resolver.recipients.check(message.user_id)
+    await resolver.recipients.check_user_exists(message.user_id)
     channels = {message.channel: "$.channel"}
     if message.content is not None:
         if message.variables:
             raise invalid_fields([UNUSED_VARIABLES])
-        message = await resolver.senders.check_again(message, message.content.category, key_senders)
+        message = await resolver.senders.check_resend(message, message.content.category, key_senders)
         return msgspec.structs.replace(message, template_version=INLINE_VERSION)
     # The worker adds the `actors` of a digest, whose category is that of its events.
     variables = {"actors": [], **message.variables} if message.is_digest else message.variables
@@ -49,11 +49,11 @@ async def resolve_again(
     secrets = message.secrets
     if template.secrets is not None:
         secrets = [[VARIABLES, *path] for path in template.secrets]
-    message = await resolver.senders.check_again(message, category, key_senders)
+    message = await resolver.senders.check_resend(message, category, key_senders)
     return msgspec.structs.replace(message, template_version=template.version, secrets=secrets)
 
 
-def _refuse_deleted(message: DeliveryMessage) -> None:
+def _reject_deleted_secrets(message: DeliveryMessage) -> None:
     gone = list(dict.fromkeys(map(json_path, deleted_paths(message))))
     if gone:
         raise Unprocessable(

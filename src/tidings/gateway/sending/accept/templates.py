@@ -63,45 +63,47 @@ class TemplateChecks:
             Unavailable: `fresh` is set, and the template service is not responding.
         """
         try:
-            template = await self._template(template_id, version, fresh=fresh)
+            template = await self._fetch_template(template_id, version, fresh=fresh)
         except (RemoteUnavailable, RemoteProblem) as error:
             if fresh:
-                raise _not_responding(error) from error
+                raise _templates_unavailable_error(error) from error
             log.warning("accepted_unchecked", what="template", error=str(error))
             return CheckedTemplate(version, None, None)
         if template is None and version is not None:
             message = f"The template {template_id!r} has no version {version}"
             raise invalid_field("$.template_version", message, code="unknown_version")
         if template is None:
-            raise _unknown(template_id)
+            raise _unknown_template_error(template_id)
         if may_lack:
             channels = {one: field for one, field in channels.items() if one in template.variables}
         _check_channels(template, channels)
         nulls = [name for name, value in variables.items() if value is None]
         if nulls:
-            unfit = await self._unfit(template)
+            unfit = await self._non_nullable_variables(template)
             nulls = [name for name in nulls if any(name in unfit[channel] for channel in channels)]
         _check_variables(template, variables, channels, nulls)
-        return CheckedTemplate(template.version, _secrets(template, variables), template.category, template)
+        return CheckedTemplate(
+            template.version, _find_secret_paths(template, variables), template.category, template
+        )
 
-    async def choosing(self, template_id: str) -> CompiledTemplate:
+    async def require_newest(self, template_id: str) -> CompiledTemplate:
         """The newest version of a template, which has to choose the channels of a request.
 
         Raises:
             Unprocessable: there is no such template.
             Unavailable: the template service is not responding, and the template is not cached.
         """
-        template = await self.compiled(template_id, None)
+        template = await self.fetch_version(template_id, None)
         if template is None:
-            raise _unknown(template_id)
+            raise _unknown_template_error(template_id)
         return template
 
-    async def uses(self, template_id: str, name: str, version: int | None = None) -> bool:
+    async def uses_variable(self, template_id: str, name: str, version: int | None = None) -> bool:
         """Whether a `version` of a template, by default the newest, prints a variable on any channel."""
-        template = await self.compiled(template_id, version, fresh=True)
+        template = await self.fetch_version(template_id, version, fresh=True)
         return template is not None and any(name in names for names in template.variables.values())
 
-    async def compiled(
+    async def fetch_version(
         self, template_id: str, version: int | None, *, fresh: bool = False
     ) -> CompiledTemplate | None:
         """A `version` of a template, archived or not, by default the newest; None if it does not exist.
@@ -110,11 +112,11 @@ class TemplateChecks:
             Unavailable: the template service is not responding, and the version is not cached.
         """
         try:
-            return await self._template(template_id, version, fresh=fresh)
+            return await self._fetch_template(template_id, version, fresh=fresh)
         except (RemoteUnavailable, RemoteProblem) as error:
-            raise _not_responding(error) from error
+            raise _templates_unavailable_error(error) from error
 
-    async def secrets_now(self, template_id: str, variables: Mapping[str, Any]) -> list[list[str]]:
+    async def current_secret_paths(self, template_id: str, variables: Mapping[str, Any]) -> list[list[str]]:
         """The paths of the values that a template marks as secret; all paths if the template is not known."""
         template = await self.newest(template_id)
         return all_paths(variables) if template is None else secret_paths(template.schema, variables)
@@ -126,14 +128,14 @@ class TemplateChecks:
         except (RemoteUnavailable, RemoteProblem):
             return None
 
-    async def _template(
+    async def _fetch_template(
         self, template_id: str, version: int | None, *, fresh: bool
     ) -> CompiledTemplate | None:
         if version is None:
             return await self._templates.newest(template_id, fresh=fresh)
         return await self._templates.version(template_id, version)
 
-    async def _unfit(self, template: CompiledTemplate) -> Mapping[Channel, set[str]]:
+    async def _non_nullable_variables(self, template: CompiledTemplate) -> Mapping[Channel, set[str]]:
         """The variables that cannot be null on each channel, because the template always prints them."""
         version = (template.id, template.version)
         if version in self._unfit_for_null:
@@ -147,11 +149,11 @@ class TemplateChecks:
             return self._unfit_for_null[version]
 
 
-def _unknown(template_id: str) -> Unprocessable:
+def _unknown_template_error(template_id: str) -> Unprocessable:
     return invalid_field("$.template_id", f"There is no template {template_id!r}", code="unknown_template")
 
 
-def _not_responding(error: Exception) -> Unavailable:
+def _templates_unavailable_error(error: Exception) -> Unavailable:
     message = f"Cannot look up the template, because the template service is not responding: {error}"
     return Unavailable(message, code="templates_unavailable", retry_after=2)
 
@@ -190,7 +192,7 @@ def _check_variables(
         )
 
 
-def _secrets(template: CompiledTemplate, variables: dict[str, Any]) -> list[list[str]]:
+def _find_secret_paths(template: CompiledTemplate, variables: dict[str, Any]) -> list[list[str]]:
     """The paths of the secret values.
 
     Raises:

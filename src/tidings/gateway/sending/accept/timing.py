@@ -16,7 +16,7 @@ ANY_ZONE = timedelta(days=2)
 FindZone = Callable[[], Awaitable[tzinfo]]
 
 
-async def timing_of(request: NewNotification, find_zone: FindZone) -> datetime | None:
+async def resolve_send_time(request: NewNotification, find_zone: FindZone) -> datetime | None:
     """The checked time of a request in UTC. None means now, also for a time that has passed.
 
     `find_zone` is asked for the recipient's time zone, if the request needs it.
@@ -25,7 +25,7 @@ async def timing_of(request: NewNotification, find_zone: FindZone) -> datetime |
         Unprocessable: a time has no offset or is too far ahead, or the request expires before it is sent.
         Unavailable: from `find_zone`.
     """
-    send_at = await _sending_time(request, find_zone)
+    send_at = await _requested_send_time(request, find_zone)
     fallback_at = None
     if request.fallback is not None:
         fallback_at = (send_at or now()) + timedelta(seconds=request.fallback.after_seconds)
@@ -59,14 +59,14 @@ def check_expiry(
         raise invalid_field("$.fallback.after_seconds", message, code="expires_before_fallback")
 
 
-def too_far_ahead(field: str) -> Unprocessable:
+def too_far_ahead_error(field: str) -> Unprocessable:
     """The error for a moment more than 366 days ahead."""
     return invalid_field(
         field, f"This time is more than {LONGEST_AHEAD.days} days ahead", code="too_far_ahead"
     )
 
 
-async def _sending_time(request: NewNotification, find_zone: FindZone) -> datetime | None:
+async def _requested_send_time(request: NewNotification, find_zone: FindZone) -> datetime | None:
     if request.send_at is not None and request.send_at_local is not None:
         raise invalid_field("$.send_at_local", "Give either `send_at` or `send_at_local`, not both")
     if request.send_at is not None and request.send_at.tzinfo is None:
@@ -75,15 +75,15 @@ async def _sending_time(request: NewNotification, find_zone: FindZone) -> dateti
             "use `send_at_local`"
         )
         raise invalid_field("$.send_at", message, code="naive_time")
-    moment = request.send_at or await _local_moment(request.send_at_local, find_zone)
+    moment = request.send_at or await _resolve_local_time(request.send_at_local, find_zone)
     if moment is None or moment <= now():
         return None
     if moment > now() + LONGEST_AHEAD:
-        raise too_far_ahead("$.send_at_local" if request.send_at is None else "$.send_at")
+        raise too_far_ahead_error("$.send_at_local" if request.send_at is None else "$.send_at")
     return moment.astimezone(UTC)
 
 
-async def _local_moment(wall: datetime | None, find_zone: FindZone) -> datetime | None:
+async def _resolve_local_time(wall: datetime | None, find_zone: FindZone) -> datetime | None:
     if wall is None:
         return None
     at = now().replace(tzinfo=None)
@@ -91,5 +91,5 @@ async def _local_moment(wall: datetime | None, find_zone: FindZone) -> datetime 
     if wall < at - ANY_ZONE:
         return None
     if wall > at + LONGEST_AHEAD + ANY_ZONE:
-        raise too_far_ahead("$.send_at_local")
+        raise too_far_ahead_error("$.send_at_local")
     return coming_moment_of(wall, await find_zone(), now())

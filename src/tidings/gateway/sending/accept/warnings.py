@@ -42,16 +42,18 @@ def content_warnings(request: NewNotification, unknown: str | None) -> list[Requ
     """The warnings about the content of a request, and about its category if that is `unknown`."""
     warnings = list(tag_warnings(request.content)) if request.content else []
     if unknown is not None:
-        warnings.append(unknown_category(unknown, "$.category" if request.content else "$.template_id"))
+        warnings.append(
+            unknown_category_warning(unknown, "$.category" if request.content else "$.template_id")
+        )
     return warnings
 
 
-def in_notification(field: str) -> str:
+def nested_field_path(field: str) -> str:
     """The path of a field of a single request in the request for a broadcast or a schedule."""
     return f"$.notification{field.removeprefix('$')}"
 
 
-def unknown_category(category: str, field: str) -> RequestWarning:
+def unknown_category_warning(category: str, field: str) -> RequestWarning:
     message = (
         f"There is no category {category}, so recipients can turn this notification off. Correct "
         f"the name, or add the category with PUT /v1/categories/{category}"
@@ -78,9 +80,15 @@ async def channel_warnings(
     of_devices = present if unless and channels[0] is Channel.PUSH and not request.is_for_several else ()
     read = {one.user_id: one.named.contact for one in (*doubtful, *of_devices)}
     contacts = read | await finder.contacts([user_id for user_id, contact in read.items() if contact is None])
-    warnings = [warning for one in doubtful for warning in _unreached(one, contacts[one.user_id], channels)]
+    warnings = [
+        warning
+        for one in doubtful
+        for warning in _missing_address_warnings(one, contacts[one.user_id], channels)
+    ]
     if unless and (
-        why := _never_reported(channels[0], unless, contacts[of_devices[0].user_id] if of_devices else None)
+        why := _reason_never_reported(
+            channels[0], unless, contacts[of_devices[0].user_id] if of_devices else None
+        )
     ):
         field = "$.template_id" if by_template else "$.fallback.unless"
         message = f"The fallback is always sent, because {why}. Set its `unless` to `sent`"
@@ -103,7 +111,7 @@ def _names_other_address(
     )
 
 
-def _unreached(
+def _missing_address_warnings(
     recipient: ResolvedRecipient, contact: Contact | None, channels: Sequence[Channel]
 ) -> Iterator[RequestWarning]:
     if contact is None or any(CHANNELS[one].reaches(contact) for one in channels):
@@ -116,7 +124,7 @@ def _unreached(
     yield RequestWarning(code="no_address_for_channel", field=field, message=message)
 
 
-def _never_reported(channel: Channel, unless: Reached, contact: Contact | None) -> str | None:
+def _reason_never_reported(channel: Channel, unless: Reached, contact: Contact | None) -> str | None:
     """The reason why a notification can never be known to get as far as `unless`; None if it can."""
     definition = CHANNELS[channel]
     if Reaction.SEEN not in definition.reactions:

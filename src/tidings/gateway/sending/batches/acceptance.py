@@ -15,20 +15,20 @@ from tidings.contracts.batches import BatchAnswer, BatchFault, BatchItem, BatchP
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailOptions
 from tidings.gateway.access.limits.usage import RateLimitUsage
-from tidings.gateway.sending.accept.acceptance import KEY_REUSED, Acceptance, Outcome, Submission
-from tidings.gateway.sending.accept.email_options import enclosed
-from tidings.gateway.sending.accept.fingerprints import with_digests
+from tidings.gateway.sending.accept.acceptance import KEY_REUSED, Outcome, RequestAcceptor, Submission
+from tidings.gateway.sending.accept.email_options import resolve_email_options
+from tidings.gateway.sending.accept.fingerprints import encode_with_file_digests
 from tidings.gateway.sending.batches.rules import Batch
 from tidings.kit.errors import FieldFault, ProblemError, Unavailable
 from tidings.kit.security.auth import Principal
 
-WITHOUT_PAUSE = 25
+ITEMS_PER_TASK = 25
 """How many notifications are started before other requests get a turn: 25 take about 2 ms."""
 
-IN_WORK = 200
+MAX_IN_FLIGHT = 200
 """How many notifications of a batch are on their way at a time. They fill one call to the user service."""
 
-IN_ORDER = 100
+MAX_ORDERED_ITEMS = 100
 """How many notifications are accepted at a time if their order matters."""
 
 PART_BYTES = 2 * 1024 * 1024
@@ -39,7 +39,7 @@ AcceptPart = Callable[[range], Coroutine[Any, Any, list[Outcome]]]
 
 
 async def accept_batch(
-    acceptance: Acceptance, batch: Batch, caller: Principal, usage: RateLimitUsage, *, size: int
+    acceptor: RequestAcceptor, batch: Batch, caller: Principal, usage: RateLimitUsage, *, size: int
 ) -> BatchAnswer:
     """Accept each notification that is valid, and return the outcome of every one.
 
@@ -54,39 +54,39 @@ async def accept_batch(
     await usage.count_request()
 
     async def accept(items: range) -> list[Outcome]:
-        read = [_read(index) for index in items]
-        accepted = iter(await acceptance.accept_each([one for one in read if isinstance(one, Submission)]))
+        read = [read_item(index) for index in items]
+        accepted = iter(await acceptor.accept_each([one for one in read if isinstance(one, Submission)]))
         return [next(accepted) if isinstance(one, Submission) else one for one in read]
 
-    def _read(index: int) -> Submission | ProblemError:
+    def read_item(index: int) -> Submission | ProblemError:
         try:
             request, key = batch.read(index)
         except ProblemError as problem:
             return problem
-        return Submission(request, key, caller, usage, batch_keys=batch.keys, room=room)
+        return Submission(request, key, caller, usage, batch_keys=batch.keys, quota=quota)
 
     items = range(len(batch.items))
     count = max(1, len(items) * PART_BYTES // size)
-    async with acceptance.large_batch if size > PART_BYTES else nullcontext():
-        with acceptance.room() as room:
+    async with acceptor.large_batch if size > PART_BYTES else nullcontext():
+        with acceptor.new_quota() as quota:
             if batch.order_matters:
-                outcomes = await _in_parts(accept, items, min(count, IN_ORDER))
+                outcomes = await _accept_in_parts(accept, items, min(count, MAX_ORDERED_ITEMS))
             else:
-                outcomes = await _in_parts(partial(_together, accept), items, count)
+                outcomes = await _accept_in_parts(partial(_accept_concurrently, accept), items, count)
     _raise_outage(outcomes)
-    return response_to(outcomes)
+    return build_batch_response(outcomes)
 
 
-def response_to(outcomes: Sequence[Outcome]) -> BatchAnswer:
+def build_batch_response(outcomes: Sequence[Outcome]) -> BatchAnswer:
     """The response to a batch whose notifications have these outcomes."""
-    results = [_result(index, outcome) for index, outcome in enumerate(outcomes)]
+    results = [_build_item_result(index, outcome) for index, outcome in enumerate(outcomes)]
     accepted = sum(result.problem is None for result in results)
     return BatchAnswer(accepted=accepted, refused=len(results) - accepted, items=results)
 
 
-async def _together(accept: AcceptPart, items: range) -> list[Outcome]:
+async def _accept_concurrently(accept: AcceptPart, items: range) -> list[Outcome]:
     """Accept notifications at the same time, so that they share look-ups and transactions."""
-    tasks, places = [], asyncio.Semaphore(IN_WORK // WITHOUT_PAUSE)
+    tasks, slots = [], asyncio.Semaphore(MAX_IN_FLIGHT // ITEMS_PER_TASK)
     outages: list[Outcome] = []
 
     async def accept_unless_down(part: range) -> list[Outcome]:
@@ -96,15 +96,15 @@ async def _together(accept: AcceptPart, items: range) -> list[Outcome]:
             outages.append(outcomes[0])
         return outcomes
 
-    for start in range(0, len(items), WITHOUT_PAUSE):
-        await places.acquire()
-        tasks.append(asyncio.create_task(accept_unless_down(items[start : start + WITHOUT_PAUSE])))
-        tasks[-1].add_done_callback(lambda _: places.release())
+    for start in range(0, len(items), ITEMS_PER_TASK):
+        await slots.acquire()
+        tasks.append(asyncio.create_task(accept_unless_down(items[start : start + ITEMS_PER_TASK])))
+        tasks[-1].add_done_callback(lambda _: slots.release())
         await asyncio.sleep(0)
     return [outcome for part in await asyncio.gather(*tasks) for outcome in part]
 
 
-async def _in_parts(accept: AcceptPart, items: range, count: int) -> list[Outcome]:
+async def _accept_in_parts(accept: AcceptPart, items: range, count: int) -> list[Outcome]:
     """Accept `count` notifications at a time. If the database is not responding, the rest is not tried."""
     outcomes: list[Outcome] = []
     while len(outcomes) < len(items):
@@ -122,16 +122,16 @@ def _raise_outage(outcomes: Sequence[Outcome]) -> None:
         raise max(outages, key=lambda one: one.status)  # a 429 would promise that nothing was committed
 
 
-def _result(index: int, outcome: Outcome) -> BatchItem:
+def _build_item_result(index: int, outcome: Outcome) -> BatchItem:
     if isinstance(outcome, ProblemError):
-        return BatchItem(index=index, problem=_as_problem(outcome))
+        return BatchItem(index=index, problem=_to_batch_problem(outcome))
     if isinstance(outcome, Exception):
         raise outcome
     accepted, replayed = outcome
     return BatchItem(index=index, replayed=replayed, **msgspec.structs.asdict(accepted))
 
 
-def _as_problem(error: ProblemError) -> BatchProblem:
+def _to_batch_problem(error: ProblemError) -> BatchProblem:
     seconds = error.headers.get("Retry-After")
     return BatchProblem(
         status=error.status,
@@ -144,7 +144,7 @@ def _as_problem(error: ProblemError) -> BatchProblem:
 
 
 async def accept_all_or_nothing(
-    acceptance: Acceptance, batch: Batch, caller: Principal, usage: RateLimitUsage, *, size: int
+    acceptor: RequestAcceptor, batch: Batch, caller: Principal, usage: RateLimitUsage, *, size: int
 ) -> BatchAnswer:
     """Commit all notifications in one transaction. Those of earlier requests get their first response.
 
@@ -154,49 +154,51 @@ async def accept_all_or_nothing(
         ProblemError: the error of the first notification that is rejected. Nothing was accepted.
     """
     await usage.count_request()
-    async with acceptance.large_batch if size > PART_BYTES else nullcontext():
-        submissions = await asyncio.to_thread(_read, batch, caller, usage)
-        await acceptance.find_earlier(submissions)
-        _raise_first_error(acceptance, submissions)
-        if new := [one for one in submissions if one.is_open]:
-            _share(batch.email, new)
-            with acceptance.room() as room:
+    async with acceptor.large_batch if size > PART_BYTES else nullcontext():
+        submissions = await asyncio.to_thread(_read_submissions, batch, caller, usage)
+        await acceptor.find_earlier_receipts(submissions)
+        _raise_first_error(acceptor, submissions)
+        if new := [one for one in submissions if one.is_pending]:
+            _share_email_options(batch.email, new)
+            with acceptor.new_quota() as quota:
                 for one in new:
-                    one.room = room
-                await acceptance.resolve_all(new)
-                _raise_first_error(acceptance, submissions)
-                await acceptance.commit(new, all_or_nothing=True)
-            _raise_first_error(acceptance, submissions)
-    return response_to(await asyncio.gather(*map(acceptance.outcome, submissions)))
+                    one.quota = quota
+                await acceptor.resolve_all(new)
+                _raise_first_error(acceptor, submissions)
+                await acceptor.commit(new, all_or_nothing=True)
+            _raise_first_error(acceptor, submissions)
+    return build_batch_response(await asyncio.gather(*map(acceptor.build_outcome, submissions)))
 
 
-def _read(batch: Batch, caller: Principal, usage: RateLimitUsage) -> list[Submission]:
+def _read_submissions(batch: Batch, caller: Principal, usage: RateLimitUsage) -> list[Submission]:
     """The notifications with their keys and fingerprints."""
-    digests = None if batch.email is None else with_digests(batch.email)
+    digests = None if batch.email is None else encode_with_file_digests(batch.email)
     submissions = []
     for index in range(len(batch.items)):
         try:
             request, key = batch.read(index)
             one = Submission(request, key, caller, usage, batch_keys=batch.keys)
-            one.identify(digests if request.email is batch.email else None)
+            one.set_key_and_fingerprint(digests if request.email is batch.email else None)
         except ProblemError as problem:
-            raise _within(index, problem) from problem
+            raise _as_batch_error(index, problem) from problem
         submissions.append(one)
     return submissions
 
 
-def _share(email: EmailOptions | None, submissions: Sequence[Submission]) -> None:
+def _share_email_options(email: EmailOptions | None, submissions: Sequence[Submission]) -> None:
     """Check the email options of the defaults once, so that their attachments are stored once."""
     sharing = [one for one in submissions if one.request.email is email]
     if email and sharing:
-        shared = enclosed(email, set.intersection(*(set(one.request.channels or Channel) for one in sharing)))
+        shared_email = resolve_email_options(
+            email, set.intersection(*(set(one.request.channels or Channel) for one in sharing))
+        )
         for one in sharing:
-            one.shared = shared
+            one.shared_email = shared_email
 
 
-def _raise_first_error(acceptance: Acceptance, submissions: Sequence[Submission]) -> None:
+def _raise_first_error(acceptor: RequestAcceptor, submissions: Sequence[Submission]) -> None:
     """Raise the first error, if there is one. The error about a reused key lists all reused keys."""
-    errors = list(enumerate(map(acceptance.error_of, submissions)))
+    errors = list(enumerate(map(acceptor.error_of, submissions)))
     for number, error in errors:
         if isinstance(error, ProblemError) and error.code == KEY_REUSED:
             error.errors = [
@@ -206,10 +208,10 @@ def _raise_first_error(acceptance: Acceptance, submissions: Sequence[Submission]
             ]
             raise error
         if error is not None:
-            raise _within(number, error) if isinstance(error, ProblemError) else error
+            raise _as_batch_error(number, error) if isinstance(error, ProblemError) else error
 
 
-def _within(number: int, problem: ProblemError) -> ProblemError:
+def _as_batch_error(number: int, problem: ProblemError) -> ProblemError:
     """The error of a notification as the error of its batch."""
     faults = []
     for fault in problem.errors:

@@ -11,11 +11,11 @@ from litestar.params import HeaderParameter, SkipValidation
 from tidings.contracts.batches import BatchAnswer, DryBatch, NewBatch
 from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
-from tidings.gateway.sending.accept.acceptance import Acceptance
+from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.api import BUSY, MAX_BODY_BYTES
 from tidings.gateway.sending.batches import examples
 from tidings.gateway.sending.batches.acceptance import accept_all_or_nothing, accept_batch
-from tidings.gateway.sending.batches.dry_runs import DryBatches
+from tidings.gateway.sending.batches.dry_runs import BatchDryRunner
 from tidings.gateway.sending.batches.rules import read_batch
 from tidings.kit.concurrency.fair_queuing import current_flow
 from tidings.kit.errors import ContentTooLarge, Problem
@@ -38,7 +38,9 @@ BatchKey = Annotated[
 ]
 
 
-def explain_size(request: Request[Any, Any, Any], _error: RequestEntityTooLarge) -> Response[Problem]:
+def render_body_too_large(
+    request: Request[Any, Any, Any], _error: RequestEntityTooLarge
+) -> Response[Problem]:
     """The response to a body that is too large to be read."""
     message = (
         f"A batch can have up to {MAX_BODY_BYTES:,} bytes (16 MiB). Split it into several "
@@ -53,9 +55,9 @@ routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write
 @routes.post(
     status_code=202,
     summary="Send up to 1,000 notifications",
-    responses={202: examples.BATCH_ANSWER},
+    responses={202: examples.BATCH_RESPONSE},
     request_max_body_size=MAX_BODY_BYTES,
-    exception_handlers={RequestEntityTooLarge: explain_size},
+    exception_handlers={RequestEntityTooLarge: render_body_too_large},
     opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
     errors={
         413: "`body_too_large`: Split the batch, and give large files by `url`",
@@ -69,8 +71,8 @@ routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write
 async def send_batch(
     data: SkipValidation[Annotated[NewBatch, examples.BATCH_BODY]],
     request: Request[Principal, None, State],
-    acceptance: NamedDependency[Acceptance],
-    dry_batches: NamedDependency[DryBatches],
+    acceptance: NamedDependency[RequestAcceptor],
+    dry_batches: NamedDependency[BatchDryRunner],
     idempotency_key: BatchKey = None,
     *,
     dry_run: DryRunFlag = False,
@@ -85,7 +87,7 @@ async def send_batch(
     again.
     """
     batch = await read_batch(data, None if idempotency_key is None else read_key(idempotency_key))
-    current_flow.set(batch.flow_of(request.user))
+    current_flow.set(batch.traffic_class_of(request.user))
     usage = usage_of(request)
     if dry_run or is_dry_run(request):
         return Response(await dry_batches.run(batch, request.user, usage), status_code=200)
@@ -96,7 +98,7 @@ async def send_batch(
 
 routes.add_dry_run(
     send_batch,
-    examples.DRY_BATCH_ANSWER,
+    examples.DRY_BATCH_RESPONSE,
     name="dryRunBatch",
     summary="Try a batch without sending it",
     text="Lists every decision about each notification.",

@@ -9,23 +9,23 @@ from tidings.contracts.batches import DryBatch, DryBatchItem
 from tidings.contracts.codes import Step, Verdict
 from tidings.contracts.explaining import DryRun, ExplainedStep, Would
 from tidings.gateway.access.limits.usage import RateLimitUsage
-from tidings.gateway.sending.accept.dry_runs import DryRuns, refused
+from tidings.gateway.sending.accept.dry_runs import DryRunner, rejected_dry_run
 from tidings.gateway.sending.batches.rules import Batch
 from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.errors import Unprocessable
 from tidings.kit.http.callers import check_caller
 from tidings.kit.security.auth import Principal
 
-AT_ONCE = 8
+CONCURRENCY = 8
 """The limit for all batches together: the channels' services and the database have other work too."""
 
 
-class DryBatches:
+class BatchDryRunner:
     """Runs batches dry. A batch counts as one request against the limits, and not as notifications."""
 
-    def __init__(self, dry_runs: DryRuns) -> None:
+    def __init__(self, dry_runs: DryRunner) -> None:
         self._dry_runs = dry_runs
-        self._turns = FairSemaphore(AT_ONCE)
+        self._slots = FairSemaphore(CONCURRENCY)
 
     async def run(self, batch: Batch, caller: Principal, usage: RateLimitUsage) -> DryBatch:
         """The outcome that each notification would have now.
@@ -39,7 +39,7 @@ class DryBatches:
             try:
                 request, key = batch.read(index)
             except Unprocessable as error:
-                return refused([], error)
+                return rejected_dry_run([], error)
             return await self._dry_runs.run(
                 request, key, caller, usage, batch.keys, batch_size=len(batch.items)
             )
@@ -47,24 +47,24 @@ class DryBatches:
         found: dict[int, DryRun] = {}
         waiting = iter(range(len(batch.items)))
 
-        async def work() -> None:
+        async def run_waiting_items() -> None:
             for index in waiting:
-                async with self._turns:
+                async with self._slots:
                     check_caller()
                     found[index] = await run_item(index)
 
         try:
             async with asyncio.TaskGroup() as group:
-                for _ in range(AT_ONCE):
-                    group.create_task(work())
+                for _ in range(CONCURRENCY):
+                    group.create_task(run_waiting_items())
         except ExceptionGroup as errors:
             # The first error has cancelled the other dry runs.
             raise errors.exceptions[0] from errors
         outcomes = [found[index] for index in range(len(found))]
-        return _response(_all_or_nothing(outcomes) if batch.all_or_nothing else outcomes)
+        return _build_response(_apply_all_or_nothing(outcomes) if batch.all_or_nothing else outcomes)
 
 
-def _all_or_nothing(outcomes: list[DryRun]) -> list[DryRun]:
+def _apply_all_or_nothing(outcomes: list[DryRun]) -> list[DryRun]:
     """The outcomes if the first error applies to all notifications that have not been accepted before."""
     errors = [(index, one) for index, one in enumerate(outcomes) if one.code]
     if not errors:
@@ -82,7 +82,7 @@ def _was_accepted(outcome: DryRun) -> bool:
     return outcome.replay_of is not None and outcome.steps[-1].step is Step.IDEMPOTENCY
 
 
-def _response(outcomes: list[DryRun]) -> DryBatch:
+def _build_response(outcomes: list[DryRun]) -> DryBatch:
     items = [DryBatchItem(index=index, **msgspec.structs.asdict(one)) for index, one in enumerate(outcomes)]
     counts = Counter(item.would for item in items)
     return DryBatch(

@@ -24,7 +24,7 @@ ONE_TEMPLATE = {
     ],
 }
 SEPARATE = {"notifications": [REQUEST, REQUEST | {"request_id": "order-18", "channel": "push"}]}
-ANSWER = {
+RESULTS = {
     "accepted": 1,
     "refused": 1,
     "items": [
@@ -68,10 +68,10 @@ DRY_BATCH = DryBatch(
 BATCH_BODY = BodyKwarg(
     media_type=RequestEncodingType.JSON, examples=[Example(value=ONE_TEMPLATE), Example(value=SEPARATE)]
 )
-BATCH_ANSWER = ResponseSpec(
-    BatchAnswer, description="The result for each notification", examples=[Example(value=ANSWER)]
+BATCH_RESPONSE = ResponseSpec(
+    BatchAnswer, description="The result for each notification", examples=[Example(value=RESULTS)]
 )
-DRY_BATCH_ANSWER = ResponseSpec(
+DRY_BATCH_RESPONSE = ResponseSpec(
     DryBatch,
     description="The result that each notification would have. Nothing was sent, stored or counted",
     examples=[Example(value=DRY_BATCH)],

@@ -13,7 +13,12 @@ from tidings.contracts.batches import MAX_TOGETHER, BatchDefaults, NewBatch
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import CONTENT_OPTIONS, NewNotification
 from tidings.gateway.sending.accept.acceptance import RANKS
-from tidings.gateway.sending.accept.reading import decode_files, names_followers, read_notification, readable
+from tidings.gateway.sending.accept.reading import (
+    decode_files,
+    drop_redundant_fields,
+    names_followers,
+    read_notification,
+)
 from tidings.kit.concurrency.fair_queuing import Flow
 from tidings.kit.errors import ContentTooLarge, invalid_field
 from tidings.kit.http.json_bodies import read_as
@@ -24,7 +29,7 @@ MAX_TOGETHER_BYTES = 32 * 1024 * 1024
 """The limit for all copies of the defaults with `all_or_nothing`, without attachments. They are stored within
 a second or two."""
 MERGED = ("variables", "metadata")
-_INSTEAD = {
+_OVERRIDDEN_DEFAULTS = {
     "template_id": ("content", *CONTENT_OPTIONS),
     "content": ("template_id", "variables"),
     "user_id": ("to",),
@@ -54,8 +59,8 @@ class Batch:
         Raises:
             Unprocessable: it is not valid. The error names fields of the notification.
         """
-        request = read_notification(self._merged(self.items[index]), subject="notification")
-        if self.all_or_nothing and self._repeats_key(index):
+        request = read_notification(self._merge_defaults(self.items[index]), subject="notification")
+        if self.all_or_nothing and self._has_duplicate_key(index):
             raise invalid_field(
                 "$.request_id", "Another notification in this batch has the same `request_id`"
             )
@@ -77,20 +82,25 @@ class Batch:
                 names.update({(kind, str(name)) for kind, name in own if isinstance(name, str | int)})
         return any(count > 1 and (kind != "user" or name in stored) for (kind, name), count in names.items())
 
-    def flow_of(self, caller: Principal) -> Flow:
+    def traffic_class_of(self, caller: Principal) -> Flow:
         """The flow for the lowest priority among the items. The caller's single requests pass it."""
         common = self.defaults.get("priority")
         named = {str(item.get("priority", common)) for item in self.items if isinstance(item, dict)}
         return Flow(max((RANKS.get(name, 0) for name in named), default=0), f"batches of {caller.owner}")
 
-    def _repeats_key(self, index: int) -> bool:
-        *earlier, own = _keys(self.items[: index + 1], self.idempotency_key)
+    def _has_duplicate_key(self, index: int) -> bool:
+        *earlier, own = _idempotency_keys(self.items[: index + 1], self.idempotency_key)
         return own is not None and own in earlier
 
-    def _merged(self, item: object) -> object:
+    def _merge_defaults(self, item: object) -> object:
         if not self.defaults or not isinstance(item, dict):
             return item
-        unwanted = [name for own, others in _INSTEAD.items() if item.get(own) is not None for name in others]
+        unwanted = [
+            name
+            for own, others in _OVERRIDDEN_DEFAULTS.items()
+            if item.get(own) is not None
+            for name in others
+        ]
         if "user_id" in item and names_followers(self.defaults):
             unwanted.append("to")  # A look-up that found no user must not reach the followers.
         shared = {name: value for name, value in self.defaults.items() if name not in unwanted}
@@ -113,19 +123,19 @@ async def read_batch(fields: object, idempotency_key: str | None) -> Batch:
     if isinstance(fields, dict) and isinstance(fields.get("defaults"), dict):
         defaults = fields["defaults"]
         await decode_files([defaults])
-        fields = {**fields, "defaults": readable(defaults, "$.defaults")}
+        fields = {**fields, "defaults": drop_redundant_fields(defaults, "$.defaults")}
     batch = read_as(NewBatch, fields)
     typed, items = batch.defaults or BatchDefaults(), batch.notifications
     if batch.all_or_nothing:
-        _check_together(typed, len(items))
+        _check_all_or_nothing_size(typed, len(items))
     else:
-        _check_apart(typed)
+        _check_defaults_size(typed)
     await decode_files(items)
-    keys = frozenset(filter(None, _keys(items, idempotency_key)))
+    keys = frozenset(filter(None, _idempotency_keys(items, idempotency_key)))
     return Batch(items, defaults, typed.email, batch.all_or_nothing, idempotency_key, keys)
 
 
-def _keys(items: list[Any], idempotency_key: str | None) -> list[str | None]:
+def _idempotency_keys(items: list[Any], idempotency_key: str | None) -> list[str | None]:
     keys = (
         isinstance(item, dict)
         and (item.get("request_id") or (idempotency_key and f"{idempotency_key}/{index}"))
@@ -134,7 +144,7 @@ def _keys(items: list[Any], idempotency_key: str | None) -> list[str | None]:
     return [key if isinstance(key, str) else None for key in keys]
 
 
-def _check_apart(defaults: BatchDefaults) -> None:
+def _check_defaults_size(defaults: BatchDefaults) -> None:
     size = len(msgspec.json.encode(defaults))
     if size > MAX_DEFAULTS_BYTES:
         message = (
@@ -144,7 +154,7 @@ def _check_apart(defaults: BatchDefaults) -> None:
         raise invalid_field("$.defaults", message)
 
 
-def _check_together(defaults: BatchDefaults, count: int) -> None:
+def _check_all_or_nothing_size(defaults: BatchDefaults, count: int) -> None:
     if count > MAX_TOGETHER:
         message = f"With `all_or_nothing`, a batch can have up to {MAX_TOGETHER} notifications"
         raise invalid_field("$.notifications", message)

@@ -14,7 +14,7 @@ from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, DueRecipi
 from tidings.kit.postgres.database import Connection
 
 
-async def settle_addresses(
+async def deduplicate_addresses(
     connection: Connection, broadcast_id: UUID, due: Sequence[DueRecipient], present: Mapping[UUID, UUID]
 ) -> list[DueRecipient]:
     """The recipients among those `due` who get a notification. The others are skipped as `same_address`.
@@ -35,11 +35,15 @@ async def settle_addresses(
     addresses = [present[user_id] for user_id in skipped]
     await connection.execute(_SKIP, broadcast_id, list(skipped), addresses, list(skipped.values()))
     await _count_skipped(connection, broadcast_id, len(skipped))
-    await pass_on(connection, broadcast_id, [one.address for one in changed if one.address])
+    await requeue_skipped_duplicates(
+        connection, broadcast_id, [one.address for one in changed if one.address]
+    )
     return [one for one in due if one.user_id not in skipped]
 
 
-async def move_holders(connection: Connection, broadcast_id: UUID, used: Mapping[UUID, UUID | None]) -> None:
+async def release_unused_addresses(
+    connection: Connection, broadcast_id: UUID, used: Mapping[UUID, UUID | None]
+) -> None:
     """Pass on addresses that got no notification from their holders.
 
     `used` has the address that each holder's notification went to instead, if any. The holder then holds that
@@ -48,10 +52,12 @@ async def move_holders(connection: Connection, broadcast_id: UUID, used: Mapping
     released = await connection.fetch(_RELEASE_ADDRESSES, broadcast_id, list(used))
     moved = {used[row["address"]]: row["user_id"] for row in released if used[row["address"]]}
     await connection.execute(_CLAIM, broadcast_id, list(moved.values()), list(moved))
-    await pass_on(connection, broadcast_id, list(used))
+    await requeue_skipped_duplicates(connection, broadcast_id, list(used))
 
 
-async def pass_on(connection: Connection, broadcast_id: UUID, addresses: Sequence[UUID]) -> None:
+async def requeue_skipped_duplicates(
+    connection: Connection, broadcast_id: UUID, addresses: Sequence[UUID]
+) -> None:
     """Make the users due who were skipped for addresses that their holders have released."""
     again = await connection.fetchval(_MAKE_DUE, broadcast_id, addresses)
     await _count_skipped(connection, broadcast_id, -again)

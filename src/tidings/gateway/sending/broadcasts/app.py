@@ -8,7 +8,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.parts import Parts
-from tidings.gateway.sending.accept.acceptance import Acceptance
+from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.broadcasts.api.export import RecipientAddresses
 from tidings.gateway.sending.broadcasts.corrections.editing import BroadcastEditor
@@ -17,14 +17,14 @@ from tidings.gateway.sending.broadcasts.corrections.retrying import NEXT_RETRY, 
 from tidings.gateway.sending.broadcasts.counts import add_up_counts
 from tidings.gateway.sending.broadcasts.dry_runs.complete import NEXT_DRY_RUN, CompleteDryRuns
 from tidings.gateway.sending.broadcasts.dry_runs.counting import AudienceCounter
+from tidings.gateway.sending.broadcasts.listing.deletion_guard import DeletionGuard
 from tidings.gateway.sending.broadcasts.listing.lister import NEXT_LISTING, AudienceLister
-from tidings.gateway.sending.broadcasts.listing.needs import BroadcastNeeds
 from tidings.gateway.sending.broadcasts.listing.receivers import NEXT_COPY, ReceiverCopier
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore
-from tidings.gateway.sending.broadcasts.running.auto_pause import RefusalWatch
+from tidings.gateway.sending.broadcasts.running.auto_pause import AutoPauser
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
-from tidings.gateway.sending.broadcasts.running.ending import BroadcastEnding
+from tidings.gateway.sending.broadcasts.running.ending import BroadcastFinisher
 from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING, BroadcastHalter
 from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHILE_RUNNING, BroadcastSender
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
@@ -38,13 +38,13 @@ from tidings.kit.postgres.database import Database
 class BroadcastParts(Parts):
     """The parts of broadcasts. Changes of audiences and senders use `needs` and `receivers`."""
 
-    needs: BroadcastNeeds
+    needs: DeletionGuard
     receivers: ReceiverCopier
 
 
 def build_broadcasts(
     database: Database,
-    acceptance: Acceptance,
+    acceptor: RequestAcceptor,
     resolver: RequestResolver,
     canceller: Canceller,
     *,
@@ -59,20 +59,24 @@ def build_broadcasts(
     dry_runs = CompleteDryRuns(database, counter)
     lister = AudienceLister(database, users, states)
     receivers = ReceiverCopier(database, users)
-    ending = BroadcastEnding(users, states)
-    sender = BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), ending, states)
-    halter = BroadcastHalter(database, canceller, ending, states)
-    watch = RefusalWatch(database, states)
+    finisher = BroadcastFinisher(users, states)
+    sender = BroadcastSender(database, acceptor, RunningChecks(users, resolver.templates), finisher, states)
+    halter = BroadcastHalter(database, canceller, finisher, states)
+    pauser = AutoPauser(database, states)
     replacer = RevisionReplacer(database, canceller)
     retrier = BroadcastRetrier(database, states, resolver.recipients)
     add_up = partial(add_up_counts, database)
     jobs = [
-        _build_job("broadcast_listing", lister.work, NEXT_LISTING, states.add_wakeup()),
-        _build_job("broadcast_sending", sender.work, NEXT_SENDING, states.add_wakeup(), polls=True),
-        _build_job("broadcast_halting", halter.work, NEXT_HALTING, states.add_wakeup(), polls=True),
-        _build_job("broadcast_dry_run", dry_runs.work, NEXT_DRY_RUN, dry_runs.wakeup),
-        _build_job("broadcast_replacing", replacer.work, NEXT_REPLACING, states.add_wakeup(), polls=True),
-        _build_job("broadcast_retrying", retrier.work, NEXT_RETRY, states.add_wakeup()),
+        _build_job("broadcast_listing", lister.list_next_part, NEXT_LISTING, states.add_wakeup()),
+        _build_job(
+            "broadcast_sending", sender.send_next_batch, NEXT_SENDING, states.add_wakeup(), polls=True
+        ),
+        _build_job("broadcast_halting", halter.cancel_waiting, NEXT_HALTING, states.add_wakeup(), polls=True),
+        _build_job("broadcast_dry_run", dry_runs.count_next_part, NEXT_DRY_RUN, dry_runs.wakeup),
+        _build_job(
+            "broadcast_replacing", replacer.cancel_outdated, NEXT_REPLACING, states.add_wakeup(), polls=True
+        ),
+        _build_job("broadcast_retrying", retrier.continue_retry, NEXT_RETRY, states.add_wakeup()),
         Job(
             "broadcast_counts",
             add_up,
@@ -83,9 +87,19 @@ def build_broadcasts(
             waits="broadcast_counts_wait",
         ),
         Job(
-            "broadcast_receivers", receivers.work, due=NEXT_COPY, polls=True, waits="broadcast_receivers_wait"
+            "broadcast_receivers",
+            receivers.copy_next_due,
+            due=NEXT_COPY,
+            polls=True,
+            waits="broadcast_receivers_wait",
         ),
-        Job("broadcast_watch", watch.look, due=WHILE_RUNNING, pause=2, waits="broadcast_watch_waits"),
+        Job(
+            "broadcast_watch",
+            pauser.pause_failing_broadcasts,
+            due=WHILE_RUNNING,
+            pause=2,
+            waits="broadcast_watch_waits",
+        ),
     ]
     provides = [
         BroadcastStore(database),
@@ -98,7 +112,7 @@ def build_broadcasts(
         dry_runs,
         retrier,
     ]
-    return BroadcastParts(jobs=jobs, provides=provides, needs=BroadcastNeeds(database), receivers=receivers)
+    return BroadcastParts(jobs=jobs, provides=provides, needs=DeletionGuard(database), receivers=receivers)
 
 
 def _build_job(

@@ -30,13 +30,13 @@ from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Category
 from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.sending.accept.fingerprints import storable
+from tidings.gateway.sending.accept.fingerprints import encode_storable
 from tidings.gateway.sending.accept.resolver import RequestResolver
-from tidings.gateway.sending.accept.timing import timing_of
-from tidings.gateway.sending.accept.warnings import in_notification
+from tidings.gateway.sending.accept.timing import resolve_send_time
+from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.running.checks import SECRET_PERSON, has_secret_person
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
-from tidings.gateway.sending.broadcasts.warnings import warnings_about
+from tidings.gateway.sending.broadcasts.warnings import broadcast_warnings
 from tidings.kit.errors import (
     ContentTooLarge,
     FieldFault,
@@ -60,7 +60,7 @@ LISTING_TIME: Final = timedelta(minutes=10)
 T = TypeVar("T")
 
 
-class _Checked(NamedTuple):
+class _CheckedNotification(NamedTuple):
     """The notification of a broadcast that passed the checks, without a recipient."""
 
     request: NewNotification
@@ -86,13 +86,13 @@ class BroadcastPlanner:
             Forbidden: the caller may not use the sender.
             Unavailable: the user service or the template service is not responding.
         """
-        starts_at = await _start(new)
+        starts_at = await _resolve_start_time(new)
         check_warm_up(new.warm_up)
-        storable(new)
-        _, message, category, warnings = await self._check(new.notification, key, caller)
+        encode_storable(new)
+        _, message, category, warnings = await self._check_notification(new.notification, key, caller)
         _check_category(new, category)
         wanted = AudienceSliceQuery(limit=1, channel=message.channel)
-        await about_audience(self._users.audience_slice(new.audience, wanted))
+        await await_audience_response(self._users.audience_slice(new.audience, wanted))
         requested = message.email.sender if message.email else None
         return PlannedBroadcast(
             request=new,
@@ -105,7 +105,7 @@ class BroadcastPlanner:
             warnings=warnings,
         )
 
-    async def test(
+    async def plan_test(
         self, wanted: NewBroadcastTest, caller: Principal
     ) -> tuple[NewNotification, list[RequestWarning]]:
         """The request that sends the notification of a broadcast to one recipient, and its warnings.
@@ -119,14 +119,14 @@ class BroadcastPlanner:
         if wanted.to is None and wanted.user_id is None:  # With a topic, its followers would get the test.
             raise invalid_field("$.to", "Name the recipient of the test in `to` or `user_id`")
         # The checks come first, so that a rejected test stores no new recipient.
-        request, *_, warnings = await self._check(wanted.notification, str(new_id()), caller)
+        request, *_, warnings = await self._check_notification(wanted.notification, str(new_id()), caller)
         named = msgspec.structs.replace(
             request, to=wanted.to, user_id=wanted.user_id, priority=Priority.NORMAL, send_at=NEVER_HELD
         )
         if PERSON not in request.variables:
             return named, warnings
         user_id, _ = await self._resolver.recipients.find(named, caller)
-        variables = request.variables | {PERSON: await self._details(UUID(user_id), request)}
+        variables = request.variables | {PERSON: await self._fetch_user_details(UUID(user_id), request)}
         return msgspec.structs.replace(named, variables=variables), warnings
 
     async def revise(
@@ -136,7 +136,9 @@ class BroadcastPlanner:
         # Whoever edits it, the broadcast of a test key stays a test, and the senders of its key apply.
         senders = tuple(old.email.key_senders if old.email else ())
         creator = msgspec.structs.replace(caller, sandbox=old.sandbox, senders=senders)
-        _, message, category, warnings = await self._check(new.notification, old.request_id, creator, version)
+        _, message, category, warnings = await self._check_notification(
+            new.notification, old.request_id, creator, version
+        )
         _check_category(new, category)
         return message, warnings
 
@@ -149,31 +151,31 @@ class BroadcastPlanner:
         """
         category = message.content.category if message.content else None
         if category is None:
-            template = await self.templates.compiled(message.template_id, message.template_version)
+            template = await self.templates.fetch_version(message.template_id, message.template_version)
             category = template.category if template else None
-        await self._resolver.senders.check_again(message, category, caller.senders)
+        await self._resolver.senders.check_resend(message, category, caller.senders)
 
-    async def _check(
+    async def _check_notification(
         self, notification: BroadcastNotification, key: str, caller: Principal, version: int | None = None
-    ) -> _Checked:
+    ) -> _CheckedNotification:
         """The checks that a broadcast, its dry run, its test and its corrections share."""
         try:
-            request = await self._request(notification, key, version)
-            message, category_id = await self._resolver.prototype(request, caller, version)
-            category = await about_audience(self._users.stored_category(category_id))
+            request = await self._build_request(notification, key, version)
+            message, category_id = await self._resolver.build_broadcast_message(request, caller, version)
+            category = await await_audience_response(self._users.stored_category(category_id))
             if category is None:
-                raise _unknown_category(category_id, request.template_id)
+                raise _unknown_category_error(category_id, request.template_id)
         except ProblemError as error:
-            error.errors = [_within(fault) for fault in error.errors]
+            error.errors = [_nest_field_error(fault) for fault in error.errors]
             raise
         template = None
         if request.template_id is not None:
-            template = await self.templates.compiled(request.template_id, message.template_version)
+            template = await self.templates.fetch_version(request.template_id, message.template_version)
         _check_message(message, template)
-        warnings = await asyncio.to_thread(warnings_about, request, template, category)
-        return _Checked(request, message, category, warnings)
+        warnings = await asyncio.to_thread(broadcast_warnings, request, template, category)
+        return _CheckedNotification(request, message, category, warnings)
 
-    async def _request(
+    async def _build_request(
         self, notification: BroadcastNotification, key: str, version: int | None
     ) -> NewNotification:
         """The request for one recipient. If the template uses `person`, its details are still empty."""
@@ -183,7 +185,9 @@ class BroadcastPlanner:
         if notification.email is not None:
             _check_email(notification.email)
         variables = notification.variables
-        if notification.template_id and await self.templates.uses(notification.template_id, PERSON, version):
+        if notification.template_id and await self.templates.uses_variable(
+            notification.template_id, PERSON, version
+        ):
             variables = variables | {PERSON: {"name": None, "locale": None, "external_id": None}}
         fields = msgspec.structs.asdict(notification)
         fields.update(priority=Priority.BULK, variables=variables)
@@ -191,18 +195,18 @@ class BroadcastPlanner:
             fields["content"] = msgspec.structs.replace(notification.content, fill_unsubscribe_url=True)
         return NewNotification(request_id=key, **fields)
 
-    async def _details(self, user_id: UUID, request: NewNotification) -> dict[str, Any] | None:
+    async def _fetch_user_details(self, user_id: UUID, request: NewNotification) -> dict[str, Any] | None:
         query = AudienceSliceQuery(
             after=UUID(int=user_id.int - 1), up_to=user_id, limit=1, channel=request.channels[0], details=True
         )
-        found = await about_audience(self._users.audience_slice(EVERYONE, query))
+        found = await await_audience_response(self._users.audience_slice(EVERYONE, query))
         return found.people[0].details if found.people else None
 
 
-async def about_audience(answer: Awaitable[T]) -> T:
+async def await_audience_response(response: Awaitable[T]) -> T:
     """The response of the user service, with its errors as those of a broadcast."""
     try:
-        return await answer
+        return await response
     except RemoteProblem as refused:
         raise invalid_field("$.audience", refused.problem.detail, code=refused.code) from refused
     except RemoteUnavailable as error:
@@ -215,7 +219,7 @@ def fingerprint_of(new: NewBroadcast) -> bytes:
     return sha256(msgspec.json.encode(given(new), order="deterministic")).digest()
 
 
-async def _start(new: NewBroadcast) -> datetime:
+async def _resolve_start_time(new: NewBroadcast) -> datetime:
     """The time at which the audience is read: early enough for the first time zone."""
     if (new.late is None) != (new.send_at_local is None):
         message = (
@@ -231,7 +235,7 @@ async def _start(new: NewBroadcast) -> datetime:
     times = NewNotification(
         channel=new.notification.channel, send_at=new.send_at, send_at_local=new.send_at_local
     )
-    send_at = await timing_of(times, find_zone)
+    send_at = await resolve_send_time(times, find_zone)
     if send_at is None:
         return now()
     return send_at if new.send_at else max(now(), send_at - LISTING_TIME)
@@ -273,7 +277,7 @@ def _check_email(options: EmailOptions) -> None:
             raise invalid_field(f"$.email.{name}", message)
 
 
-def _unknown_category(category_id: str, template_id: str | None) -> ProblemError:
+def _unknown_category_error(category_id: str, template_id: str | None) -> ProblemError:
     missing = f"There is no category {category_id}"
     if template_id is not None:
         missing += f", which the template {template_id} names"
@@ -309,7 +313,7 @@ def _check_category(new: NewBroadcast, category: Category) -> None:
         )
 
 
-def _within(fault: FieldFault) -> FieldFault:
+def _nest_field_error(fault: FieldFault) -> FieldFault:
     if fault.field == "$.template_version":  # a field of the correction itself
         return fault
-    return FieldFault(field=in_notification(fault.field), message=fault.message)
+    return FieldFault(field=nested_field_path(fault.field), message=fault.message)

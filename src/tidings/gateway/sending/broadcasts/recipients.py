@@ -16,7 +16,7 @@ from tidings.contracts.broadcasts import (
     SkipReason,
 )
 from tidings.contracts.codes import Status
-from tidings.gateway.sending.broadcasts.addresses import pass_on
+from tidings.gateway.sending.broadcasts.addresses import requeue_skipped_duplicates
 from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.session_plans import BY_KEY
@@ -98,22 +98,24 @@ class RecipientStore(SqlStore):
             SkipReason.STOPPED if stopped else None,
             limit=TIMEOUT,
         )
-        return [_recipient(row) for row in rows]
+        return [_recipient_from_row(row) for row in rows]
 
     async def with_user(self, broadcast: Broadcast, user_id: UUID) -> Broadcast:
         """The broadcast with this user as its `recipient`."""
         stopped = SkipReason.STOPPED if broadcast.status is BroadcastStatus.STOPPED else None
         row = await self._database.fetchrow(_OF_USER, broadcast.id, user_id, stopped, limit=TIMEOUT)
-        return msgspec.structs.replace(broadcast, recipient=_recipient(row) if row else None)
+        return msgspec.structs.replace(broadcast, recipient=_recipient_from_row(row) if row else None)
 
 
-async def next_due(connection: Connection, broadcast_id: UUID, *, limit: int) -> list[UUID]:
+async def peek_due(connection: Connection, broadcast_id: UUID, *, limit: int) -> list[UUID]:
     """The users whom `take_due` would take now."""
     await connection.execute(BY_KEY)
     return [row["user_id"] for row in await connection.fetch(_NEXT, broadcast_id, limit)]
 
 
-async def without_details(connection: Connection, broadcast_id: UUID, user_ids: Sequence[UUID]) -> list[str]:
+async def find_recipients_without_details(
+    connection: Connection, broadcast_id: UUID, user_ids: Sequence[UUID]
+) -> list[str]:
     """Those of these recipients who have no `person`: they are retried, or a correction has added it."""
     rows = await connection.fetch(_WITHOUT_DETAILS, broadcast_id, [str(one) for one in user_ids])
     return [row["user_id"] for row in rows]
@@ -139,10 +141,10 @@ async def forget_recipient(connection: Connection, user_id: UUID) -> None:
     """
     await connection.execute(_NOTE_HOLDER, user_id)
     for unused in await connection.fetch(_FORGET, user_id, SkipReason.ERASED):
-        await pass_on(connection, unused["broadcast_id"], [unused["address"]])
+        await requeue_skipped_duplicates(connection, unused["broadcast_id"], [unused["address"]])
 
 
-def _recipient(row: asyncpg.Record) -> BroadcastRecipient:
+def _recipient_from_row(row: asyncpg.Record) -> BroadcastRecipient:
     outcome = BroadcastOutcome.SKIPPED if row["reason"] else BroadcastOutcome.WAITING
     if row["status"] is not None:
         outcome = OUTCOMES[Status(row["status"])]

@@ -86,20 +86,20 @@ def recipient_lister(
     """
     due_in = cache(partial(due_in_zone, request, started_at=started_at))
 
-    def listed(member: AudienceMember) -> ListedRecipient:
+    def list_member(member: AudienceMember) -> ListedRecipient:
         if member.address_key is None:
             return ListedRecipient(member.user_id, None, None, SkipReason.NO_ADDRESS)
         due_at = due_in(member.time_zone)
         if due_at is None:
             return ListedRecipient(member.user_id, None, None, SkipReason.TOO_LATE)
         shared = request.once_per is OncePer.ADDRESS
-        address = digest_of(member.address_key) if shared else None
+        address = hash_address(member.address_key) if shared else None
         return ListedRecipient(member.user_id, address, due_at, details=member.details)
 
-    return listed
+    return list_member
 
 
-def digest_of(address_key: str) -> UUID:
+def hash_address(address_key: str) -> UUID:
     """The form in which an address is stored. It takes a third of the space that the key would take."""
     return UUID(bytes=sha256(address_key.encode()).digest()[:16])
 
@@ -109,7 +109,7 @@ def due_in_zone(request: NewBroadcast, zone: str | None, started_at: datetime) -
     wall = request.send_at_local
     if wall is None:
         return started_at
-    where = _zone(zone) or _zone(request.time_zone) or DEFAULT_ZONE
+    where = _zone_or_none(zone) or _zone_or_none(request.time_zone) or DEFAULT_ZONE
     due_at = coming_moment_of(wall, where, started_at)
     if due_at > started_at or request.late is LateRecipients.NOW:
         return max(due_at, started_at)
@@ -121,44 +121,44 @@ def due_in_zone(request: NewBroadcast, zone: str | None, started_at: datetime) -
     return due_at if due_at > started_at else coming_moment_of(today + timedelta(days=1), where, started_at)
 
 
-def _zone(name: str | None) -> ZoneInfo | None:
+def _zone_or_none(name: str | None) -> ZoneInfo | None:
     try:
         return zone_named(name) if name else None
     except ValueError:
         return None
 
 
-def untried(counts: Counts) -> int:
+def count_untried(counts: Counts) -> int:
     """The number of notifications that no worker has tried to send."""
     return counts.get((CREATED, ""), 0) - sum(
         count for (status, _), count in counts.items() if status not in {CREATED, PENDING, SKIPPED}
     )
 
 
-def held(counts: Counts) -> int:
+def count_on_hold(counts: Counts) -> int:
     """The number of notifications that are retried later."""
     return sum(count for (status, _), count in counts.items() if status in {Status.RETRYING, Status.PARKED})
 
 
-def unfinished(counts: Counts) -> int:
+def count_unfinished(counts: Counts) -> int:
     """The number of recipients who have no outcome yet."""
-    return counts.get((PENDING, ""), 0) + untried(counts) + held(counts)
+    return counts.get((PENDING, ""), 0) + count_untried(counts) + count_on_hold(counts)
 
 
-def room_for(counts: Counts, *, asleep: int, per_second: float) -> int:
+def free_capacity(counts: Counts, *, in_quiet_hours: int, per_second: float) -> int:
     """The number of notifications of a broadcast that can be created now.
 
-    `asleep` is the number of those that wait for quiet hours to end, in all broadcasts on the channel.
+    `in_quiet_hours` is the number of those that wait for quiet hours to end, in all broadcasts on the channel.
     `per_second` is the recent speed of the workers.
     """
-    its_asleep = counts.get((Status.PARKED, Reason.QUIET_HOURS), 0)
-    troubled = held(counts) - its_asleep
+    own_in_quiet_hours = counts.get((Status.PARKED, Reason.QUIET_HOURS), 0)
+    troubled = count_on_hold(counts) - own_in_quiet_hours
     if troubled > max(MOST_HELD, counts.get((CREATED, ""), 0) // 20):
         return 0
-    if asleep > MOST_ASLEEP and its_asleep > MOST_UNTRIED:
+    if in_quiet_hours > MOST_ASLEEP and own_in_quiet_hours > MOST_UNTRIED:
         return 0
     wanted = MOST_AT_ONCE + round(per_second * RESERVE_SECONDS)
-    return min(MOST_UNTRIED, max(FEW_UNTRIED, wanted)) - untried(counts)
+    return min(MOST_UNTRIED, max(FEW_UNTRIED, wanted)) - count_untried(counts)
 
 
 def progress_of(
@@ -174,7 +174,7 @@ def progress_of(
         if state not in {CREATED, PENDING}:
             outcome = BroadcastOutcome.SKIPPED if state == SKIPPED else OUTCOMES[Status(state)]
             by_reason[outcome, reason or state] += count
-    waiting = untried(counts)
+    waiting = count_untried(counts)
     if status is BroadcastStatus.STOPPED:
         by_reason[BroadcastOutcome.SKIPPED, SkipReason.STOPPED] += pending
     else:
@@ -184,12 +184,12 @@ def progress_of(
         for (outcome, reason), count in by_reason.items()
         if count
     ]
-    totals = {outcome.value: _total(found, [outcome]) for outcome in BroadcastOutcome}
+    totals = {outcome.value: _sum_outcomes(found, [outcome]) for outcome in BroadcastOutcome}
     totals["waiting"] = waiting
-    rate = _total(found, _REACHED) / seconds if seconds > 0 else 0.0
+    rate = _sum_outcomes(found, _REACHED) / seconds if seconds > 0 else 0.0
     left = waiting + totals["on_hold"]
     ends_at = None
-    if rate and complete and status is BroadcastStatus.RUNNING and _is_moving(counts):
+    if rate and complete and status is BroadcastStatus.RUNNING and _can_estimate_end(counts):
         ends_at = max(now() + timedelta(seconds=left / rate), last_due_at or now())
     return BroadcastProgress(
         people=sum(totals.values()),
@@ -201,11 +201,11 @@ def progress_of(
     )
 
 
-def _is_moving(counts: Counts) -> bool:
+def _can_estimate_end(counts: Counts) -> bool:
     """Whether recipients are left, and the speed so far says when they are done."""
     parked = {reason for (status, reason), count in counts.items() if status == Status.PARKED and count}
-    return counts.get((PENDING, ""), 0) + untried(counts) > 0 and parked <= {Reason.QUIET_HOURS}
+    return counts.get((PENDING, ""), 0) + count_untried(counts) > 0 and parked <= {Reason.QUIET_HOURS}
 
 
-def _total(counts: Sequence[BroadcastCount], outcomes: Container[BroadcastOutcome]) -> int:
+def _sum_outcomes(counts: Sequence[BroadcastCount], outcomes: Container[BroadcastOutcome]) -> int:
     return sum(one.count for one in counts if one.outcome in outcomes)

@@ -114,7 +114,7 @@ class BroadcastStates:
         because: str | None = None,
     ) -> bool:
         """Change a broadcast in the transaction of `connection`; returns whether its state allowed that."""
-        if await connection.fetchval(_update(transition), broadcast_id, because, now()) is None:
+        if await connection.fetchval(_transition_sql(transition), broadcast_id, because, now()) is None:
             return False
         if transition.audit:
             detail = {"because": because} if because else None
@@ -123,7 +123,7 @@ class BroadcastStates:
             await self._record_callback(connection, broadcast_id)
         return True
 
-    async def request(self, transition: Transition, broadcast_id: UUID, caller: Principal) -> None:
+    async def apply_for_caller(self, transition: Transition, broadcast_id: UUID, caller: Principal) -> None:
         """Apply a caller's transition in a transaction of its own, if the state allows that."""
         because = BY_REQUEST if transition is PAUSE else None
         async with self._database.transaction() as connection:
@@ -163,54 +163,56 @@ class BroadcastStates:
 
 async def reopen(connection: Connection, broadcast_id: UUID, first: UUID) -> None:
     """Let a finished broadcast run again. Only failures from the notification `first` on can pause it."""
-    if await connection.fetchval(_update(REOPEN), broadcast_id, None, now()):
+    if await connection.fetchval(_transition_sql(REOPEN), broadcast_id, None, now()):
         await connection.execute(_WATCH_FROM, broadcast_id, first)
 
 
-def has_ended(broadcast_id: UUID, status: str) -> Conflict:
+def broadcast_ended_error(broadcast_id: UUID, status: str) -> Conflict:
     """The error for a change of a broadcast that is stopped or finished."""
     message = f"The broadcast {broadcast_id} is {status}. Send another broadcast"
     return Conflict(message, code="broadcast_ended")
 
 
-def _is_in(*states: BroadcastStatus) -> str:
+def _status_condition_sql(*states: BroadcastStatus) -> str:
     return "status in ('{}')".format("', '".join(states))
 
 
-def _update(transition: Transition) -> str:
+def _transition_sql(transition: Transition) -> str:
     status = f"'{transition.after}'"
     if transition.unstarted:
         status = f"case when started_at is null then '{transition.unstarted}' else {status} end"
     return f"""
     update broadcasts set status = {status}, status_because = $2, updated_at = $3, {_COLUMNS[transition]}
-    where id = $1 and {_is_in(*transition.before)} returning id
+    where id = $1 and {_status_condition_sql(*transition.before)} returning id
     """
 
 
-IS_ONGOING: Final = _is_in(*ONGOING)
-IS_HALTED: Final = _is_in(PAUSED, STOPPED)
+IS_ONGOING: Final = _status_condition_sql(*ONGOING)
+IS_HALTED: Final = _status_condition_sql(PAUSED, STOPPED)
 """SQL for whether the waiting notifications of a broadcast are to be cancelled."""
-CAN_LIST: Final = f"({_is_in(SCHEDULED, RUNNING)} or status = '{PAUSED}' and started_at is not null)"
+CAN_LIST: Final = (
+    f"({_status_condition_sql(SCHEDULED, RUNNING)} or status = '{PAUSED}' and started_at is not null)"
+)
 """SQL for whether an audience is read. A pause does not stop that: it must be the audience at the start."""
 STARTING: Final = f"""
-status = case when {_is_in(*START.before)} then '{START.after}' else status end,
+status = case when {_status_condition_sql(*START.before)} then '{START.after}' else status end,
 started_at = coalesce(started_at, clock_timestamp()), due_at = coalesce(due_at, clock_timestamp()),
 active_since = case when status = '{PAUSED}' then null else coalesce(active_since, clock_timestamp()) end
 """
 """SQL that follows `set`, for `START`. The statement that claims a part of an audience contains it."""
 
-_REST = """
+_STOP_CLOCK = """
 active_seconds = active_seconds + coalesce(extract(epoch from clock_timestamp() - active_since), 0),
 active_since = null
 """
-_END = f"finished_at = $3, due_at = null, {_REST}"
+_END = f"finished_at = $3, due_at = null, {_STOP_CLOCK}"
 _COLUMNS = {
-    PAUSE: f"round = round + 1, due_at = clock_timestamp(), {_REST}",
+    PAUSE: f"round = round + 1, due_at = clock_timestamp(), {_STOP_CLOCK}",
     RESUME: """
         due_at = case when started_at is not null then clock_timestamp() end,
         active_since = case when started_at is not null then clock_timestamp() end
     """,
-    STOP: f"definitions = null, due_at = clock_timestamp(), {_REST}",
+    STOP: f"definitions = null, due_at = clock_timestamp(), {_STOP_CLOCK}",
     SETTLE: _END,
     FINISH: _END,
     REOPEN: "finished_at = null, due_at = clock_timestamp(), active_since = clock_timestamp()",
@@ -224,4 +226,4 @@ on conflict (owner, key) do nothing
 returning {SHOWN}
 """
 _WATCH_FROM = "update broadcasts set first_notification = $2 where id = $1"
-_CAN_PAUSE = f"select id from broadcasts where {_is_in(*PAUSE.before)} order by id"
+_CAN_PAUSE = f"select id from broadcasts where {_status_condition_sql(*PAUSE.before)} order by id"

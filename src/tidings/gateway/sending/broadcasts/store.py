@@ -53,7 +53,7 @@ class StoredBroadcast:
     fingerprint: bytes
 
 
-class _Row(msgspec.Struct, frozen=True):
+class _BroadcastRow(msgspec.Struct, frozen=True):
     """The columns in `SHOWN`."""
 
     id: UUID
@@ -119,7 +119,7 @@ def stored_request(request: NewBroadcast) -> dict[str, Any]:
     return stored
 
 
-def ordered_like(message: DeliveryMessage, request: NewBroadcast) -> NewBroadcast:
+def restore_variable_order(message: DeliveryMessage, request: NewBroadcast) -> NewBroadcast:
     """A stored request with the variables of its message, because only those keep the order of their keys."""
     variables = {name: value for name, value in message.variables.items() if name != PERSON}
     return replace(request, notification=replace(request.notification, variables=variables))
@@ -127,9 +127,11 @@ def ordered_like(message: DeliveryMessage, request: NewBroadcast) -> NewBroadcas
 
 async def read_broadcasts(connection: Connection, statement: str, *values: object) -> list[StoredBroadcast]:
     """Run a statement that returns `SHOWN`, and add the progress of each broadcast."""
-    rows = [msgspec.convert(dict(row), _Row) for row in await connection.fetch(statement, *values)]
+    rows = [msgspec.convert(dict(row), _BroadcastRow) for row in await connection.fetch(statement, *values)]
     counts = await read_counts(connection, [row.id for row in rows]) if rows else {}
-    return [StoredBroadcast(_broadcast(row, counts[row.id]), row.owner, row.fingerprint) for row in rows]
+    return [
+        StoredBroadcast(_broadcast_from_row(row, counts[row.id]), row.owner, row.fingerprint) for row in rows
+    ]
 
 
 async def _with_revisions(connection: Connection, stored: StoredBroadcast) -> StoredBroadcast:
@@ -148,8 +150,8 @@ async def _with_revisions(connection: Connection, stored: StoredBroadcast) -> St
     return StoredBroadcast(replace(broadcast, revisions=revisions), stored.owner, stored.fingerprint)
 
 
-def _broadcast(row: _Row, counts: Counts) -> Broadcast:
-    request = ordered_like(row.ordered_message, row.request) if row.ordered_message else row.request
+def _broadcast_from_row(row: _BroadcastRow, counts: Counts) -> Broadcast:
+    request = restore_variable_order(row.ordered_message, row.request) if row.ordered_message else row.request
     progress = progress_of(
         counts, status=row.status, complete=row.complete, seconds=row.seconds, last_due_at=row.last_due_at
     )

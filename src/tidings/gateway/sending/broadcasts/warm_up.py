@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from tidings.contracts.broadcasts import OUTCOMES, Broadcast, BroadcastOutcome, BroadcastStatus
 from tidings.contracts.warm_up import MAX_LIMIT, WarmUp, WarmUpPeriod
 from tidings.gateway.sending.broadcasts.counts import counts_of
-from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING, Counts, held, untried
+from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING, Counts, count_on_hold, count_untried
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
 
@@ -44,14 +44,14 @@ class WarmUpStep(msgspec.Struct, frozen=True, kw_only=True):
     def ends_at(self) -> datetime:
         return self.began_at + LENGTHS[self.per]
 
-    def room(self, counts: Counts) -> int:
+    def remaining_quota(self, counts: Counts) -> int:
         """How many more notifications it allows. Those that still wait from earlier periods count too."""
-        return max(0, round(self.limit) - (_not_skipped(counts) - self.before))
+        return max(0, round(self.limit) - (_count_not_skipped(counts) - self.before))
 
 
 def period_at(at: datetime, warm_up: WarmUp, latest: WarmUpStep | None, counts: Counts) -> WarmUpStep:
     """The period that applies at a time: the latest, or one that begins then."""
-    done = _not_skipped(counts) - untried(counts) - held(counts)
+    done = _count_not_skipped(counts) - count_untried(counts) - count_on_hold(counts)
     first = WarmUpStep(
         began_at=at, per=warm_up.per, first_limit=warm_up.limit, limit=warm_up.limit, before=done
     )
@@ -61,12 +61,14 @@ def period_at(at: datetime, warm_up: WarmUp, latest: WarmUpStep | None, counts: 
         changed = replace(first, began_at=latest.began_at, before=latest.before)
         return changed if at < changed.ends_at else first
     if at < latest.ends_at:
-        return replace(latest, limit=_capped(latest.limit, warm_up))
+        return replace(latest, limit=_cap_limit(latest.limit, warm_up))
     growth = warm_up.growth if done - latest.before > latest.limit / 2 else 1
-    return replace(first, limit=_capped(latest.limit * growth, warm_up))
+    return replace(first, limit=_cap_limit(latest.limit * growth, warm_up))
 
 
-async def read_room(connection: Connection, broadcast_id: UUID, warm_up: WarmUp, *, begin: bool) -> int:
+async def read_warm_up_quota(
+    connection: Connection, broadcast_id: UUID, warm_up: WarmUp, *, begin: bool
+) -> int:
     """The number of notifications that a warm-up allows now.
 
     With `begin`, a new period is stored. The transaction of `connection` must then have locked the broadcast.
@@ -77,10 +79,10 @@ async def read_room(connection: Connection, broadcast_id: UUID, warm_up: WarmUp,
     period = period_at(at, warm_up, latest, counts)
     if begin and period != latest:
         await connection.execute(_STORE, broadcast_id, msgspec.to_builtins(period))
-    return period.room(counts)
+    return period.remaining_quota(counts)
 
 
-async def keep_used(connection: Connection, broadcast_id: UUID, *, removed: int) -> None:
+async def keep_quota_used(connection: Connection, broadcast_id: UUID, *, removed: int) -> None:
     """Keep the room of the latest period unchanged, although failed notifications leave the broadcast."""
     await connection.execute(_KEEP_USED, broadcast_id, removed)
 
@@ -93,15 +95,15 @@ def with_warm_up(
     if warm_up is None or broadcast.status is not BroadcastStatus.RUNNING:
         return broadcast
     period = period_at(at, warm_up, msgspec.convert(stored, WarmUpStep | None), counts)
-    pending, room = counts.get((PENDING, ""), 0), period.room(counts)
+    pending, quota = counts.get((PENDING, ""), 0), period.remaining_quota(counts)
     ends_at = None
     if progress.complete and (pending or progress.ends_at):
-        ends_at = _end(warm_up, period, pending - room) if pending > room else at
+        ends_at = _estimate_end(warm_up, period, pending - quota) if pending > quota else at
     if ends_at is not None:
         sending = timedelta(seconds=pending / broadcast.per_second if broadcast.per_second else 0)
         ends_at = max(ends_at, at + sending, last_due_at or at)
     broadcast = replace(broadcast, progress=replace(progress, ends_at=ends_at))
-    if room or not pending:
+    if quota or not pending:
         return broadcast
     because = f"the warm-up has reached its limit of {round(period.limit):,} for this {period.per}"
     return replace(broadcast, waiting_because=because, next_try_at=period.ends_at)
@@ -111,24 +113,26 @@ def periods_for(count: int, warm_up: WarmUp, limit: float) -> int:
     """The number of periods that so many notifications need, if the first one has this `limit`."""
     periods = 0
     while (
-        count > 0 and periods < MOST_FORECAST and (grown := _capped(limit * warm_up.growth, warm_up)) > limit
+        count > 0
+        and periods < MOST_FORECAST
+        and (grown := _cap_limit(limit * warm_up.growth, warm_up)) > limit
     ):
         periods, count, limit = periods + 1, count - round(limit), grown
     return periods + ceil(max(0, count) / round(limit))
 
 
-def _end(warm_up: WarmUp, period: WarmUpStep, left: int) -> datetime | None:
+def _estimate_end(warm_up: WarmUp, period: WarmUpStep, left: int) -> datetime | None:
     """The beginning of the last period, if so many notifications are left after this one."""
-    periods = periods_for(left, warm_up, _capped(period.limit * warm_up.growth, warm_up))
+    periods = periods_for(left, warm_up, _cap_limit(period.limit * warm_up.growth, warm_up))
     length = LENGTHS[period.per]
     return period.began_at + periods * length if periods < FARTHEST_END / length else None
 
 
-def _capped(limit: float, warm_up: WarmUp) -> float:
+def _cap_limit(limit: float, warm_up: WarmUp) -> float:
     return min(limit, warm_up.max_limit or MAX_LIMIT)
 
 
-def _not_skipped(counts: Counts) -> int:
+def _count_not_skipped(counts: Counts) -> int:
     """The number of notifications that have reached a provider, or still can."""
     skipped = sum(count for (status, _), count in counts.items() if status in SKIPPED_STATES)
     return counts.get((CREATED, ""), 0) - skipped

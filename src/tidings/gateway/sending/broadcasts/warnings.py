@@ -16,7 +16,7 @@ from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
 from tidings.contracts.users import Category
 from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.sending.accept.warnings import in_notification
+from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
 from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
@@ -35,15 +35,15 @@ _NULLABLE: Final = {"name", "locale", "external_id"}
 """Details that are null, and not missing, for users without them."""
 
 
-def warnings_about(
+def broadcast_warnings(
     request: NewNotification, template: CompiledTemplate | None, category: Category
 ) -> list[RequestWarning]:
     """The warnings about the notification of a broadcast. Reading a long template takes a while."""
     found = [*tag_warnings(request.content)] if request.content else []
     if request.content:
-        found += _other_tags(request.content, request.channels[0], {one.field for one in found})
+        found += _unfilled_tag_warnings(request.content, request.channels[0], {one.field for one in found})
     if not category.required:
-        found += _bad_links(request, template)
+        found += _unsubscribe_link_warnings(request, template)
     if category.id == DEFAULT_CATEGORY:
         message = (
             f"The broadcast is in the default category, {category.id}. Users who turned off marketing get "
@@ -53,10 +53,10 @@ def warnings_about(
         )
         field = "$.template_id" if template else "$.category"
         found.append(RequestWarning(code="default_category", field=field, message=message))
-    return [msgspec.structs.replace(one, field=in_notification(one.field)) for one in found]
+    return [msgspec.structs.replace(one, field=nested_field_path(one.field)) for one in found]
 
 
-def outdated_template(template_id: str, *, kept: int, newest: int) -> RequestWarning:
+def outdated_template_warning(template_id: str, *, kept: int, newest: int) -> RequestWarning:
     """The warning that a broadcast does not send the newest version of its template."""
     message = (
         f"The broadcast sends version {kept} of {template_id}, but the newest is version {newest}. To send "
@@ -72,7 +72,9 @@ def warm_up_warnings(warm_up: WarmUp | None, recipients: int) -> Iterator[Reques
         yield RequestWarning(code="waits_for_warm_up", field="$.warm_up", message=message)
 
 
-def _other_tags(content: InlineContent, channel: Channel, warned: set[str]) -> Iterator[RequestWarning]:
+def _unfilled_tag_warnings(
+    content: InlineContent, channel: Channel, warned: set[str]
+) -> Iterator[RequestWarning]:
     """A warning for each field with tags that only a template fills in, or another service.
 
     The fields in `warned` already have a warning about the tag to unsubscribe.
@@ -91,7 +93,9 @@ def _other_tags(content: InlineContent, channel: Channel, warned: set[str]) -> I
             yield RequestWarning(code="unfilled_tag", field=field, message=message)
 
 
-def _bad_links(request: NewNotification, template: CompiledTemplate | None) -> Iterator[RequestWarning]:
+def _unsubscribe_link_warnings(
+    request: NewNotification, template: CompiledTemplate | None
+) -> Iterator[RequestWarning]:
     """Warnings about links to unsubscribe that are missing, hidden, or do not work."""
     if template is not None:
         reader = TemplateReader(template.forms, template.partials)
@@ -105,16 +109,16 @@ def _bad_links(request: NewNotification, template: CompiledTemplate | None) -> I
                 if reader.without_unsubscribe_link(form) or (html and is_hidden):
                     locales.append(locale)
         if locales:
-            yield _missing_link("$.template_id", f"The template {template.id} ({', '.join(locales)})")
-        yield from _broken_link("$.template_id", "\n".join(sources))
+            yield _missing_link_warning("$.template_id", f"The template {template.id} ({', '.join(locales)})")
+        yield from _broken_link_warnings("$.template_id", "\n".join(sources))
     elif request.content is not None and request.channels[0] not in SHORT:
         for name in BODIES:
             field = f"$.content.{request.channels[0]}.{name}"
             if (body := getattr(request.content.on(request.channels[0]), name)) is not None:
                 visible = _without_hidden_links(body) if name == "html" else body
                 if not (request.content.fill_unsubscribe_url and TAG in visible):
-                    yield _missing_link(field, f"The {name}")
-                yield from _broken_link(field, visible)
+                    yield _missing_link_warning(field, f"The {name}")
+                yield from _broken_link_warnings(field, visible)
 
 
 def _without_hidden_links(html: str) -> str:
@@ -122,7 +126,7 @@ def _without_hidden_links(html: str) -> str:
     return _COMMENT.sub(lambda comment: _LINK.sub("", comment[0]), html)
 
 
-def _missing_link(field: str, subject: str) -> RequestWarning:
+def _missing_link_warning(field: str, subject: str) -> RequestWarning:
     message = (
         f"{subject} has no visible link to unsubscribe, which Gmail and Yahoo require in bulk email. "
         f"Add a link to `{TAG}`"
@@ -130,13 +134,15 @@ def _missing_link(field: str, subject: str) -> RequestWarning:
     return RequestWarning(code="missing_unsubscribe_link", field=field, message=message)
 
 
-def _broken_link(field: str, text: str) -> Iterator[RequestWarning]:
+def _broken_link_warnings(field: str, text: str) -> Iterator[RequestWarning]:
     if found := _PREFIXED_LINK.search(text):
         message = f"The link `{found[0]}` does not work, because the tag is a whole URL. Remove `{found[1]}`"
         yield RequestWarning(code="broken_unsubscribe_link", field=field, message=message)
 
 
-def details_in(template: CompiledTemplate, channel: Channel) -> tuple[dict[str, bool], list[RequestWarning]]:
+def find_person_fields(
+    template: CompiledTemplate, channel: Channel
+) -> tuple[dict[str, bool], list[RequestWarning]]:
     """The details that a template reads, and whether it needs each: some field has no fallback for it.
 
     There is a warning if the template may read others.
@@ -168,7 +174,7 @@ def details_in(template: CompiledTemplate, channel: Channel) -> tuple[dict[str, 
     return counted, [RequestWarning(code="unchecked_values", field=field, message=message)]
 
 
-def lack_warnings(
+def missing_value_warnings(
     needs: Mapping[str, bool], lacking: Mapping[str, int], recipients: int
 ) -> Iterator[RequestWarning]:
     """A warning for each detail that some recipients lack and the template needs, or that all lack."""

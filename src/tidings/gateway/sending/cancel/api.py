@@ -21,7 +21,7 @@ from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 
-_WAYS = ("group_id", "schedule_id", "request_ids", "filter")
+_SELECTORS = ("group_id", "schedule_id", "request_ids", "filter")
 
 
 routes = Routes("/v1/notifications", guards=[requires("notifications:write")], tags=["notifications"])
@@ -56,13 +56,15 @@ async def cancel_notification(
     try:
         await canceller.cancel(known_id, data.reason if data else None, request.user)
     except Conflict as error:
-        _, warnings = await _others(await search_store.notification(known_id), canceller, request.user)
+        _, warnings = await _count_waiting_siblings(
+            await search_store.notification(known_id), canceller, request.user
+        )
         raise Conflict(
             ". ".join([error.detail, *(one.message for one in warnings)]), code=error.code
         ) from error
     # It may have been deleted at this very moment.
     found = NOTIFICATION.found(await search_store.notification(known_id), notification_id)
-    left, warnings = await _others(found, canceller, request.user)
+    left, warnings = await _count_waiting_siblings(found, canceller, request.user)
     return CancelledNotification(**msgspec.structs.asdict(found), left=left, warnings=warnings)
 
 
@@ -70,7 +72,7 @@ async def cancel_notification(
     "/cancel",
     status_code=200,
     summary="Cancel up to 1,000 notifications",
-    operation_class=example_of(request=examples.NEW_CANCELS, answer=examples.ANSWER),
+    operation_class=example_of(request=examples.NEW_CANCELS, answer=examples.RESULTS),
     errors={
         422: "`invalid_request`, `naive_time` or `filter_required`: `errors` lists each invalid field",
         503: "`database_unavailable` or `users_unavailable`: The notifications may still be sent. Try again",
@@ -88,12 +90,12 @@ async def cancel_notifications(
     those of all API keys, so it also needs the scope `notifications:read`. With a schedule, a filter or a
     group of over 1,000, only waiting notifications are listed. Repeat the request while `left` is above 0.
     """
-    if sum(getattr(data, way) is not None for way in _WAYS) != 1:
+    if sum(getattr(data, way) is not None for way in _SELECTORS) != 1:
         raise invalid_field("$", "Give exactly one of `group_id`, `schedule_id`, `request_ids` and `filter`")
     if data.filter is not None:
         await refuse_null_filters(request)
         data = msgspec.structs.replace(
-            data, filter=await user_ids.in_filter(_checked(data.filter, request.user))
+            data, filter=await user_ids.in_filter(_validate_filter(data.filter, request.user))
         )
     if is_dry_run(request):
         data = msgspec.structs.replace(data, dry_run=True)
@@ -110,7 +112,7 @@ routes.add_dry_run(
 )
 
 
-async def _others(
+async def _count_waiting_siblings(
     found: Notification | None, canceller: Canceller, caller: Principal
 ) -> tuple[int, list[RequestWarning]]:
     """The number of waiting notifications of the same request, and a warning if there are any."""
@@ -127,7 +129,7 @@ async def _others(
     return left, [RequestWarning(code="others_still_wait", field="$", message=message)]
 
 
-def _checked(wanted: NotificationFilter, caller: Principal) -> NotificationFilter:
+def _validate_filter(wanted: NotificationFilter, caller: Principal) -> NotificationFilter:
     if not caller.may("notifications:read"):
         raise Forbidden("A `filter` also needs the scope notifications:read", code="missing_scope")
     if all(value is None for value in msgspec.structs.astuple(wanted)):

@@ -39,7 +39,7 @@ class Canceller:
             Conflict: a worker has begun to send it, or it is finished.
             Unavailable: PostgreSQL or Redis is not responding, so it may still be sent.
         """
-        decided = await self._decide([notification_id], CancelTerms(reason, caller.sandbox))
+        decided = await self._try_cancel([notification_id], CancelTerms(reason, caller.sandbox))
         if not decided:
             raise NOTIFICATION.missing(notification_id)
         ((_, problem),) = decided
@@ -52,7 +52,7 @@ class Canceller:
             waiting = await self._store.count(wanted, caller)
             return CancelAnswer(cancelled=0, refused=0, left=waiting, unknown=[], items=[])
         found = await self._store.select(wanted, caller)
-        terms = CancelTerms(wanted.reason, caller.sandbox, caller.owner, _subject(wanted))
+        terms = CancelTerms(wanted.reason, caller.sandbox, caller.owner, _audit_subject(wanted))
         items = await self.cancel_each(found.ids, terms)
         refused = sum(item.problem is not None for item in items)
         cancelled = len(items) - refused
@@ -62,7 +62,7 @@ class Canceller:
 
     async def cancel_each(self, ids: Sequence[UUID], terms: CancelTerms) -> list[CancelItem]:
         """Cancel up to 1,000 notifications. Unknown ids are left out."""
-        return [_item(state, problem) for state, problem in await self._decide(ids, terms)]
+        return [_build_item_result(state, problem) for state, problem in await self._try_cancel(ids, terms)]
 
     async def cancel_queued(self, ids: Sequence[UUID], reason: str) -> None:
         """Cancel these notifications, unless a worker is already sending them. The audit log gets no entries.
@@ -84,7 +84,7 @@ class Canceller:
             await self._store.bar_retries(stopped)
         return stopped
 
-    async def _decide(
+    async def _try_cancel(
         self, ids: Sequence[UUID], terms: CancelTerms
     ) -> list[tuple[LockedNotification, ProblemError | None]]:
         states = await self._store.cancel(ids, (), terms)
@@ -102,13 +102,13 @@ class Canceller:
         for start in range(0, len(fallbacks), MAX_CANCELS):
             states |= await self._store.cancel(fallbacks[start : start + MAX_CANCELS], (), terms)
         found = [states[one] for one in ids if one in states]
-        decided = [(one, _problem(one, decisions, is_stopped=one.id in stopped)) for one in found]
+        decided = [(one, _cancel_error(one, decisions, is_stopped=one.id in stopped)) for one in found]
         for _, problem in decided:
             CANCELS.labels("cancelled" if problem is None else problem.code).inc()
         return decided
 
 
-def _subject(wanted: NewCancels) -> str:
+def _audit_subject(wanted: NewCancels) -> str:
     if wanted.request_ids is not None:
         return "request_ids"
     if wanted.filter is not None:
@@ -116,7 +116,7 @@ def _subject(wanted: NewCancels) -> str:
     return str(wanted.group_id or wanted.schedule_id)
 
 
-def _problem(
+def _cancel_error(
     state: LockedNotification, decisions: dict[UUID, bool], *, is_stopped: bool
 ) -> ProblemError | None:
     if state.status is Status.CANCELLED:
@@ -138,7 +138,7 @@ def _problem(
     return Unavailable(message, code="cache_unavailable")
 
 
-def _item(state: LockedNotification, problem: ProblemError | None) -> CancelItem:
+def _build_item_result(state: LockedNotification, problem: ProblemError | None) -> CancelItem:
     refused = None
     if problem is not None:
         refused = CancelProblem(status=problem.status, code=problem.code, detail=problem.detail)

@@ -34,7 +34,7 @@ CANCELLED = msgspec.convert(
     },
     CancelledNotification,
 )
-ANSWER = CancelAnswer(
+RESULTS = CancelAnswer(
     cancelled=1,
     refused=1,
     left=0,

@@ -91,23 +91,23 @@ class CancelLedger:
         if self._redis is None or not ids:
             return {}
         try:
-            began_at = await _read_beginning(self._redis)
+            began_at = await _read_ledger_start(self._redis)
         except UNREACHABLE as error:
             log.warning("cancels_undecided", count=len(ids), error=redis_reason(error))
             return {}
         if due_at and began_at and began_at + REDELIVERY_TIME > now():
             ids = [one for one in ids if due_at[one] >= began_at]
-        return await self._decide(partial(_bar, began_at), ids)
+        return await self._run_in_batches(partial(_mark_cancelled, began_at), ids)
 
     async def stop_retries(self, ids: Sequence[UUID]) -> list[UUID]:
         """Bar further attempts of notifications that wait after an unknown outcome; returns their ids.
 
         They may have arrived, so they are not cancelled. A worker ends them when their next attempt is due.
         """
-        decisions = await self._decide(_stop, ids)
+        decisions = await self._run_in_batches(_mark_retries_stopped, ids)
         return [one for one in decisions if decisions[one]]
 
-    async def _decide(
+    async def _run_in_batches(
         self, decide: Callable[[Redis, list[str]], Awaitable[Sequence[int]]], ids: Sequence[UUID]
     ) -> dict[UUID, bool]:
         decisions: dict[UUID, bool] = {}
@@ -119,17 +119,17 @@ class CancelLedger:
             try:
                 if type(redis) is Cluster:  # if any node fails, workers send without claims on all nodes
                     await check_writes(redis)
-                answers = await decide(redis, keys)
+                responses = await decide(redis, keys)
             except UNREACHABLE as error:
-                answers, why = [], redis_reason(error)
-            if not answers:
+                responses, why = [], redis_reason(error)
+            if not responses:
                 log.warning("cancels_undecided", count=len(some), error=why)
                 break
-            decisions |= {one: answer == 1 for one, answer in zip(some, answers, strict=True)}
+            decisions |= {one: response == 1 for one, response in zip(some, responses, strict=True)}
         return decisions
 
 
-async def _read_beginning(redis: Redis) -> datetime | None:
+async def _read_ledger_start(redis: Redis) -> datetime | None:
     """The time from which all primaries have their data, if a worker has noted it."""
     marks = [WORKERS_HERE]
     if type(redis) is Cluster:
@@ -138,17 +138,17 @@ async def _read_beginning(redis: Redis) -> datetime | None:
     return max((datetime.fromisoformat(one.decode()) for one in times if one), default=None)
 
 
-async def _has_workers(redis: Redis) -> bool:
+async def _is_used_by_workers(redis: Redis) -> bool:
     marks = cast("bytes | None", await redis.get(WORKERS_HERE))
     return marks is not None and (type(redis) is not Cluster or all(await redis.mget(marks.decode().split())))
 
 
-async def _bar(began_at: datetime | None, redis: Redis, keys: list[str]) -> Sequence[int]:
-    if not await _has_workers(redis):
+async def _mark_cancelled(began_at: datetime | None, redis: Redis, keys: list[str]) -> Sequence[int]:
+    if not await _is_used_by_workers(redis):
         return []
-    answers = await ListScript(redis, _BAR)(keys, [CANCELLED, CANCELLED_SECONDS])
-    if await _has_workers(redis) and await _read_beginning(redis) == began_at:
-        return answers
+    responses = await ListScript(redis, _BAR)(keys, [CANCELLED, CANCELLED_SECONDS])
+    if await _is_used_by_workers(redis) and await _read_ledger_start(redis) == began_at:
+        return responses
     # Redis was emptied just now, so the script may have missed sends.
     # The script cannot check that itself, because those keys have other slots in a cluster.
     for key in keys:
@@ -156,15 +156,17 @@ async def _bar(began_at: datetime | None, redis: Redis, keys: list[str]) -> Sequ
     return []
 
 
-async def _stop(redis: Redis, keys: list[str]) -> Sequence[int]:
+async def _mark_retries_stopped(redis: Redis, keys: list[str]) -> Sequence[int]:
     # In a cluster, the script cannot see leases. So it first names the owners, and then gets the dead ones.
     script = ListScript(redis, _STOP)
-    answers = await script(keys, [STOPPED, CANCELLED_SECONDS, ""])
-    if owners := list({owner for one in answers if isinstance(one, bytes) for owner in one.decode().split()}):
+    responses = await script(keys, [STOPPED, CANCELLED_SECONDS, ""])
+    if owners := list(
+        {owner for one in responses if isinstance(one, bytes) for owner in one.decode().split()}
+    ):
         leases = await redis.mget([LEASES + owner for owner in owners])
         if dead := [owner for owner, lease in zip(owners, leases, strict=True) if lease is None]:
-            answers = await script(keys, [STOPPED, CANCELLED_SECONDS, " ".join(dead)])
-    return answers
+            responses = await script(keys, [STOPPED, CANCELLED_SECONDS, " ".join(dead)])
+    return responses
 
 
 @asynccontextmanager

@@ -15,7 +15,7 @@ from tidings.gateway.history.search.search import Search
 from tidings.gateway.notifications.progress import LockedNotification
 from tidings.gateway.notifications.states import WAITING, Locked, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
-from tidings.gateway.sending.claims.store import bar_retries, unclaimed
+from tidings.gateway.sending.claims.store import bar_retries, find_unclaimed
 from tidings.kit.audit.store import record as audit
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
@@ -31,7 +31,7 @@ class Selection:
     unknown: list[str]
 
 
-def _terms(wanted: NewCancels, caller: Principal) -> tuple[str, tuple[object, bool, str | None]]:
+def _selection_sql(wanted: NewCancels, caller: Principal) -> tuple[str, tuple[object, bool, str | None]]:
     """The SQL condition for a request, with its values and the caller's restrictions."""
     if wanted.group_id is not None:
         return _OF_GROUP, (wanted.group_id, caller.sandbox, None)
@@ -42,25 +42,27 @@ def _terms(wanted: NewCancels, caller: Principal) -> tuple[str, tuple[object, bo
     return "request_id = any($1::text[])", (wanted.request_ids, caller.sandbox, owner_for(caller))
 
 
-async def _select_by(
+async def _select_by_filter(
     connection: Connection, wanted: NotificationFilter, before: UUID | None, caller: Principal
 ) -> Selection:
     """Select the newest first, as the search does. Workers begin with the oldest, so the two seldom meet."""
     statuses = [status for status in wanted.status or WAITING if not status.settled]
     if not statuses:
         return Selection([], 0, [])
-    most = MAX_CANCELS + MAX_LEFT
+    max_count = MAX_CANCELS + MAX_LEFT
     waiting = msgspec.structs.replace(wanted, status=statuses)
-    search = Search(waiting, before=before, only_tests=caller.sandbox, limit=most)
+    search = Search(waiting, before=before, only_tests=caller.sandbox, limit=max_count)
     await connection.execute(search.settings)
-    statement = f"select id from {search.source} order by id desc limit {most:d}"
+    statement = f"select id from {search.source} order by id desc limit {max_count:d}"
     ids = [row["id"] for row in await connection.fetch(statement, *search.values)]
     return Selection(ids[:MAX_CANCELS], len(ids[MAX_CANCELS:]), [])
 
 
-async def _count(connection: Connection, condition: str, terms: Sequence[object], most: int) -> int:
+async def _count_waiting(
+    connection: Connection, condition: str, terms: Sequence[object], max_count: int
+) -> int:
     statement = _COUNT.format(condition=condition)
-    counted: int = await connection.fetchval(statement, *terms, WAITING, most)
+    counted: int = await connection.fetchval(statement, *terms, WAITING, max_count)
     return counted
 
 
@@ -134,20 +136,24 @@ class CancelStore:
         """
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             if wanted.filter is not None:
-                return await _select_by(connection, wanted.filter, wanted.before, caller)
-            condition, terms = _terms(wanted, caller)
+                return await _select_by_filter(connection, wanted.filter, wanted.before, caller)
+            condition, terms = _selection_sql(wanted, caller)
             # Rare and common names need different indexes, and a cached plan does not know which it has.
             await connection.execute("set local plan_cache_mode = force_custom_plan")
             rows = await connection.fetch(_WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS)
-            room = MAX_CANCELS - len(rows)
-            most = MAX_CANCELS + MAX_LEFT
-            left = 0 if room else await _count(connection, condition, terms, most) - MAX_CANCELS
-            if room and wanted.request_ids is not None:
-                rows += await connection.fetch(_SETTLED_NAMES, *terms, WAITING, room)
-            elif room and wanted.group_id is not None:
+            remaining = MAX_CANCELS - len(rows)
+            max_count = MAX_CANCELS + MAX_LEFT
+            left = (
+                0
+                if remaining
+                else await _count_waiting(connection, condition, terms, max_count) - MAX_CANCELS
+            )
+            if remaining and wanted.request_ids is not None:
+                rows += await connection.fetch(_SETTLED_NAMES, *terms, WAITING, remaining)
+            elif remaining and wanted.group_id is not None:
                 # The last request for a large group must not count those of the earlier requests again.
-                settled = await connection.fetch(_SETTLED_GROUP, *terms, WAITING, room + 1)
-                rows += settled if len(settled) <= room else []
+                settled = await connection.fetch(_SETTLED_GROUP, *terms, WAITING, remaining + 1)
+                rows += settled if len(settled) <= remaining else []
             unknown = []
             if wanted.request_ids is not None:
                 met = {row["request_id"] for row in rows}
@@ -159,11 +165,11 @@ class CancelStore:
         """Count the selected notifications that are waiting, up to 10,000."""
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             if wanted.filter is not None:
-                found = await _select_by(connection, wanted.filter, wanted.before, caller)
+                found = await _select_by_filter(connection, wanted.filter, wanted.before, caller)
                 return min(len(found.ids) + found.left, MAX_LEFT)
-            condition, terms = _terms(wanted, caller)
+            condition, terms = _selection_sql(wanted, caller)
             await connection.execute("set local plan_cache_mode = force_custom_plan")
-            return await _count(connection, condition, terms, MAX_LEFT)
+            return await _count_waiting(connection, condition, terms, MAX_LEFT)
 
     async def cancel(self, ids: Sequence[UUID], barred: Collection[UUID], terms: CancelTerms) -> Locked:
         """Cancel, in one transaction, what no worker can have taken; returns the states of all `ids`.
@@ -176,12 +182,12 @@ class CancelStore:
             locked, meant = await lock(connection, ids, only_tests=terms.only_tests), set(ids)
             found = [one for one in locked.values() if one.id in meant]
             if not terms.replaceable:
-                await _keep_from_broadcasts(connection, found)
+                await _prevent_broadcast_replacements(connection, found)
             waiting = [one for one in found if not one.status.settled]
-            unsent = await unclaimed(connection, barred)
+            unsent = await find_unclaimed(connection, barred)
             moving = [one.id for one in waiting if one.is_untouched or one.id in unsent]
             if moving:
-                await self._finish(connection, moving, terms)
+                await self._record_cancellations(connection, moving, terms)
             late = [one.id for one in found if one.id in barred and one.status.settled]
             if late and terms.reason:
                 await connection.execute(_EXPLAIN, *span_of(late), terms.reason)
@@ -198,7 +204,9 @@ class CancelStore:
         rows = await self._database.fetch(_OF_EVENTS, digest_ids, limit=CANCEL_MANY_TIMEOUT)
         return [row["fallback_id"] for row in rows]
 
-    async def _finish(self, connection: Connection, ids: Sequence[UUID], terms: CancelTerms) -> None:
+    async def _record_cancellations(
+        self, connection: Connection, ids: Sequence[UUID], terms: CancelTerms
+    ) -> None:
         at, why = now(), terms.reason
         endings = [
             StatusEvent(notification_id=one, status=Status.CANCELLED, at=at, detail=why) for one in ids
@@ -210,7 +218,9 @@ class CancelStore:
             await audit(connection, terms.actor, "notifications.cancelled", terms.subject, detail)
 
 
-async def _keep_from_broadcasts(connection: Connection, found: Sequence[LockedNotification]) -> None:
+async def _prevent_broadcast_replacements(
+    connection: Connection, found: Sequence[LockedNotification]
+) -> None:
     """Keep broadcasts from creating other notifications for the same recipients."""
     if recipients := [
         (one.broadcast_id, one.user_id) for one in found if one.broadcast_id and not one.status.settled

@@ -73,32 +73,32 @@ class NotificationSends:
         new = StoredClaim(request.owner, request.call, entry=ended.entry or stored.entry)
         is_own = stored.owner == request.owner and not stored.is_newer_than(request)
         if not stored.is_sent and (is_own or new.is_sent):
-            self._change(ended.target, new)
+            self._set_claim(ended.target, new)
 
     def claim(self, wanted: NewClaim, request: ClaimsRequest) -> str:
         """Claim a send if nothing forbids it. Returns the same responses as the script in Redis."""
         stored = self.claims.get(wanted.target) or StoredClaim(request.owner, request.call)
         steps = self._steps_of(wanted.target)
-        sent = stored.entry if stored.is_sent else self._reported_send(steps)
-        if refusal := sent or self._bar(wanted):
+        sent = stored.entry if stored.is_sent else self._sent_entry(steps)
+        if refusal := sent or self._reason_to_refuse(wanted):
             return refusal
         is_held = stored.provider is not None and stored.owner != request.owner
         if (is_held and not stored.is_stale) or stored.is_newer_than(request):
             return BUSY
-        doubt = stored.known_entry if is_held else stored.entry or _reported_doubt(steps)
+        doubt = stored.known_entry if is_held else stored.entry or _unconfirmed_entry(steps)
         provider = wanted.provider.removesuffix(IN_BATCH)
-        self._change(wanted.target, StoredClaim(request.owner, request.call, provider, doubt))
+        self._set_claim(wanted.target, StoredClaim(request.owner, request.call, provider, doubt))
         return f"abandoned {stored.provider}{IN_BATCH}" if is_held else doubt or GRANTED
 
     def history(self) -> dict[str, str]:
         """The entry of each send that has arrived, or may have."""
         return {target: entry for target, claim in self.claims.items() if (entry := claim.known_entry)}
 
-    def _change(self, target: str, claim: StoredClaim) -> None:
+    def _set_claim(self, target: str, claim: StoredClaim) -> None:
         self.claims[target] = claim
         self.changed.add(target)
 
-    def _bar(self, wanted: NewClaim) -> str | None:
+    def _reason_to_refuse(self, wanted: NewClaim) -> str | None:
         """The reason why no further send of the notification may begin."""
         if self.notification is None:
             return None
@@ -110,12 +110,12 @@ class NotificationSends:
         if STOPPED in self.claims or (status is Status.FAILED and reason is Reason.OUTCOME_UNKNOWN):
             return STOPPED
         # Without Redis, the gateway cannot cancel the notifications of such a broadcast itself.
-        if self.is_broadcast_halted and not wanted.in_doubt and not self._has_begun():
+        if self.is_broadcast_halted and not wanted.in_doubt and not self._has_begun_sending():
             return CANCELLED
         return None
 
-    def _has_begun(self) -> bool:
-        return bool(self.history() or self._reported_send(self.steps) or _reported_doubt(self.steps))
+    def _has_begun_sending(self) -> bool:
+        return bool(self.history() or self._sent_entry(self.steps) or _unconfirmed_entry(self.steps))
 
     def _steps_of(self, target: str) -> list[ReportedStep]:
         """The steps of a user's address, and those of a user's only device, name no target."""
@@ -123,7 +123,7 @@ class NotificationSends:
         named = None if is_address or not any(step.target for step in self.steps) else target
         return [step for step in self.steps if step.target == named]
 
-    def _reported_send(self, steps: Sequence[ReportedStep]) -> str | None:
+    def _sent_entry(self, steps: Sequence[ReportedStep]) -> str | None:
         """The entry of a send that the timeline shows, with the copies of an email that still wait."""
         sent = next((step for step in steps if step.status == Status.SENT and step.provider), None)
         if sent is None:
@@ -139,7 +139,7 @@ class NotificationSends:
         return f"sent {msgspec.json.encode(record).decode()}"
 
 
-def _reported_doubt(steps: Sequence[ReportedStep]) -> str | None:
+def _unconfirmed_entry(steps: Sequence[ReportedStep]) -> str | None:
     """The entry of the last send that a provider has not confirmed."""
     for step in reversed(steps):
         if step.reason == Reason.OUTCOME_UNKNOWN and step.provider:

@@ -50,7 +50,7 @@ class ClaimStore(SqlStore):
         return len(deleted) == DELETED_AT_ONCE
 
 
-async def unclaimed(connection: Connection, ids: Collection[UUID]) -> set[UUID]:
+async def find_unclaimed(connection: Connection, ids: Collection[UUID]) -> set[UUID]:
     """Those of the locked notifications that no worker has begun to send with a claim in PostgreSQL."""
     rows = await connection.fetch(_BEGUN, list(ids)) if ids else []
     return set(ids) - {row["notification_id"] for row in rows}

@@ -29,7 +29,7 @@ from tidings.gateway.sending.dead_letters.reader import DeadLetterReader
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import ReplayTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
-from tidings.gateway.sending.resend.origins import OF_ORIGIN
+from tidings.gateway.sending.resend.preparer import RESEND_CONFLICTS
 from tidings.kit.errors import Unprocessable
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
@@ -140,7 +140,7 @@ async def edit_dead_letter(
     operation_class=example_of(request=examples.NEW_REPLAY, answer=examples.REPLAYED),
     errors={
         403: SENDER_NOT_ALLOWED,
-        409: f"`already_replayed`, `already_sent`, `already_cancelled`, `dead_letter_changed`, {OF_ORIGIN}",
+        409: f"`already_replayed`, `already_sent`, `already_cancelled`, `dead_letter_changed`, {RESEND_CONFLICTS}",
         422: UNDELIVERABLE,
         503: "`database_unavailable`, `templates_unavailable` or `users_unavailable`",
     },

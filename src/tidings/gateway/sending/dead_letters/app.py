@@ -14,18 +14,21 @@ from tidings.gateway.sending.dead_letters.reader import DeadLetterReader
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
-from tidings.gateway.sending.resend.origins import Origins
+from tidings.gateway.sending.resend.preparer import ResendPreparer
 from tidings.kit.jobs import Job
 from tidings.kit.postgres.database import Database
 
 
 def build_dead_letters(
-    database: Database, dispatcher: NotificationDispatcher, states: NotificationStates, origins: Origins
+    database: Database,
+    dispatcher: NotificationDispatcher,
+    states: NotificationStates,
+    preparer: ResendPreparer,
 ) -> Parts:
     letters, replays = DeadLetterStore(database, states), ReplayStore(database)
-    recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, origins, dispatcher)
+    recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, preparer, dispatcher)
     reader = DeadLetterReader(letters, SearchStore(database))
-    editor = DeadLetterEditor(letters, origins.resolver)
+    editor = DeadLetterEditor(letters, preparer.resolver)
     replaying = partial(Job, waits="replaying_waits", failed="replaying_failed")
     return Parts(
         provides=[letters, reader, editor, replayer, replays],

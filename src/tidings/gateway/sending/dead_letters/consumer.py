@@ -65,11 +65,11 @@ class DeadLetterRecorder:
 
     def __init__(self, store: DeadLetterStore) -> None:
         self._store = store
-        self._batches: Batcher[FailedMessage, None] = Batcher(self._write, max_size=100)
+        self._batches: Batcher[FailedMessage, None] = Batcher(self._store_batch, max_size=100)
 
     async def __call__(self, delivery: Delivery) -> Settlement:
         """Store a dead letter. The message is acknowledged after the commit."""
-        letter = _letter(delivery)
+        letter = _parse_dead_letter(delivery)
         try:
             await self._batches.submit(letter)
         except Unavailable:
@@ -81,17 +81,17 @@ class DeadLetterRecorder:
         """Add the provider of the last attempt to some dead letters; returns whether there may be more."""
         return await self._store.note_providers(before=now() - REPORTED_WITHIN, limit=BURST) == BURST
 
-    async def _write(self, letters: list[FailedMessage]) -> Sequence[None]:
+    async def _store_batch(self, letters: list[FailedMessage]) -> Sequence[None]:
         await self._store.record(letters)
         for letter in letters:
             DEAD_LETTERS.labels(letter.queue, letter.reason).inc()
         return [None] * len(letters)
 
 
-def _letter(delivery: Delivery) -> FailedMessage:
+def _parse_dead_letter(delivery: Delivery) -> FailedMessage:
     headers = {name: value.replace("\x00", "") for name, value in delivery.message.headers.items()}
     reason, queue = headers.get(REASON, Reason.DELIVERY_LIMIT), headers.get(QUEUE, "")
-    detail, message = headers.get(DETAIL, ""), _message_in(delivery.message.body)
+    detail, message = headers.get(DETAIL, ""), _try_decode_message(delivery.message.body)
     identity = (delivery.message.id, queue, reason, detail)
     # Mask secrets after the identity was computed. Letters of builds before 1.0 may quote secrets.
     if message is not None and detail:
@@ -113,17 +113,17 @@ def _letter(delivery: Delivery) -> FailedMessage:
     )
 
 
-def _message_in(body: bytes) -> DeliveryMessage | None:
+def _try_decode_message(body: bytes) -> DeliveryMessage | None:
     try:
         message = decode_message(body)
     except msgspec.DecodeError:
         return None
     # Adapt foreign values to the table. A message that cannot be stored would come back endlessly.
     named = {name: getattr(message, name).replace("\x00", "") for name in ("user_id", "template_id")}
-    return msgspec.structs.replace(message, **named, expires_at=_storable(message.expires_at))
+    return msgspec.structs.replace(message, **named, expires_at=_to_storable_time(message.expires_at))
 
 
-def _storable(moment: datetime | None) -> datetime | None:
+def _to_storable_time(moment: datetime | None) -> datetime | None:
     try:
         return moment.astimezone(UTC) if moment is not None and moment.tzinfo is not None else None
     except OverflowError:  # at the end of the year 9999

@@ -18,10 +18,10 @@ from tidings.contracts.secrets import (
     with_old_words,
     with_value_at,
 )
-from tidings.gateway.sending.accept.fingerprints import storable
+from tidings.gateway.sending.accept.fingerprints import encode_storable
 from tidings.gateway.sending.accept.inline_content import edited_content
 from tidings.gateway.sending.accept.resolver import RequestResolver
-from tidings.gateway.sending.accept.stored_messages import resolve_again
+from tidings.gateway.sending.accept.stored_messages import revalidate_message
 from tidings.gateway.sending.broadcasts.corrections.repeating import Edited
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
@@ -33,7 +33,7 @@ DEAD_LETTER = Resource("dead letter", code="unknown_dead_letter")
 NO_EDITS = DeadLetterEdits()
 
 
-def original_of(letter: StoredDeadLetter) -> DeliveryMessage:
+def original_message_of(letter: StoredDeadLetter) -> DeliveryMessage:
     """The message as it failed.
 
     Raises:
@@ -48,7 +48,7 @@ def original_of(letter: StoredDeadLetter) -> DeliveryMessage:
         raise Unprocessable(message, code="unreadable_dead_letter") from error
 
 
-def revised(letter: StoredDeadLetter) -> DeliveryMessage:
+def edited_message_of(letter: StoredDeadLetter) -> DeliveryMessage:
     """The message as a replay would send it.
 
     It has no template version unless an edit has chosen one: a replay uses the newest version, because fixing
@@ -66,14 +66,16 @@ def revised(letter: StoredDeadLetter) -> DeliveryMessage:
     edited = msgspec.structs.asdict(letter.edits or NO_EDITS)
     changes = {name: value for name, value in edited.items() if value is not UNSET}
     newest = {} if letter.summary.broadcast_id else {"template_version": None}
-    return msgspec.structs.replace(original_of(letter), **newest | changes)
+    return msgspec.structs.replace(original_message_of(letter), **newest | changes)
 
 
 def edited_part(letter: StoredDeadLetter) -> Edited | None:
     """What its edits change. A new expiry does not count."""
     if msgspec.structs.replace(letter.edits or NO_EDITS, expires_at=UNSET) == NO_EDITS:
         return None
-    is_same = revised(letter).variables.get(PERSON) == original_of(letter).variables.get(PERSON)
+    is_same = edited_message_of(letter).variables.get(PERSON) == original_message_of(letter).variables.get(
+        PERSON
+    )
     return "text" if is_same else "person"
 
 
@@ -93,50 +95,52 @@ class DeadLetterEditor:
             Forbidden: the caller cannot use the sender.
             Unprocessable: the edited message could not be delivered.
         """
-        letter = await found(self._store, letter_id, only_tests=caller.sandbox)
+        letter = await require_dead_letter(self._store, letter_id, only_tests=caller.sandbox)
         if patch.revision not in {UNSET, letter.revision}:
-            raise changed_meanwhile(letter_id)
-        edits = _patched(letter, patch)
-        message = revised(replace(letter, edits=edits))
+            raise concurrent_change_error(letter_id)
+        edits = _apply_patch(letter, patch)
+        message = edited_message_of(replace(letter, edits=edits))
         # An old expiry that has passed only prevents a replay, not the edit of something else.
         new_expiry = message.expires_at if patch.expires_at is not UNSET else None
         message = msgspec.structs.replace(message, expires_at=new_expiry)
-        storable(message)
-        message = await resolve_again(
+        encode_storable(message)
+        message = await revalidate_message(
             self._resolver, message, version=message.template_version, key_senders=caller.senders
         )
         if edits.variables is not UNSET:
             edits = msgspec.structs.replace(edits, secrets=message.secrets or UNSET)
         expires_at = letter.summary.expires_at if patch.expires_at is UNSET else new_expiry
         if not await self._store.edit(letter, edits, expires_at, actor=caller.owner):
-            raise changed_meanwhile(letter_id)
+            raise concurrent_change_error(letter_id)
 
 
-def changed_meanwhile(letter_id: UUID) -> Conflict:
+def concurrent_change_error(letter_id: UUID) -> Conflict:
     message = f"Another request has edited or replayed the dead letter {letter_id}. Read it again"
     return Conflict(message, code="dead_letter_changed")
 
 
-async def found(store: DeadLetterStore, letter_id: UUID, *, only_tests: bool) -> StoredDeadLetter:
+async def require_dead_letter(
+    store: DeadLetterStore, letter_id: UUID, *, only_tests: bool
+) -> StoredDeadLetter:
     """A dead letter.
 
     Raises:
         NotFound: `unknown_dead_letter`.
     """
-    letters = await store.kept([letter_id], only_tests=only_tests)
+    letters = await store.read_many([letter_id], only_tests=only_tests)
     return DEAD_LETTER.found(letters[0] if letters else None, letter_id)
 
 
-def _patched(letter: StoredDeadLetter, patch: DeadLetterPatch) -> DeadLetterEdits:
+def _apply_patch(letter: StoredDeadLetter, patch: DeadLetterPatch) -> DeadLetterEdits:
     changes: dict[str, Any] = {
         name: value
         for name, value in msgspec.structs.asdict(patch).items()
         if value is not UNSET and name != "revision"
     }
     if patch.variables is not UNSET:
-        changes["variables"] = _merged(revised(letter), patch.variables)
+        changes["variables"] = _merge_variables(edited_message_of(letter), patch.variables)
     if patch.content is not UNSET or patch.template_version is not UNSET:
-        changes |= _content_change(revised(letter), patch)
+        changes |= _content_change(edited_message_of(letter), patch)
     if patch.expires_at is not UNSET and patch.expires_at is not None:
         changes["expires_at"] = storable_time("expires_at", patch.expires_at)
     return msgspec.structs.replace(letter.edits or NO_EDITS, **changes)
@@ -156,7 +160,7 @@ def _content_change(message: DeliveryMessage, patch: DeadLetterPatch) -> dict[st
     return {"content": with_old_words(content, message.content) if is_confidential(message) else content}
 
 
-def _merged(message: DeliveryMessage, changes: dict[str, Any]) -> dict[str, Any]:
+def _merge_variables(message: DeliveryMessage, changes: dict[str, Any]) -> dict[str, Any]:
     """The variables with changes. Dots for a secret value leave it unchanged."""
     kept = {name: value for name, value in message.variables.items() if name not in changes}
     merged = kept | {name: value for name, value in changes.items() if value is not None}

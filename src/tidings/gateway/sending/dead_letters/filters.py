@@ -112,7 +112,7 @@ _CONDITIONS = {
 }
 
 
-def conditions(wanted: DeadLetterFilter, *, only_tests: bool, first: int = 1) -> tuple[str, list[object]]:
+def filter_sql(wanted: DeadLetterFilter, *, only_tests: bool, first: int = 1) -> tuple[str, list[object]]:
     """The SQL conditions of a filter, and their values from `$first` on.
 
     `only_tests`: include only notifications that were sent with test keys.
@@ -122,20 +122,26 @@ def conditions(wanted: DeadLetterFilter, *, only_tests: bool, first: int = 1) ->
     """
     texts, values = ["true"], list[object]()
 
-    def put(value: object) -> str:
+    def bind_parameter(value: object) -> str:
         values.append(value)
         return f"${first + len(values) - 1}"
 
     for name, text in _CONDITIONS.items():
         value = getattr(wanted, name)
         if value is not None:
-            texts.append(text.format(put(stored_forms(value) if name == "user_id" else value)))
+            texts.append(text.format(bind_parameter(stored_forms(value) if name == "user_id" else value)))
     # Ids begin with their time, so the primary key finds it.
     if wanted.since is not None:
         since = storable_time("since", wanted.since)
-        texts += [f"recorded_at >= {put(since)}", f"id >= {put(first_id_at(since, shift_ms=-SLACK_MS))}"]
+        texts += [
+            f"recorded_at >= {bind_parameter(since)}",
+            f"id >= {bind_parameter(first_id_at(since, shift_ms=-SLACK_MS))}",
+        ]
     if wanted.until is not None:
         until = storable_time("until", wanted.until)
-        texts += [f"recorded_at < {put(until)}", f"id <= {put(first_id_at(until, shift_ms=SLACK_MS))}"]
+        texts += [
+            f"recorded_at < {bind_parameter(until)}",
+            f"id <= {bind_parameter(first_id_at(until, shift_ms=SLACK_MS))}",
+        ]
     texts += [_IS_TEST] if only_tests else []
     return " and ".join(texts), values

@@ -18,7 +18,7 @@ from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.gateway.notifications.states import NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
-from tidings.gateway.sending.dead_letters.filters import GROUP, LAST_PROVIDER, LETTERS, conditions
+from tidings.gateway.sending.dead_letters.filters import GROUP, LAST_PROVIDER, LETTERS, filter_sql
 from tidings.kit.audit.store import record as audit
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
 
@@ -80,13 +80,15 @@ class DeadLetterStore:
         async with self._states.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             retried = {row["id"] for row in await connection.fetch(_RETRIED, *span)}
             kept = [one for one in ordered if not one.message or one.message.notification_id not in retried]
-            await connection.execute(_INSERT, *_columns(kept))
+            await connection.execute(_INSERT, *_to_column_arrays(kept))
             if unreported := {
                 one.message.notification_id: one for one in letters if one.unreported and one.message
             }:
-                await self._finish(connection, unreported)
+                await self._mark_dead_lettered(connection, unreported)
 
-    async def _finish(self, connection: Connection, letters: Mapping[UUID, FailedMessage]) -> None:
+    async def _mark_dead_lettered(
+        self, connection: Connection, letters: Mapping[UUID, FailedMessage]
+    ) -> None:
         await lock(connection, letters)
         attempts = dict(map(tuple, await connection.fetch(_LAST_ATTEMPTS, list(letters))))
         endings = [
@@ -114,30 +116,30 @@ class DeadLetterStore:
         self, wanted: DeadLetterFilter, *, before: UUID | None, limit: int, only_tests: bool
     ) -> list[DeadLetter]:
         """Matching dead letters, newest first, from the one that follows `before`."""
-        where, values = conditions(wanted, only_tests=only_tests)
+        where, values = filter_sql(wanted, only_tests=only_tests)
         statement = _PAGE.format(where=where, before=len(values) + 1, limit=len(values) + 2)
         rows = await self._database.fetch(statement, *values, before, limit, limit=BACKGROUND_TIMEOUT)
-        return [_summary(row) for row in rows]
+        return [_summary_from_row(row) for row in rows]
 
     async def groups(
         self, wanted: DeadLetterFilter, *, limit: int, only_tests: bool
     ) -> list[DeadLetterGroup]:
         """Matching dead letters grouped by cause, the largest groups first."""
-        where, values = conditions(wanted, only_tests=only_tests)
+        where, values = filter_sql(wanted, only_tests=only_tests)
         statement = _GROUPS.format(where=where, limit=len(values) + 1)
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_WITHOUT_SORTING)
             rows = await connection.fetch(statement, *values, limit)
         return [msgspec.convert(dict(row), DeadLetterGroup) for row in rows]
 
-    async def kept(
+    async def read_many(
         self, ids: Sequence[UUID], *, only_tests: bool, limit: float = DATABASE_TIMEOUT
     ) -> list[StoredDeadLetter]:
         """The existing dead letters with these ids."""
         async with self._database.transaction(limit=limit) as connection:
             await connection.execute(PLAN_ONCE)
             rows = await connection.fetch(_READ, list(ids), only_tests)
-        return [_kept(row) for row in rows]
+        return [_dead_letter_from_row(row) for row in rows]
 
     async def edit(
         self, letter: StoredDeadLetter, edits: DeadLetterEdits, expires_at: datetime | None, *, actor: str
@@ -160,7 +162,7 @@ class DeadLetterStore:
 
     async def discard(self, wanted: DeadLetterFilter, *, actor: str, only_tests: bool) -> int:
         """Delete matching dead letters permanently; returns how many."""
-        where, values = conditions(wanted, only_tests=only_tests)
+        where, values = filter_sql(wanted, only_tests=only_tests)
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             count: int = await connection.fetchval(_DISCARD.format(letters=LETTERS, where=where), *values)
             detail = {"filter": msgspec.to_builtins(wanted), "discarded": count}
@@ -168,22 +170,22 @@ class DeadLetterStore:
         return count
 
 
-def _columns(letters: Sequence[FailedMessage]) -> list[list[Any]]:
+def _to_column_arrays(letters: Sequence[FailedMessage]) -> list[list[Any]]:
     own = [[getattr(letter, name) for letter in letters] for name in _FIELDS]
     of_message = [[getattr(letter.message, name, None) for letter in letters] for name in _MESSAGE_FIELDS]
     return own + of_message
 
 
-def _summary(row: asyncpg.Record) -> DeadLetter:
+def _summary_from_row(row: asyncpg.Record) -> DeadLetter:
     # A message on a channel of a newer release cannot be read, so the dead letter has no channel.
     return msgspec.convert({**row, "channel": known(row["channel"], Channel)}, DeadLetter)
 
 
-def _kept(row: asyncpg.Record) -> StoredDeadLetter:
+def _dead_letter_from_row(row: asyncpg.Record) -> StoredDeadLetter:
     edits = None if row["edits"] is None else DeadLetterEdits.from_stored(row["edits"])
     status = None if row["status"] is None else Status(row["status"])
     return StoredDeadLetter(
-        _summary(row), row["body"], edits, row["revision"], row["owner"], status, row["address"]
+        _summary_from_row(row), row["body"], edits, row["revision"], row["owner"], status, row["address"]
     )
 
 

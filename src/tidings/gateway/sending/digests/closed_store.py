@@ -18,7 +18,7 @@ from tidings.gateway.sending.digests.store import (
     MOST_KEYS,
     HeldNotification,
     covers_sql,
-    events_of,
+    is_event_of_sql,
 )
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 
@@ -57,19 +57,21 @@ async def next_changes(database: Database) -> list[asyncpg.Record]:
     return await database.fetch(_CHANGES, MOST_KEYS, limit=BACKGROUND_TIMEOUT)
 
 
-async def take_firsts(connection: Connection, changes: Sequence[asyncpg.Record]) -> list[First]:
+async def take_primary_outcomes(connection: Connection, changes: Sequence[asyncpg.Record]) -> list[First]:
     """Delete changes; returns the events of their digests that have fallbacks, each with its outcome."""
     await connection.execute(_FORGET_CHANGES, [one["number"] for one in changes])
     rows = await connection.fetch(_FIRSTS, list({one["digest_id"] for one in changes}))
     return [
-        First.of(fallback_id, *_outcome(row, is_removed=gone), [known(one, Reason) for one in row["remarks"]])
+        First.of(
+            fallback_id, *_event_outcome(row, is_removed=gone), [known(one, Reason) for one in row["remarks"]]
+        )
         for row in rows
         for fallback_id, gone in zip(row["fallback_ids"] or (), row["removed"] or (), strict=True)
         if fallback_id
     ]
 
 
-def _outcome(digest: asyncpg.Record, *, is_removed: bool) -> tuple[Status, Reason | None]:
+def _event_outcome(digest: asyncpg.Record, *, is_removed: bool) -> tuple[Status, Reason | None]:
     """The state that an event of a digest would have if it were sent alone."""
     if is_removed:
         return Status.CANCELLED, None
@@ -78,7 +80,7 @@ def _outcome(digest: asyncpg.Record, *, is_removed: bool) -> tuple[Status, Reaso
     return Status(digest["status"]), known(digest["reason"], Reason)
 
 
-async def outdated(database: Database, user_ids: Sequence[str]) -> list[UUID]:
+async def find_outdated(database: Database, user_ids: Sequence[str]) -> list[UUID]:
     """The digests of these users that may have to be replaced."""
     return [row["id"] for row in await database.fetch(_OUTDATED, user_ids, limit=BACKGROUND_TIMEOUT)]
 
@@ -100,7 +102,7 @@ async def withdraw(connection: Connection, digest_id: UUID) -> ClosedDigest | No
     return old
 
 
-async def move(connection: Connection, digests: Mapping[UUID, UUID]) -> None:
+async def move_events(connection: Connection, digests: Mapping[UUID, UUID]) -> None:
     """Give events the ids of other `digests`, unless their present digest was sent or still waits."""
     span = span_of(digests)
     await connection.execute(_MOVE, *span, [digests[one] for one in span.ids], _UNSENT)
@@ -118,7 +120,7 @@ _IS_REMOVED = f"""exists (
 _EVENTS = f"""
 select found.* from notifications digest cross join lateral (
     select {_IS_REMOVED} as is_removed, redacted_at is not null as is_redacted, {EVENT_COLUMNS}
-    from notifications e where {events_of("digest")} order by id
+    from notifications e where {is_event_of_sql("digest")} order by id
 ) as found
 where digest.id = $1
 """

@@ -19,10 +19,10 @@ from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.contents import add_digests
-from tidings.gateway.sending.digests.holding import DigestHolds, category_of
-from tidings.gateway.sending.digests.rescheduling import due_too_early
+from tidings.gateway.sending.digests.holding import DigestScheduler, category_of
+from tidings.gateway.sending.digests.rescheduling import find_premature_events
 from tidings.gateway.sending.digests.store import HeldNotification
-from tidings.gateway.sending.digests.timing import open_until
+from tidings.gateway.sending.digests.timing import quiet_hours_end
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection, Database
 
@@ -41,7 +41,7 @@ _ENDINGS: dict[Reason, tuple[Status, str | None]] = {
 
 
 @dataclass(slots=True)
-class _Plan:
+class _ClosingPlan:
     """The decisions about due events. `digests` has the id of each digest's template, and its events."""
 
     left_out: dict[HeldNotification, Reason] = field(default_factory=dict)
@@ -69,7 +69,7 @@ class _Plan:
                 self.left_out[event] = Reason.TOPIC_MUTED
             else:
                 rest.append(event)
-        if end := open_until(category, contact, channel, now()):
+        if end := quiet_hours_end(category, contact, channel, now()):
             self.postponed |= {one: end for one in rest if one.send_at < end}
         elif len(rest) > 1 and category and category.digest and not category.required:
             self.digests.append((category.digest.template_id, rest))
@@ -85,7 +85,7 @@ class DigestCloser:
     users: UsersClient
     states: NotificationStates
     dispatcher: NotificationDispatcher
-    holds: DigestHolds
+    digest_scheduler: DigestScheduler
 
     async def close_due(self) -> bool:
         """Close some digests that are due; returns whether there were any."""
@@ -95,29 +95,29 @@ class DigestCloser:
             return False
         contacts = dict(zip(due, await self.users.contacts(list(due.values())), strict=True))
         categories = {one: await self.users.category(one) for one in set(map(category_of, due))}
-        holdings = {one: await self.holds.holding_in(one) for one in categories}
+        policies = {one: await self.digest_scheduler.policy_for_category(one) for one in categories}
         async with self.states.transaction(limit=CLOSING_TIMEOUT) as connection:
             locked = await store.lock_due(connection, due)
-            read = await store.already_seen(connection, [one for events in locked for one in events])
-            plan = _Plan()
+            read = await store.find_seen_events(connection, [one for events in locked for one in events])
+            plan = _ClosingPlan()
             for events in locked:
                 category, contact = categories[category_of(events[0].key)], contacts[events[0].key]
-                if later := due_too_early(events, category, contact):
+                if later := find_premature_events(events, category, contact):
                     plan.postponed |= later
                     continue
-                for together in _due_by_address(events, contact):
+                for together in _due_groups_by_address(events, contact):
                     plan.add(together, category, contact, read)
             ending = chain(plan.left_out, *(events for _, events in plan.digests))
-            await store.hold_fallbacks(connection, ending, holdings)
-            dispatches = await self._apply(connection, plan)
+            await store.hold_fallbacks(connection, ending, policies)
+            dispatches = await self._apply_plan(connection, plan)
         for dispatch in dispatches:
             self.dispatcher.hand_over(dispatch)
         EVENTS.labels("digested").inc(sum(len(events) for _, events in plan.digests))
         EVENTS.labels("alone").inc(len(plan.alone))
         EVENTS.labels("left_out").inc(len(plan.left_out))
-        return plan != _Plan()
+        return plan != _ClosingPlan()
 
-    async def _apply(self, connection: Connection, plan: _Plan) -> list[Dispatch]:
+    async def _apply_plan(self, connection: Connection, plan: _ClosingPlan) -> list[Dispatch]:
         if plan.postponed:
             await store.reschedule(connection, plan.postponed)
         rows = await add_digests(connection, plan.digests)
@@ -130,15 +130,19 @@ class DigestCloser:
                 plan.alone += events
         plan.digests = [digest for row, digest in zip(rows, plan.digests, strict=True) if row]
         # The time of a fallback counts from now, as if its event were sent alone.
-        if firsts := [one for _, events in plan.digests for one in events if one.fallback_id]:
-            await store.reschedule(connection, dict.fromkeys(firsts, now()))
+        if primaries := [one for _, events in plan.digests for one in events if one.fallback_id]:
+            await store.reschedule(connection, dict.fromkeys(primaries, now()))
         if plan.alone:
-            dispatches += await store.release(connection, plan.alone)
-        await self.states.finish(connection, _endings(plan.left_out, digest_ids), digests=digest_ids)
+            dispatches += await store.release_singly(connection, plan.alone)
+        await self.states.finish(
+            connection, _final_status_events(plan.left_out, digest_ids), digests=digest_ids
+        )
         return dispatches
 
 
-def by_address(events: Sequence[HeldNotification], contact: Contact | None) -> list[list[HeldNotification]]:
+def group_by_address(
+    events: Sequence[HeldNotification], contact: Contact | None
+) -> list[list[HeldNotification]]:
     """The events of a key for each address. Those that name none go to the user's own."""
     kind = CHANNELS[Channel(events[0].channel)].single_kind
     own = (getattr(contact, kind.name) or "") if kind and contact else ""
@@ -148,14 +152,16 @@ def by_address(events: Sequence[HeldNotification], contact: Contact | None) -> l
     return list(groups.values())
 
 
-def _due_by_address(
+def _due_groups_by_address(
     events: Sequence[HeldNotification], contact: Contact | None
 ) -> list[list[HeldNotification]]:
     moment = now()
-    return [same for same in by_address(events, contact) if any(one.send_at <= moment for one in same)]
+    return [same for same in group_by_address(events, contact) if any(one.send_at <= moment for one in same)]
 
 
-def _endings(left_out: Mapping[HeldNotification, Reason], digested: Iterable[UUID]) -> list[StatusEvent]:
+def _final_status_events(
+    left_out: Mapping[HeldNotification, Reason], digested: Iterable[UUID]
+) -> list[StatusEvent]:
     reasons = {one.id: reason for one, reason in left_out.items()} | dict.fromkeys(digested, Reason.DIGESTED)
     at = now()
     return [

@@ -28,18 +28,18 @@ LISTED_BYTES: Final = 256 * 1024
 log = structlog.get_logger(__name__)
 
 
-class Origin(NamedTuple):
+class DigestOrigin(NamedTuple):
     """The properties that notifications inherit from the digest that they replace."""
 
     replay_of: UUID | None = None
     keeps_addresses: bool = True
 
 
-_NEW: Final = Origin()
+_NEW: Final = DigestOrigin()
 
 
 async def add_digests(
-    connection: Connection, digests: Sequence[tuple[str, list[HeldNotification]]], origin: Origin = _NEW
+    connection: Connection, digests: Sequence[tuple[str, list[HeldNotification]]], origin: DigestOrigin = _NEW
 ) -> Sequence[NewRow | None]:
     """Store digests. None stands for one that its events make impossible. It must not stop all others."""
     if not digests:
@@ -47,7 +47,7 @@ async def add_digests(
     wanted = [(template_id, [one.id for one in events]) for template_id, events in digests]
     try:
         async with connection.transaction():
-            rows = await digests_of(connection, wanted, origin)
+            rows = await build_digests(connection, wanted, origin)
             await add_notifications(connection, rows)
     except (ValueError, RecursionError, asyncpg.DataError, asyncpg.ProgramLimitExceededError) as error:
         if len(digests) > 1:
@@ -57,8 +57,8 @@ async def add_digests(
     return rows
 
 
-async def add_singles(
-    connection: Connection, events: Sequence[HeldNotification], origin: Origin
+async def add_single_notifications(
+    connection: Connection, events: Sequence[HeldNotification], origin: DigestOrigin
 ) -> dict[HeldNotification, NewRow]:
     """Store a copy of each event of a closed digest. The events are finished, so they cannot be sent."""
     by_id, rows = {one.id: one for one in events}, {}
@@ -79,36 +79,38 @@ async def add_singles(
             due_at=None,
             of_events=EventFacts(some_have_fallbacks=event.fallback_id is not None),
         )
-        rows[event] = _row(message, found, origin)
+        rows[event] = _build_row(message, found, origin)
     await add_notifications(connection, list(rows.values()))
     return rows
 
 
-async def digests_of(
-    connection: Connection, wanted: Sequence[tuple[str, Sequence[UUID]]], origin: Origin = _NEW
+async def build_digests(
+    connection: Connection, wanted: Sequence[tuple[str, Sequence[UUID]]], origin: DigestOrigin = _NEW
 ) -> list[NewRow]:
     """A new digest for each pair of a template's id and the ids of locked events for one digest."""
-    places = {one: place for place, (_, ids) in enumerate(wanted) for one in ids}
-    span = span_of(places)
-    rows = await connection.fetch(_SUMMARIES, *span, [places[one] for one in span.ids], MOST_LISTED)
+    indexes = {one: index for index, (_, ids) in enumerate(wanted) for one in ids}
+    span = span_of(indexes)
+    rows = await connection.fetch(_SUMMARIES, *span, [indexes[one] for one in span.ids], MOST_LISTED)
     newest = span_of(one for row in rows for one in row["newest"])
     listed: list[list[asyncpg.Record]] = [[] for _ in wanted]
-    for event in await connection.fetch(_LISTED, *newest, [places[one] for one in newest.ids], LISTED_BYTES):
+    for event in await connection.fetch(_LISTED, *newest, [indexes[one] for one in newest.ids], LISTED_BYTES):
         listed[event["place"]].append(event)
     return [
-        _row(_digest(template_id, summary, events), events[-1], origin)
+        _build_row(_build_digest_message(template_id, summary, events), events[-1], origin)
         for (template_id, _), summary, events in zip(wanted, rows, listed, strict=True)
     ]
 
 
-def _row(message: DeliveryMessage, event: asyncpg.Record, origin: Origin) -> NewRow:
+def _build_row(message: DeliveryMessage, event: asyncpg.Record, origin: DigestOrigin) -> NewRow:
     if not origin.keeps_addresses:
         message = replace(message, address=None)
     body, owner, headers = msgspec.json.encode(message), event["owner"], event["headers"]
     return NewRow(message=message, body=body, owner=owner, headers=headers, replay_of=origin.replay_of)
 
 
-def _digest(template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.Record]) -> DeliveryMessage:
+def _build_digest_message(
+    template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.Record]
+) -> DeliveryMessage:
     """The digest has what its events have in common. Otherwise it is like the newest."""
     messages = [decode_message(event["message"]) for event in listed]
     newest, last, digest_id = messages[-1], listed[-1], new_id()
@@ -118,7 +120,7 @@ def _digest(template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.
         category=category_of(last["digest_key"]),
         count=summary["count"],
         actor_count=summary["actor_count"],
-        events=[_event(message) for message in messages],
+        events=[_to_digested_event(message) for message in messages],
         sender=sender if has_one_sender else msgspec.UNSET,
     )
     email = newest.email
@@ -154,7 +156,7 @@ def _common_topic(first: str, last: str) -> str | None:
     return next((one for one in reversed(prefixes_of(first)) if last.startswith(one) and has_name(one)), None)
 
 
-def _event(message: DeliveryMessage) -> DigestedEvent:
+def _to_digested_event(message: DeliveryMessage) -> DigestedEvent:
     return DigestedEvent(
         id=message.notification_id,
         template_id=message.template_id,

@@ -15,15 +15,15 @@ from tidings.gateway.notifications.states import NotificationStates, lock
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.digests import closed_store
 from tidings.gateway.sending.digests.closed_store import ClosedDigest
-from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT, by_address
-from tidings.gateway.sending.digests.contents import Origin, add_digests, add_singles
+from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT, group_by_address
+from tidings.gateway.sending.digests.contents import DigestOrigin, add_digests, add_single_notifications
 from tidings.gateway.sending.digests.holding import category_of
 from tidings.gateway.sending.digests.store import HeldNotification
 from tidings.kit.postgres.database import Connection, Database
 
 
 @dataclass(frozen=True, slots=True)
-class DigestFollower:
+class DigestReconciler:
     """Acts on the outcomes of digests. Every step can be repeated, by several gateways at once."""
 
     database: Database
@@ -31,14 +31,16 @@ class DigestFollower:
     states: NotificationStates
     hand_over: Callable[[Dispatch], None]
 
-    async def follow_changes(self) -> bool:
+    async def process_changes(self) -> bool:
         """Act on the next changes of digests; returns whether there were any."""
         changes = await closed_store.next_changes(self.database)
         if changes:
             # Replacing comes first, because the fallbacks of events that move follow their new digest.
             await self.replace_outdated([one["user_id"] for one in changes])
             async with self.states.transaction(limit=CLOSING_TIMEOUT) as connection:
-                await self.states.decide(connection, await closed_store.take_firsts(connection, changes))
+                await self.states.decide(
+                    connection, await closed_store.take_primary_outcomes(connection, changes)
+                )
         return bool(changes)
 
     async def replace_outdated(self, user_ids: Sequence[str]) -> None:
@@ -47,11 +49,11 @@ class DigestFollower:
         Raises:
             Unavailable: PostgreSQL or the user service is not responding.
         """
-        for digest_id in await closed_store.outdated(self.database, user_ids):
-            for row in await self._replace(digest_id):
+        for digest_id in await closed_store.find_outdated(self.database, user_ids):
+            for row in await self._replace_digest(digest_id):
                 self.hand_over(Dispatch.of(row))
 
-    async def _replace(self, digest_id: UUID) -> list[NewRow]:
+    async def _replace_digest(self, digest_id: UUID) -> list[NewRow]:
         async with self.database.connection(limit=CLOSING_TIMEOUT) as connection:
             old = await closed_store.read(connection, digest_id)
         events, contact, category = old.events if old else [], None, None
@@ -63,10 +65,14 @@ class DigestFollower:
         async with self.database.transaction(limit=CLOSING_TIMEOUT) as connection:
             await lock(connection, [digest_id, *(one.id for one in events)])
             old = await closed_store.withdraw(connection, digest_id)
-            return await _rebuild(connection, old, category, contact) if old and category and contact else []
+            return (
+                await _rebuild_digest(connection, old, category, contact)
+                if old and category and contact
+                else []
+            )
 
 
-async def _rebuild(
+async def _rebuild_digest(
     connection: Connection, old: ClosedDigest, category: Category, contact: Contact
 ) -> list[NewRow]:
     """Store notifications for the events that are still wanted. The others keep the id of the old digest."""
@@ -76,13 +82,15 @@ async def _rebuild(
         if not contact.has_muted(one.topic, category, Channel(one.channel))
         and not contact.was_taken_over_after(old.id, Channel(one.channel))
     ]
-    groups = by_address(wanted, contact) if wanted else []
+    groups = group_by_address(wanted, contact) if wanted else []
     together = [] if old.is_unfit else [events for events in groups if len(events) > 1]
-    origin = Origin(old.id if old.replay_of else None, keeps_addresses=old.has_address)
+    origin = DigestOrigin(old.id if old.replay_of else None, keeps_addresses=old.has_address)
     rows = await add_digests(connection, [(old.template_id, events) for events in together], origin)
     made: dict[HeldNotification, NewRow] = {
         one: row for row, events in zip(rows, together, strict=True) if row for one in events
     }
-    made |= await add_singles(connection, [one for one in wanted if one not in made], origin)
-    await closed_store.move(connection, {one.id: row.message.notification_id for one, row in made.items()})
+    made |= await add_single_notifications(connection, [one for one in wanted if one not in made], origin)
+    await closed_store.move_events(
+        connection, {one.id: row.message.notification_id for one, row in made.items()}
+    )
     return list({row.message.notification_id: row for row in made.values()}.values())

@@ -24,19 +24,19 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import DEFAULT_CATEGORY, CompiledTemplate
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
-from tidings.gateway.sending.digests.templates import is_more_careful
+from tidings.gateway.sending.digests.templates import is_stricter_about_duplicates
 from tidings.gateway.sending.digests.timing import due_time, period_of
 
-REFRESH_LIMIT: Final = 0.25
+REFRESH_TIMEOUT: Final = 0.25
 """How long requests wait for changes of the categories, before the known ones count."""
-REST_SECONDS: Final = 5.0
+COOLDOWN_SECONDS: Final = 5.0
 """How long the known categories count after that."""
 _NO_PARTS: Final = EmailParts()
 
 log = structlog.get_logger(__name__)
 
 
-class Holding(NamedTuple):
+class DigestPolicy(NamedTuple):
     """The digest that the notifications of a request can wait for.
 
     `channels` are those that have digests, each with the variables that the digest's template needs.
@@ -47,11 +47,11 @@ class Holding(NamedTuple):
     channels: Mapping[Channel, Sequence[str]]
     template: CompiledTemplate | None
 
-    def takes(self, message: DeliveryMessage) -> bool:
+    def can_include(self, message: DeliveryMessage) -> bool:
         """Whether a digest can contain a notification."""
         return message.channel in self.channels and has_only_sender(message.email)
 
-    def key_of(self, owner: str, message: DeliveryMessage) -> bytes:
+    def digest_key_of(self, owner: str, message: DeliveryMessage) -> bytes:
         """The address is not part of a key, because the user's own can change while events wait."""
         parts, sender = message.email or _NO_PARTS, message.variables.get(BRAND)
         is_brand = isinstance(sender, dict) and "id" in sender
@@ -66,7 +66,7 @@ class Holding(NamedTuple):
         return key_prefix(self.category.id) + blake2b(text, digest_size=16).digest()
 
 
-class DigestHolds:
+class DigestScheduler:
     """Holds notifications. If the user service is down, the last known default of their category counts."""
 
     def __init__(self, users: UsersClient, templates: TemplatesClient) -> None:
@@ -75,18 +75,26 @@ class DigestHolds:
         self._fresh_until = 0.0
         self._refreshing = asyncio.Lock()
 
-    async def holding_for(
+    async def policy_for_request(
         self, request: NewNotification, template: CompiledTemplate | None
-    ) -> Holding | None:
+    ) -> DigestPolicy | None:
         """The digest that the notifications of a request can wait for, if there is one."""
-        holding = await self.holding_in(template.category) if template and _may_wait(request) else None
-        return None if template and holding and is_more_careful(template, holding.template) else holding
+        policy = (
+            await self.policy_for_category(template.category)
+            if template and _may_wait_for_digest(request)
+            else None
+        )
+        return (
+            None
+            if template and policy and is_stricter_about_duplicates(template, policy.template)
+            else policy
+        )
 
-    async def holding_in(self, category_id: str) -> Holding | None:
+    async def policy_for_category(self, category_id: str) -> DigestPolicy | None:
         """The digest of a category, if it has one."""
         if monotonic() >= self._fresh_until:
-            await self._refresh()
-        category = self._users.categories.get(category_id) or await self._new_category(category_id)
+            await self._refresh_categories()
+        category = self._users.categories.get(category_id) or await self._fetch_uncached_category(category_id)
         if category is None or category.digest is None or category.required:
             return None
         template = None  # without its template, a digest becomes a dead letter to replay
@@ -94,37 +102,37 @@ class DigestHolds:
             template = await self._templates.newest(category.digest.template_id)
         needs = template.variables if template else {one: [] for one in Channel}
         channels = {one: names for one, names in needs.items() if CHANNELS[one].address}
-        return Holding(category, category.digest, channels, template)
+        return DigestPolicy(category, category.digest, channels, template)
 
-    async def hold(
-        self, recipients: Sequence[ResolvedRecipient], holding: Holding, contacts: Mapping[str, Contact]
+    async def hold_for_digest(
+        self, recipients: Sequence[ResolvedRecipient], policy: DigestPolicy, contacts: Mapping[str, Contact]
     ) -> Sequence[ResolvedRecipient]:
         """Recipients of one request, with a `digest_key` and a `send_at` on the rows that wait for a digest.
 
         `contacts` are those of the recipients that are known already.
         """
-        known = await self._contacts(recipients, contacts)
-        return [replace(one, rows=_held(one.rows, known.get(one.user_id), holding)) for one in recipients]
+        known = await self._fetch_missing_contacts(recipients, contacts)
+        return [replace(one, rows=_hold_rows(one.rows, known.get(one.user_id), policy)) for one in recipients]
 
-    async def _refresh(self) -> None:
+    async def _refresh_categories(self) -> None:
         async with self._refreshing:
             if monotonic() < self._fresh_until:
                 return
             try:
-                async with asyncio.timeout(REFRESH_LIMIT):
+                async with asyncio.timeout(REFRESH_TIMEOUT):
                     await self._users.contacts([])  # each response has the categories
             except (RemoteUnavailable, RemoteProblem, TimeoutError):
-                self._fresh_until = monotonic() + REST_SECONDS
+                self._fresh_until = monotonic() + COOLDOWN_SECONDS
             else:
                 self._fresh_until = monotonic() + LEASE_SECONDS
 
-    async def _new_category(self, category_id: str) -> Category | None:
+    async def _fetch_uncached_category(self, category_id: str) -> Category | None:
         if category_id != DEFAULT_CATEGORY:
             with suppress(RemoteUnavailable, RemoteProblem):
                 return await self._users.category(category_id)
         return None
 
-    async def _contacts(
+    async def _fetch_missing_contacts(
         self, recipients: Sequence[ResolvedRecipient], known: Mapping[str, Contact]
     ) -> Mapping[str, Contact]:
         missing = [one.user_id for one in recipients if one.user_id not in known]
@@ -136,7 +144,7 @@ class DigestHolds:
         return {**known, **{user_id: one for user_id, one in zip(missing, found, strict=True) if one}}
 
 
-def _may_wait(request: NewNotification) -> bool:
+def _may_wait_for_digest(request: NewNotification) -> bool:
     """Whether a request leaves the time to Tidings, and has a template. A time that has passed counts too."""
     has_time = request.send_at or request.send_at_local or request.expires_at
     return not (has_time or request.content or request.priority is Priority.CRITICAL)
@@ -167,9 +175,9 @@ def category_of(key: bytes) -> str:
     return key.partition(b"/")[0].decode()
 
 
-def _held(rows: Sequence[NewRow], contact: Contact | None, holding: Holding) -> list[NewRow]:
+def _hold_rows(rows: Sequence[NewRow], contact: Contact | None, policy: DigestPolicy) -> list[NewRow]:
     """The rows of one recipient. Those on the digest's channels wait, if the recipient wants that."""
-    category = holding.category
+    category = policy.category
     period = period_of(category, contact)
     held: list[NewRow] = []
     for row in rows:
@@ -179,7 +187,7 @@ def _held(rows: Sequence[NewRow], contact: Contact | None, holding: Holding) -> 
             held.append(replace(row, send_at=first.send_at + (row.send_at - message.accepted_at)))
         elif (
             period is not Frequency.NOW
-            and holding.takes(message)
+            and policy.can_include(message)
             and not (row.fallback_id and contact and _needs_fallback(category, contact, message))
         ):
             if row.send_at:
@@ -190,7 +198,7 @@ def _held(rows: Sequence[NewRow], contact: Contact | None, holding: Holding) -> 
                     message=message,
                     body=msgspec.json.encode(message) if row.send_at else row.body,
                     send_at=due_time(period, contact, message.accepted_at, message.due_at),
-                    digest_key=holding.key_of(row.owner, message),
+                    digest_key=policy.digest_key_of(row.owner, message),
                 )
             )
         else:

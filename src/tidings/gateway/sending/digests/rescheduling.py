@@ -12,12 +12,12 @@ from tidings.contracts.users import Category, Contact
 from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.holding import category_of, key_prefix
 from tidings.gateway.sending.digests.store import HeldNotification
-from tidings.gateway.sending.digests.timing import due_time, open_until, period_of
+from tidings.gateway.sending.digests.timing import due_time, period_of, quiet_hours_end
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 
 PAGE: Final = 1_000
-SPREADING: Final = timedelta(seconds=10)
+PROPAGATION_TIME: Final = timedelta(seconds=10)
 """How long other gateways may still hold notifications by the earlier settings of a category."""
 
 
@@ -28,21 +28,25 @@ class DigestRescheduler:
         self._database = database
         self._users = users
 
-    async def follow_users(self, user_ids: Sequence[UUID]) -> None:
+    async def reschedule_for_users(self, user_ids: Sequence[UUID]) -> None:
         """Reschedule the digests of users who have another time zone or frequency."""
         async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
             keys = await store.keys_of(connection, [str(one) for one in user_ids])
         for key in keys:
             await self._reschedule(key)
 
-    async def follow_categories(self) -> None:
+    async def reschedule_for_categories(self) -> None:
         """Reschedule the digests of categories that have another period, or none."""
         await self._users.contacts([])  # each response has the categories
         periods = {name: str(period_of(one, None)) for name, one in self._users.categories.items()}
         noted = {row["category"]: row for row in await self._database.fetch(_NOTED, limit=BACKGROUND_TIMEOUT)}
         for name in periods.keys() | noted.keys():
             period, row, begun = periods.get(name, ""), noted.get(name), now()
-            if row is None or row["period"] != period or row["followed_at"] < row["noted_at"] + SPREADING:
+            if (
+                row is None
+                or row["period"] != period
+                or row["followed_at"] < row["noted_at"] + PROPAGATION_TIME
+            ):
                 await self._reschedule(key_prefix(name))
                 await self._database.execute(_NOTE, name, period, begun, limit=BACKGROUND_TIMEOUT)
 
@@ -58,14 +62,16 @@ class DigestRescheduler:
             category = await self._users.category(category_of(prefix))
             async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
                 events, moment = await store.lock(connection, rows), now()
-                times = {one: _new_time(one, category, contacts[one.user_id], moment) for one in events}
+                times = {
+                    one: _recompute_due_time(one, category, contacts[one.user_id], moment) for one in events
+                }
                 if changed := {one: at for one, at in times.items() if at != one.send_at}:
                     await store.reschedule(connection, changed)
             if len(rows) < PAGE:
                 return
 
 
-def due_too_early(
+def find_premature_events(
     events: Sequence[HeldNotification], category: Category | None, contact: Contact | None
 ) -> dict[HeldNotification, datetime]:
     """The user's own times for events that are only due by the category's default.
@@ -77,20 +83,20 @@ def due_too_early(
         one: at
         for one in events
         if one.send_at <= moment
-        and not one.keeps_time
+        and not one.has_fixed_time
         and one.send_at == due_time(default, None, one.accepted_at, one.earliest)
         and (at := due_time(chosen, contact, one.accepted_at, one.earliest)) > moment
     }
 
 
-def _new_time(
+def _recompute_due_time(
     event: HeldNotification, category: Category | None, contact: Contact | None, moment: datetime
 ) -> datetime:
-    if event.send_at <= moment or event.keeps_time:
+    if event.send_at <= moment or event.has_fixed_time:
         return event.send_at
     period = period_of(category, contact)
     is_overdue = due_time(period, contact, event.accepted_at, event.earliest) <= moment
-    if is_overdue and event.send_at == open_until(category, contact, Channel(event.channel), moment):
+    if is_overdue and event.send_at == quiet_hours_end(category, contact, Channel(event.channel), moment):
         return event.send_at
     # A window begins with the event. An hour or a morning that has passed does not count.
     start = moment if isinstance(period, Frequency) else event.accepted_at

@@ -18,7 +18,7 @@ from tidings.gateway.notifications.dispatch.store import DISPATCHED_COLUMNS, UND
 from tidings.gateway.notifications.states import HELD, UNTOUCHED
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
 from tidings.gateway.notifications.store import DISPATCH_GRACE
-from tidings.gateway.sending.digests.holding import Holding, category_of
+from tidings.gateway.sending.digests.holding import DigestPolicy, category_of
 from tidings.kit.ids import first_id_at, now, time_of
 from tidings.kit.postgres.database import Connection
 
@@ -61,7 +61,7 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
     group_id: UUID | None
 
     @property
-    def keeps_time(self) -> bool:
+    def has_fixed_time(self) -> bool:
         """Whether it is the fallback of a digest's event. It only joins those that are due with it."""
         return self.fallback_of is not None and self.earliest is None
 
@@ -71,7 +71,7 @@ def covers_sql(name: str, topic: str) -> str:
     return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
 
 
-def events_of(digest: str) -> str:
+def is_event_of_sql(digest: str) -> str:
     """SQL for whether the notification `e` is an event of the row `digest`.
 
     The events of a repeat keep the id of the digest that was sent, so only its list leads to them. That list
@@ -100,7 +100,7 @@ async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list
     by_key: defaultdict[bytes, list[HeldNotification]] = defaultdict(list)
     events, moment = await lock(connection, rows), now()
     for event in events:
-        if not event.keeps_time or event.send_at <= moment:
+        if not event.has_fixed_time or event.send_at <= moment:
             by_key[event.key].append(event)
     return list(by_key.values())
 
@@ -111,7 +111,7 @@ async def lock(connection: Connection, rows: Sequence[asyncpg.Record]) -> list[H
     return [HeldNotification(*row[1:]) for row in await connection.fetch(_LOCK, *span) if row[0]]
 
 
-async def already_seen(connection: Connection, events: Sequence[HeldNotification]) -> set[UUID]:
+async def find_seen_events(connection: Connection, events: Sequence[HeldNotification]) -> set[UUID]:
     """The events that their user has seen on a channel without an address, such as the inbox."""
     wanted = [
         (one.id, one.user_id, one.fallback_of, one.group_id, first_id_at(time_of(one.group_id), shift_ms=1))
@@ -128,7 +128,7 @@ async def already_seen(connection: Connection, events: Sequence[HeldNotification
     return {row["id"] for row in rows}
 
 
-async def release(connection: Connection, events: Sequence[HeldNotification]) -> list[Dispatch]:
+async def release_singly(connection: Connection, events: Sequence[HeldNotification]) -> list[Dispatch]:
     """Have locked events sent as themselves; returns those to publish after the commit.
 
     A fallback whose own time has not come waits for that time.
@@ -151,17 +151,17 @@ async def reschedule(connection: Connection, times: Mapping[HeldNotification, da
 
 
 async def hold_fallbacks(
-    connection: Connection, events: Iterable[HeldNotification], holdings: Mapping[str, Holding | None]
+    connection: Connection, events: Iterable[HeldNotification], policies: Mapping[str, DigestPolicy | None]
 ) -> None:
-    """Hold the fallbacks of locked events, if their channel has a digest. `holdings` are by category."""
-    wanted = {one.fallback_id: holdings[category_of(one.key)] for one in events if one.fallback_id}
+    """Hold the fallbacks of locked events, if their channel has a digest. `policies` are by category."""
+    wanted = {one.fallback_id: policies[category_of(one.key)] for one in events if one.fallback_id}
     keys = {}
     for row in await connection.fetch(_FALLBACKS, *span_of(wanted), BRAND) if wanted else ():
         with suppress(msgspec.DecodeError):  # it is sent singly
             message = msgspec.json.decode(row["message"], type=DeliveryMessage)
-            if (holding := wanted[row["id"]]) and holding.takes(message):
+            if (policy := wanted[row["id"]]) and policy.can_include(message):
                 # With the ordinary key, it would close the user's open digest on that channel early.
-                keys[row["id"]] = holding.key_of(row["owner"], message) + b"/fallback"
+                keys[row["id"]] = policy.digest_key_of(row["owner"], message) + b"/fallback"
     if keys:
         span = span_of(keys)
         await connection.execute(_SET_KEYS, *span, [keys[one] for one in span.ids])

@@ -27,12 +27,12 @@ def unfit_for_digests(template: CompiledTemplate) -> str | None:
     return None
 
 
-def is_more_careful(event: CompiledTemplate, digest: CompiledTemplate | None) -> bool:
+def is_stricter_about_duplicates(event: CompiledTemplate, digest: CompiledTemplate | None) -> bool:
     """Whether an event's template does more against duplicates than the digest's, which may be missing."""
     pairs = [(event.when_ambiguous, digest.when_ambiguous if digest else WhenAmbiguous.RETRY)]
-    pairs += product(_of_sms(event), _of_sms(digest) if digest else ())
+    pairs += product(_sms_ambiguity_policies(event), _sms_ambiguity_policies(digest) if digest else ())
     return any(_CAUTION.get(own, 0) > _CAUTION.get(other, 0) for own, other in pairs)
 
 
-def _of_sms(template: CompiledTemplate) -> set[WhenAmbiguous]:
+def _sms_ambiguity_policies(template: CompiledTemplate) -> set[WhenAmbiguous]:
     return {local.sms.manner.when_ambiguous for local in template.forms.values() if local.sms}

@@ -31,10 +31,10 @@ def due_time(
         return max(start + period, earliest)
     if period is Frequency.NOW:
         return earliest
-    return _next(period, zone_in(contact) if contact else DEFAULT_ZONE, earliest)
+    return _next_digest_time(period, zone_in(contact) if contact else DEFAULT_ZONE, earliest)
 
 
-def open_until(
+def quiet_hours_end(
     category: Category | None, contact: Contact | None, channel: Channel, at: datetime
 ) -> datetime | None:
     """The end of the quiet hours that keep a digest open. If they never end, the worker suppresses it."""
@@ -44,7 +44,7 @@ def open_until(
     return end if isinstance(end, datetime) else None
 
 
-def _next(frequency: Frequency, zone: tzinfo, after: datetime) -> datetime:
+def _next_digest_time(frequency: Frequency, zone: tzinfo, after: datetime) -> datetime:
     local = after.astimezone(zone)
     if frequency is Frequency.HOUR:
         # Some clocks change by half an hour, or at 02:45. All offsets are whole quarters of an hour.

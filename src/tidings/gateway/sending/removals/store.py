@@ -8,7 +8,7 @@ from uuid import UUID
 
 from tidings.contracts.codes import Channel
 from tidings.gateway.sending.cancel.store import CANCEL_MANY_TIMEOUT
-from tidings.gateway.sending.digests.store import covers_sql, events_of
+from tidings.gateway.sending.digests.store import covers_sql, is_event_of_sql
 from tidings.kit.ids import now
 from tidings.kit.postgres.stores import SqlStore
 
@@ -83,7 +83,7 @@ with of_users as (
         when accepted_at <= $3 and {covers_sql("$2::text", "topic")} then true
         when starts_with(request_id, 'digest-') then exists (
             select from notifications e
-            where {events_of("n")} and e.accepted_at <= $3 and {covers_sql("$2::text", "e.topic")} offset 0
+            where {is_event_of_sql("n")} and e.accepted_at <= $3 and {covers_sql("$2::text", "e.topic")} offset 0
         )
     end
     limit $6

@@ -15,7 +15,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.topics import covers
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.store import CancelTerms
-from tidings.gateway.sending.digests.following import DigestFollower
+from tidings.gateway.sending.digests.following import DigestReconciler
 from tidings.gateway.sending.removals.store import REASON, FollowerRemoval, RemovalStore
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
@@ -25,10 +25,10 @@ WATCHED: Final = timedelta(minutes=1)
 """Longer than an event can take from reading the followers to its commit."""
 
 
-class Removals:
+class RemovalCanceller:
     """Applies removals. Every step can be repeated, by several gateways at once."""
 
-    def __init__(self, store: RemovalStore, canceller: Canceller, digests: DigestFollower) -> None:
+    def __init__(self, store: RemovalStore, canceller: Canceller, digests: DigestReconciler) -> None:
         self._store = store
         self._canceller = canceller
         self._digests = digests
@@ -41,9 +41,9 @@ class Removals:
         """
         removal = FollowerRemoval(new_id(), list(map(str, user_ids)), topic, caller.owner, now())
         await self._store.add(removal)
-        return sum(item.problem is None for item in await self._cancel(removal))
+        return sum(item.problem is None for item in await self._cancel_waiting(removal))
 
-    async def catch_up(self, events: Sequence[DeliveryMessage]) -> None:
+    async def apply_missed_removals(self, events: Sequence[DeliveryMessage]) -> None:
         """Apply the removals that events have missed. Call it between their commit and their publishing.
 
         It raises nothing during an outage, because the events are accepted. The job then applies them.
@@ -51,20 +51,20 @@ class Removals:
         with suppress(Unavailable):
             for removal in await self._store.since(min(event.accepted_at for event in events)):
                 if any(covers(removal.topic, event.topic or "") for event in events):
-                    await self._cancel(removal)
+                    await self._cancel_waiting(removal)
 
-    async def look_again(self) -> bool:
+    async def recheck_next_due(self) -> bool:
         """Apply the next removal that is due; returns whether there was one."""
         removal = await self._store.take_due()
         if removal is not None:
             is_last = now() > removal.removed_at + WATCHED
-            items = await self._cancel(removal)
+            items = await self._cancel_waiting(removal)
             # If a worker is sending one, that attempt may fail, and then the next look cancels it.
             if is_last and not any(item.problem for item in items):
                 await self._store.delete(removal)
         return removal is not None
 
-    async def _cancel(self, removal: FollowerRemoval) -> list[CancelItem]:
+    async def _cancel_waiting(self, removal: FollowerRemoval) -> list[CancelItem]:
         # A test key removes the live follower, so it also cancels the live notifications.
         terms = CancelTerms(
             REASON, only_tests=False, actor=removal.actor, subject="followers", whole_digests=False

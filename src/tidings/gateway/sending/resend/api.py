@@ -12,7 +12,7 @@ from tidings.contracts.notifications import NewRepeat, Repeated
 from tidings.gateway.access.limits.middleware import usage_of
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
-from tidings.gateway.sending.resend.origins import OF_ORIGIN
+from tidings.gateway.sending.resend.preparer import RESEND_CONFLICTS
 from tidings.gateway.sending.resend.resender import Resender
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath
@@ -75,7 +75,7 @@ async def read_notification_content(
     summary="Send a notification again",
     operation_class=example_of(request=NEW_REPEAT, answer=REPEATED),
     errors={
-        409: f"`content_lost`: An attachment was deleted. `already_sent`, {OF_ORIGIN}",
+        409: f"`content_lost`: An attachment was deleted. `already_sent`, {RESEND_CONFLICTS}",
         403: SENDER_NOT_ALLOWED,
         422: "`already_expired`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`,"
         " `template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables`"

@@ -20,7 +20,7 @@ from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.sending.accept.client import ChannelServices
 from tidings.gateway.sending.accept.inline_content import edited_content
 from tidings.gateway.sending.broadcasts.corrections.repeating import Repeat
-from tidings.gateway.sending.resend.origins import Original, Origins, new_row
+from tidings.gateway.sending.resend.preparer import OriginalMessage, ResendPreparer, build_resend_row
 from tidings.gateway.sending.resend.store import ResendStore, StoredNotification
 from tidings.kit.errors import Conflict, Gone, invalid_field
 from tidings.kit.security.auth import Principal
@@ -35,7 +35,7 @@ class Resender:
     """Rebuilds notifications, to show their content or to send them again."""
 
     store: ResendStore
-    origins: Origins
+    preparer: ResendPreparer
     dispatcher: NotificationDispatcher
     channels: ChannelServices
 
@@ -48,9 +48,9 @@ class Resender:
             Conflict: its template or user no longer exists.
             Unavailable: the database or the channel's service is not responding.
         """
-        stored = await self._read(notification_id, caller)
+        stored = await self._read_unredacted(notification_id, caller)
         message = msgspec.structs.replace(hidden(stored.message, deleted=HIDDEN), address=stored.address)
-        content = await self.channels.content(message)
+        content = await self.channels.render_content(message)
         if stored.address is None:  # The user's address of today may not be the one that was used.
             content = msgspec.structs.replace(content, headers=[h for h in content.headers if h.name != "To"])
         return _without_address(content) if stored.message.secrets else content
@@ -68,7 +68,7 @@ class Resender:
             Unprocessable: it has expired, could not be delivered, or secret values were deleted.
             TooManyRequests: one of the caller's limits is used up.
         """
-        stored = await self._read(notification_id, caller)
+        stored = await self._read_unredacted(notification_id, caller)
         message = _with_secrets(stored.message, options.variables, options.content)
         # A notification that has arrived is sent unchanged. One that failed may need the fixed template.
         if stored.status in FAILED and not stored.broadcast_id:
@@ -78,8 +78,8 @@ class Resender:
         counted = await usage.count_notifications(message.user_id, [message.channel])
         row = None
         try:
-            message, claim = await self.origins.renew(
-                Original(message, stored.address, stored.broadcast_id),
+            message, claim = await self.preparer.prepare_message(
+                OriginalMessage(message, stored.address, stored.broadcast_id),
                 caller.senders,
                 # The repeat of a notification that has arrived can only be meant as a second one.
                 again=options.again or stored.status in ARRIVED,
@@ -87,7 +87,7 @@ class Resender:
                 fresh=False,
             )
             message = msgspec.structs.replace(message, due_at=None, note=options.reason)
-            wanted, copies = new_row(
+            wanted, copies = build_resend_row(
                 message, stored.owner, stored.message.notification_id, sandbox=caller.sandbox
             )
             row = await self.store.repeat(Repeat(wanted, claim), copies, actor=caller.owner)
@@ -101,7 +101,7 @@ class Resender:
             self.dispatcher.hand_over(Dispatch.of(row))
         return row.message.notification_id
 
-    async def _read(self, notification_id: str, caller: Principal) -> StoredNotification:
+    async def _read_unredacted(self, notification_id: str, caller: Principal) -> StoredNotification:
         stored = await self.store.read(NOTIFICATION.id_of(notification_id), only_tests=caller.sandbox)
         found = NOTIFICATION.found(stored, notification_id)
         if found.redacted_at is not None:

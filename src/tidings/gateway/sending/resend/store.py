@@ -14,8 +14,8 @@ from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
 from tidings.gateway.notifications.store import ATTACHMENTS_TIMEOUT
-from tidings.gateway.sending.broadcasts.corrections.repeating import Repeat, lock_origins
-from tidings.gateway.sending.resend.origins import add_repeats
+from tidings.gateway.sending.broadcasts.corrections.repeating import Repeat, lock_broadcasts_and_originals
+from tidings.gateway.sending.resend.preparer import add_repeats
 from tidings.kit.audit.store import record as audit
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.stores import SqlStore
@@ -55,7 +55,7 @@ class ResendStore(SqlStore):
         async with self._database.transaction(limit=ATTACHMENTS_TIMEOUT) as connection:
             if await copy_files(connection, [(old, new, made) for old, new in copies.items()]) < len(copies):
                 return None
-            await lock_origins(connection, [repeat])
+            await lock_broadcasts_and_originals(connection, [repeat])
             (row,) = await add_repeats(connection, [repeat])
             if isinstance(row, Conflict):
                 raise row

@@ -21,8 +21,8 @@ from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.schedules import examples
-from tidings.gateway.sending.schedules.planner import Planner
-from tidings.gateway.sending.schedules.rule import respelled_schedule
+from tidings.gateway.sending.schedules.planner import SchedulePlanner
+from tidings.gateway.sending.schedules.rule import normalize_schedule
 from tidings.gateway.sending.schedules.store import MOST_SCHEDULES, ScheduleStore, StoredSchedule
 from tidings.kit.errors import Conflict
 from tidings.kit.http.examples import example_of
@@ -35,7 +35,7 @@ SCHEDULE = Resource("schedule", code="unknown_schedule")
 UNKNOWN = "`unknown_schedule`: The schedule does not exist or belongs to another API key"
 ENDED = "`schedule_ended`"
 DOWN = "`database_unavailable`"
-AWAY = (
+SERVICE_DOWN = (
     "`database_unavailable` or `users_unavailable`: The recipient or their time zone cannot be looked "
     "up. Retry after `Retry-After`"
 )
@@ -46,7 +46,7 @@ INVALID = (
 )
 
 Store = NamedDependency[ScheduleStore]
-Planning = NamedDependency[Planner]
+Planning = NamedDependency[SchedulePlanner]
 OfTemplate = Annotated[
     str | None,
     QueryParameter(pattern=r"^[^\x00]{1,100}(?!\n)$", description="Only schedules with this template"),
@@ -72,19 +72,19 @@ routes = Routes(
         409: "`too_many_schedules`",
         413: "`body_too_large`",
         422: INVALID,
-        503: AWAY,
+        503: SERVICE_DOWN,
     },
 )
 async def add_schedule(
     data: JSONBody[NewSchedule], request: AuthenticatedRequest, schedules: Store, planner: Planning
 ) -> Response[Schedule]:
     """Sends a notification at each occurrence of a rule, in the schedule's time zone."""
-    new, zone, first, warnings = await planner.begin(respelled_schedule(data), request.user)
+    new, zone, first, warnings = await planner.plan_new(normalize_schedule(data), request.user)
     added = await schedules.add(request.user, new, zone.key, first)
     if added is None:
         message = f"This API key has {MOST_SCHEDULES:,} schedules, which is the limit. End one first"
         raise Conflict(message, code="too_many_schedules")
-    schedule = msgspec.structs.replace(await planner.shown(added), warnings=warnings)
+    schedule = msgspec.structs.replace(await planner.build_response(added), warnings=warnings)
     return Response(schedule, headers={"Location": f"{routes.path}/{schedule.id}"})
 
 
@@ -120,7 +120,7 @@ async def read_schedule(
     schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: Planning
 ) -> Schedule:
     """Shows a schedule with its next five times. Dots stand for secret values."""
-    return await planner.shown(await _found_for(request.user, schedules, schedule_id))
+    return await planner.build_response(await _require_schedule(request.user, schedules, schedule_id))
 
 
 @routes.post(
@@ -134,9 +134,9 @@ async def pause_schedule(
     schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: Planning
 ) -> Schedule:
     """Nothing is sent until you resume the schedule. Pausing it twice is not an error."""
-    found = await _found_for(request.user, schedules, schedule_id)
+    found = await _require_schedule(request.user, schedules, schedule_id)
     await schedules.pause(found.schedule.id, actor=request.user.owner)
-    return await _going_on(schedule_id, request.user, schedules, planner)
+    return await _read_ongoing_schedule(schedule_id, request.user, schedules, planner)
 
 
 @routes.post(
@@ -144,36 +144,36 @@ async def pause_schedule(
     status_code=HTTPStatus.OK,
     summary="Resume a schedule",
     operation_class=example_of(answer=examples.SCHEDULE),
-    errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 422: "`no_occurrence` or `unknown_user`", 503: AWAY},
+    errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 422: "`no_occurrence` or `unknown_user`", 503: SERVICE_DOWN},
 )
 async def resume_schedule(
     schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: Planning
 ) -> Schedule:
     """Continues with the next occurrence. Occurrences during the pause are not sent."""
-    found = await _found_for(request.user, schedules, schedule_id)
+    found = await _require_schedule(request.user, schedules, schedule_id)
     if found.schedule.status is ScheduleStatus.PAUSED:
         await planner.check_sender(found, request.user)
-        zone, first = await planner.next_of(found)
+        zone, first = await planner.find_next_occurrence(found)
         await schedules.resume(found.schedule.id, zone.key, first, actor=request.user.owner)
-    return await _going_on(schedule_id, request.user, schedules, planner)
+    return await _read_ongoing_schedule(schedule_id, request.user, schedules, planner)
 
 
 @routes.delete("/{schedule_id:str}", summary="End a schedule")
 async def end_schedule(schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store) -> None:
     """Ends a schedule permanently. Notifications that it has created do not change."""
-    found = await _found_for(request.user, schedules, schedule_id)
+    found = await _require_schedule(request.user, schedules, schedule_id)
     await schedules.end(found.schedule.id, actor=request.user.owner)
 
 
-async def _going_on(
-    schedule_id: str, principal: Principal, schedules: ScheduleStore, planner: Planner
+async def _read_ongoing_schedule(
+    schedule_id: str, principal: Principal, schedules: ScheduleStore, planner: SchedulePlanner
 ) -> Schedule:
     """The schedule after a change.
 
     Raises:
         Conflict: the schedule has ended.
     """
-    schedule = await planner.shown(await _found_for(principal, schedules, schedule_id))
+    schedule = await planner.build_response(await _require_schedule(principal, schedules, schedule_id))
     if schedule.status is ScheduleStatus.ENDED:
         message = f"The schedule {schedule_id} has ended. Create another one"
         raise Conflict(message, code="schedule_ended")
@@ -185,7 +185,7 @@ async def _going_on(
     return structs.replace(schedule, notification=shown)
 
 
-async def _found_for(principal: Principal, store: ScheduleStore, schedule_id: str) -> StoredSchedule:
+async def _require_schedule(principal: Principal, store: ScheduleStore, schedule_id: str) -> StoredSchedule:
     """The schedule that a path names.
 
     Raises:

@@ -40,11 +40,11 @@ class Recurrence:
     def __init__(self, rule: Rule, start: datetime, *, began_at: datetime | None = None) -> None:
         self._minutes = sorted(rule.minutes)
         self._counts_hours = rule.frequency is RuleFrequency.HOURLY and not rule.hours
-        self._rule = _completed(rule, start)
+        self._rule = _fill_rule_defaults(rule, start)
         self._start = start.replace(microsecond=0)
         self._began_at = began_at
         # The hours of a day come one after another and have the same result.
-        self._includes = lru_cache(maxsize=2)(self._chooses)
+        self._includes = lru_cache(maxsize=2)(self._matches_day)
 
     def occurrences(self, zone: tzinfo, *, since: Occurrence) -> Iterator[Occurrence]:
         """The occurrences from `since` on in the local time of `zone`, up to five years later.
@@ -52,12 +52,12 @@ class Recurrence:
         `since` itself may not be one. All times that the clock skips occur once, when it jumps.
         """
         if self._counts_hours:
-            return self._hours_passing(zone, since.at)
-        return self._on_the_wall(zone, since.wall)
+            return self._elapsed_hour_occurrences(zone, since.at)
+        return self._wall_clock_occurrences(zone, since.wall)
 
-    def _on_the_wall(self, zone: tzinfo, since: datetime) -> Iterator[Occurrence]:
+    def _wall_clock_occurrences(self, zone: tzinfo, since: datetime) -> Iterator[Occurrence]:
         until, last = self._rule.until, None
-        for wall in self.walls(since=since):
+        for wall in self.local_times(since=since):
             at = moment_of(wall, zone)
             if until is not None and (at if until.tzinfo else wall) > until:
                 return
@@ -65,30 +65,30 @@ class Recurrence:
                 yield Occurrence(wall, at)
             last = at
 
-    def walls(self, *, since: datetime) -> Iterator[datetime]:
+    def local_times(self, *, since: datetime) -> Iterator[datetime]:
         """Local times of the rule from `since` on, up to five years later, ignoring clock changes."""
         rule, start = self._rule, self._start
         # Earlier occurrences are only needed for counting.
         begin = max(since, start) if rule.count is None else start
         end = max(since, start) + HORIZON
         periods = self._periods(begin, end)
-        found = (wall for period in periods for wall in self._in_period(period, begin.date()))
-        return _counted(found, rule.count, begin=begin, end=end, since=since)
+        found = (wall for period in periods for wall in self._local_times_in_period(period, begin.date()))
+        return _limit_occurrences(found, rule.count, begin=begin, end=end, since=since)
 
-    def _hours_passing(self, zone: tzinfo, since: datetime) -> Iterator[Occurrence]:
-        rule, start = self._rule, self._began_at or beginning(self._start, zone)
+    def _elapsed_hour_occurrences(self, zone: tzinfo, since: datetime) -> Iterator[Occurrence]:
+        rule, start = self._rule, self._began_at or start_in_utc(self._start, zone)
         begin = max(since, start) if rule.count is None else start
         end = max(since, start) + HORIZON
         until = rule.until
         if until is not None and until.tzinfo is None:
             until = moment_of(until, zone, fold=1)
-        found = self._in_hours(zone, start, begin=begin, end=end)
-        for at in _counted(found, rule.count, begin=begin, end=end, since=since):
+        found = self._hourly_times(zone, start, begin=begin, end=end)
+        for at in _limit_occurrences(found, rule.count, begin=begin, end=end, since=since):
             if until is not None and at > until:
                 return
             yield Occurrence(at.astimezone(zone).replace(tzinfo=None, fold=0), at)
 
-    def _in_hours(
+    def _hourly_times(
         self, zone: tzinfo, start: datetime, *, begin: datetime, end: datetime
     ) -> Iterator[datetime]:
         """Occurrences of an hourly rule, from the hour of `begin` to the hour of `end`."""
@@ -102,9 +102,11 @@ class Recurrence:
             number += 1
             shown = hour.astimezone(zone)
             minutes = sorted((minute - shown.minute) % 60 for minute in self._minutes) or [0]
-            today, last = shown.toordinal(), _day(hour, minutes[-1], zone)
+            today, last = shown.toordinal(), _local_day_ordinal(hour, minutes[-1], zone)
             if today != last:
-                minutes = [minute for minute in minutes if self._includes(_day(hour, minute, zone))]
+                minutes = [
+                    minute for minute in minutes if self._includes(_local_day_ordinal(hour, minute, zone))
+                ]
             if self._includes(today) or self._includes(last):
                 positions = self._positions(len(minutes))
                 yield from (hour + timedelta(minutes=minutes[position]) for position in positions)
@@ -166,9 +168,9 @@ class Recurrence:
                 return range(period, period + 1)
         return range(period // 24, period // 24 + 1)
 
-    def _in_period(self, period: int, since: date) -> Iterator[datetime]:
+    def _local_times_in_period(self, period: int, since: date) -> Iterator[datetime]:
         days = [date.fromordinal(number) for number in self._days(period) if self._includes(number)]
-        times = self._times(period) if days else []
+        times = self._times_of_day(period) if days else []
         if not self._rule.positions:
             yield from (datetime.combine(*one) for one in product((d for d in days if d >= since), times))
             return
@@ -182,25 +184,28 @@ class Recurrence:
         positions = {position - 1 if position > 0 else count + position for position in self._rule.positions}
         return sorted(position for position in positions if 0 <= position < count)
 
-    def _times(self, period: int) -> list[time]:
+    def _times_of_day(self, period: int) -> list[time]:
         hours = {period % 24} if self._rule.frequency is RuleFrequency.HOURLY else self._rule.hours
         second = self._start.second
         return [
             time(hour, minute, second) for hour, minute in product(sorted(hours), sorted(self._rule.minutes))
         ]
 
-    def _chooses(self, number: int) -> bool:
+    def _matches_day(self, number: int) -> bool:
         rule, day = self._rule, date.fromordinal(number)
         return (
             (not rule.months or day.month in rule.months)
-            and (not rule.week_numbers or _week_number_in(rule, day))
-            and (not rule.year_days or _among(rule.year_days, _position_in_year(day), _days_in_year(day)))
-            and (not rule.month_days or _among(rule.month_days, day.day, _days_in_month(day)))
-            and (not rule.weekdays or _weekday_in(rule, day))
+            and (not rule.week_numbers or _matches_week_number(rule, day))
+            and (
+                not rule.year_days
+                or _matches_position(rule.year_days, _position_in_year(day), _days_in_year(day))
+            )
+            and (not rule.month_days or _matches_position(rule.month_days, day.day, _days_in_month(day)))
+            and (not rule.weekdays or _matches_weekday(rule, day))
         )
 
 
-def beginning(start: datetime, zone: tzinfo) -> datetime:
+def start_in_utc(start: datetime, zone: tzinfo) -> datetime:
     """The time from which elapsed hours are counted.
 
     If the clock skips the start, it is read with the offset before the jump (RFC 5545, section 3.3.5), so
@@ -209,11 +214,11 @@ def beginning(start: datetime, zone: tzinfo) -> datetime:
     return start.replace(tzinfo=zone, microsecond=0).astimezone(UTC)
 
 
-def _day(hour: datetime, minute: int, zone: tzinfo) -> int:
+def _local_day_ordinal(hour: datetime, minute: int, zone: tzinfo) -> int:
     return (hour + timedelta(minutes=minute)).astimezone(zone).toordinal()
 
 
-def _counted(
+def _limit_occurrences(
     found: Iterator[datetime], count: int | None, *, begin: datetime, end: datetime, since: datetime
 ) -> Iterator[datetime]:
     """The occurrences from `since` to `end`. Counting starts at `begin` or later."""
@@ -228,7 +233,7 @@ def _counted(
             yield one
 
 
-def _completed(rule: Rule, start: datetime) -> Rule:
+def _fill_rule_defaults(rule: Rule, start: datetime) -> Rule:
     """The rule, with missing parts taken from its start."""
     if not (rule.week_numbers or rule.year_days or rule.month_days or rule.weekdays):
         if rule.frequency is RuleFrequency.YEARLY:
@@ -248,7 +253,7 @@ def _first_of_month(period: int) -> date:
     return date(period // 12, period % 12 + 1, 1)
 
 
-def _among(positions: frozenset[int], position: int, count: int) -> bool:
+def _matches_position(positions: frozenset[int], position: int, count: int) -> bool:
     """Whether `place` of `count` is one of the places. Negative places count from the end."""
     return position in positions or position - count - 1 in positions
 
@@ -265,15 +270,15 @@ def _days_in_month(day: date) -> int:
     return monthrange(day.year, day.month)[1]
 
 
-def _week_number_in(rule: Rule, day: date) -> bool:
+def _matches_week_number(rule: Rule, day: date) -> bool:
     # A week belongs to the year that contains its fourth day (RFC 5545, and ISO 8601 for weeks from Monday).
     fourth = day + timedelta(days=3 - (day.weekday() - rule.week_start) % 7)
     number = (_position_in_year(fourth) - 1) // 7 + 1
     longest = fourth + (53 - number) * _WEEK
-    return _among(rule.week_numbers, number, 53 if longest.year == fourth.year else 52)
+    return _matches_position(rule.week_numbers, number, 53 if longest.year == fourth.year else 52)
 
 
-def _weekday_in(rule: Rule, day: date) -> bool:
+def _matches_weekday(rule: Rule, day: date) -> bool:
     weekday = day.weekday()
     if (0, weekday) in rule.weekdays:
         return True

@@ -11,11 +11,11 @@ from tidings.contracts.schedules import NewSchedule, Schedule
 from tidings.contracts.secrets import HIDDEN, hidden_variables
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRequest
-from tidings.gateway.sending.accept.fingerprints import storable
+from tidings.gateway.sending.accept.fingerprints import encode_storable
 from tidings.gateway.sending.accept.resolver import RequestResolver
-from tidings.gateway.sending.accept.stored_messages import resolve_again
-from tidings.gateway.sending.accept.timing import LONGEST_AHEAD, too_far_ahead
-from tidings.gateway.sending.accept.warnings import in_notification
+from tidings.gateway.sending.accept.stored_messages import revalidate_message
+from tidings.gateway.sending.accept.timing import LONGEST_AHEAD, too_far_ahead_error
+from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.schedules.due import first_after
 from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence
 from tidings.gateway.sending.schedules.rule import parse_rule
@@ -30,13 +30,13 @@ SHOWN_MOMENTS = 5
 _BY_URL = "A schedule cannot store files. Give attachments by `url`; they are fetched again each time"
 
 
-class Planner:
+class SchedulePlanner:
     """Finds the first and the next occurrences of schedules."""
 
     def __init__(self, resolver: RequestResolver) -> None:
         self._resolver = resolver
 
-    async def begin(
+    async def plan_new(
         self, new: NewSchedule, caller: Principal
     ) -> tuple[NewSchedule, ZoneInfo, Occurrence, list[RequestWarning]]:
         """A new schedule with the `user_id` of its recipient, its time zone, first occurrence and warnings.
@@ -52,33 +52,33 @@ class Planner:
             rule = parse_rule(new.rrule)
         except ValueError as error:
             raise invalid_field("$.rrule", str(error), code="invalid_rule") from error
-        _refuse_odd_start(new)
-        _refuse_files(new)
+        _check_start_within_a_year(new)
+        _reject_inline_attachments(new)
         notification = new.notification
         try:
             request = as_request(notification)
-            storable(request)
+            encode_storable(request)
             resolved = await self._resolve(request, caller)
         except Unprocessable as error:
-            error.errors = [replace(one, field=in_notification(one.field)) for one in error.errors]
+            error.errors = [replace(one, field=nested_field_path(one.field)) for one in error.errors]
             raise
         user_id = resolved.first.user_id
         # A default channel is stored, so the schedule keeps it, as in builds before 1.0.
         channel = None if resolved.first.template_channels else resolved.first.channel
         new = replace(new, notification=replace(notification, user_id=user_id, to=None, channel=channel))
-        zone = await self._zone(new.time_zone, user_id)
-        warnings = [replace(one, field=in_notification(one.field)) for one in resolved.warnings]
-        return new, zone, _first(Recurrence(rule, new.start_at_local), zone), warnings
+        zone = await self._resolve_time_zone(new.time_zone, user_id)
+        warnings = [replace(one, field=nested_field_path(one.field)) for one in resolved.warnings]
+        return new, zone, _require_next_occurrence(Recurrence(rule, new.start_at_local), zone), warnings
 
-    async def next_of(self, stored: StoredSchedule) -> tuple[ZoneInfo, Occurrence]:
+    async def find_next_occurrence(self, stored: StoredSchedule) -> tuple[ZoneInfo, Occurrence]:
         """The time zone of a stored schedule, and its next occurrence.
 
         Raises:
             Unprocessable: the schedule has no more occurrences, or its recipient does not exist any more.
             Unavailable: the user service has to be asked for the time zone, and is not responding.
         """
-        zone = await self._zone(stored.schedule.time_zone, stored.user_id)
-        return zone, _first(stored.recurrence, zone)
+        zone = await self._resolve_time_zone(stored.schedule.time_zone, stored.user_id)
+        return zone, _require_next_occurrence(stored.recurrence, zone)
 
     async def check_sender(self, stored: StoredSchedule, caller: Principal) -> None:
         """Check that a caller who resumes a schedule could send its notifications.
@@ -90,9 +90,9 @@ class Planner:
         if caller.senders:
             owner = replace(caller, senders=tuple(stored.senders))
             resolved = await self._resolve(as_request(stored.schedule.notification), owner)
-            await resolve_again(self._resolver, resolved.first, version=None, key_senders=caller.senders)
+            await revalidate_message(self._resolver, resolved.first, version=None, key_senders=caller.senders)
 
-    async def shown(self, stored: StoredSchedule) -> Schedule:
+    async def build_response(self, stored: StoredSchedule) -> Schedule:
         """The schedule with its next five times, and dots for its secrets."""
         return await self.without_secrets(_with_next_times(stored))
 
@@ -100,10 +100,10 @@ class Planner:
         """The schedule with dots for the values that the newest version of its template marks as secret."""
         notification = schedule.notification
         if notification.content is not None and notification.confidential:
-            notification = replace(notification, content=_hidden(notification.content))
+            notification = replace(notification, content=_mask_content(notification.content))
         if notification.template_id is not None and notification.variables:
             variables = notification.variables
-            paths = await self._resolver.templates.secrets_now(notification.template_id, variables)
+            paths = await self._resolver.templates.current_secret_paths(notification.template_id, variables)
             notification = replace(notification, variables=hidden_variables(variables, paths))
         return replace(schedule, notification=notification)
 
@@ -114,7 +114,7 @@ class Planner:
             raise invalid_field("$.to", message)
         return await self._resolver.resolve(request, "", b"", caller, schedule_id=new_id())
 
-    async def _zone(self, time_zone: str | None, user_id: str) -> ZoneInfo:
+    async def _resolve_time_zone(self, time_zone: str | None, user_id: str) -> ZoneInfo:
         if time_zone is None:
             return await self._resolver.recipients.zone_of(user_id)
         try:
@@ -130,12 +130,12 @@ def _with_next_times(stored: StoredSchedule) -> Schedule:
     return replace(stored.schedule, next_at=[one.at for one in islice(found, SHOWN_MOMENTS)])
 
 
-def _hidden(content: InlineContent) -> InlineContent:
+def _mask_content(content: InlineContent) -> InlineContent:
     dots = {channel: kind.saying(HIDDEN) for channel, kind in INLINE.items() if content.on(channel)}
     return replace(content, **dots)
 
 
-def _first(recurrence: Recurrence, zone: ZoneInfo) -> Occurrence:
+def _require_next_occurrence(recurrence: Recurrence, zone: ZoneInfo) -> Occurrence:
     first = first_after(recurrence, zone, now())
     if first is None:
         raise invalid_field(
@@ -144,17 +144,17 @@ def _first(recurrence: Recurrence, zone: ZoneInfo) -> Occurrence:
     return first
 
 
-def _refuse_odd_start(new: NewSchedule) -> None:
+def _check_start_within_a_year(new: NewSchedule) -> None:
     # UTC is exact enough for a limit of a year.
     ahead = new.start_at_local - now().replace(tzinfo=None)
     if ahead > LONGEST_AHEAD:
-        raise too_far_ahead("$.start_at_local")
+        raise too_far_ahead_error("$.start_at_local")
     if ahead < -LONGEST_AHEAD:
         message = f"This time is more than {LONGEST_AHEAD.days} days ago. Start with a later occurrence"
         raise invalid_field("$.start_at_local", message)
 
 
-def _refuse_files(new: NewSchedule) -> None:
+def _reject_inline_attachments(new: NewSchedule) -> None:
     attachments = new.notification.email.attachments if new.notification.email else []
     for number, one in enumerate(attachments):
         if one.content is not None:

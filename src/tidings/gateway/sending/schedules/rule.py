@@ -66,17 +66,17 @@ def parse_rule(text: str) -> Rule:
     Raises:
         ValueError: the rule is invalid, or recurs more often than every minute.
     """
-    given = _parts(text)
+    given = _split_rule(text)
     if "FREQ" not in given:
         raise ValueError("FREQ is missing. Use YEARLY, MONTHLY, WEEKLY, DAILY or HOURLY")
     fields: dict[str, Any] = {_READERS[name][0]: _READERS[name][1](name, given[name]) for name in given}
     rule = Rule(**fields)
-    for message in _misfits(rule):
+    for message in _invalid_combinations(rule):
         raise ValueError(message)
     return rule
 
 
-def _parts(text: str) -> dict[str, str]:
+def _split_rule(text: str) -> dict[str, str]:
     given: dict[str, str] = {}
     for part in text.strip().upper().split(";"):
         name, equals, value = part.partition("=")
@@ -92,10 +92,10 @@ def _parts(text: str) -> dict[str, str]:
     return given
 
 
-def _misfits(rule: Rule) -> Iterator[str]:
+def _invalid_combinations(rule: Rule) -> Iterator[str]:
     """Combinations of parts for which the standard defines no meaning."""
     frequency = rule.frequency
-    placed = any(place for place, _ in rule.weekdays)
+    has_positions = any(position for position, _ in rule.weekdays)
     if rule.count is not None and rule.until is not None:
         yield "COUNT and UNTIL cannot be combined"
     if rule.week_numbers and frequency is not RuleFrequency.YEARLY:
@@ -104,55 +104,60 @@ def _misfits(rule: Rule) -> Iterator[str]:
         yield "BYYEARDAY only works with FREQ=YEARLY and FREQ=HOURLY"
     if rule.month_days and frequency is RuleFrequency.WEEKLY:
         yield "BYMONTHDAY does not work with FREQ=WEEKLY"
-    if placed and (frequency > RuleFrequency.MONTHLY or rule.week_numbers):
+    if has_positions and (frequency > RuleFrequency.MONTHLY or rule.week_numbers):
         yield (
             "Positions in BYDAY, such as 2MO, only work with FREQ=MONTHLY and FREQ=YEARLY, without BYWEEKNO"
         )
-    if rule.positions and not _chooses(rule):
+    if rule.positions and not _has_by_part(rule):
         yield "BYSETPOS only works with another BY part"
 
 
-def _chooses(rule: Rule) -> bool:
+def _has_by_part(rule: Rule) -> bool:
     days = rule.months or rule.week_numbers or rule.year_days or rule.month_days or rule.weekdays
     return bool(days or rule.hours or rule.minutes)
 
 
-def _frequency(name: str, value: str) -> RuleFrequency:
+def _parse_frequency(name: str, value: str) -> RuleFrequency:
     if value not in RuleFrequency.__members__:
         raise ValueError(f"{name}={value}: use YEARLY, MONTHLY, WEEKLY, DAILY or HOURLY")
     return RuleFrequency[value]
 
 
-def _number(name: str, value: str, *, least: int = 1, most: int, signed: bool = False) -> int:
+def _parse_number(name: str, value: str, *, minimum: int = 1, maximum: int, signed: bool = False) -> int:
     found = re.fullmatch(r"([+-]?)([0-9]{1,5})", value, re.ASCII)
-    if not found or (found[1] and not signed) or not least <= int(found[2]) <= most:
-        or_negative = f", or from -{least} to -{most}" if signed else ""
-        raise ValueError(f"{name}={value}: use numbers from {least} to {most:,}{or_negative}")
+    if not found or (found[1] and not signed) or not minimum <= int(found[2]) <= maximum:
+        or_negative = f", or from -{minimum} to -{maximum}" if signed else ""
+        raise ValueError(f"{name}={value}: use numbers from {minimum} to {maximum:,}{or_negative}")
     return int(value)
 
 
-def _numbers(name: str, value: str, *, least: int = 1, most: int, signed: bool = False) -> frozenset[int]:
-    read = partial(_number, name, least=least, most=most, signed=signed)
+def _parse_numbers(
+    name: str, value: str, *, minimum: int = 1, maximum: int, signed: bool = False
+) -> frozenset[int]:
+    read = partial(_parse_number, name, minimum=minimum, maximum=maximum, signed=signed)
     return frozenset(read(one) for one in value.split(","))
 
 
-def _weekday(name: str, value: str) -> int:
+def _parse_weekday(name: str, value: str) -> int:
     if value not in _WEEKDAYS:
         raise ValueError(f"{name}={value}: use the days {', '.join(_WEEKDAYS)}")
     return _WEEKDAYS.index(value)
 
 
-def _weekdays(name: str, value: str) -> frozenset[tuple[int, int]]:
-    return frozenset(_placed_weekday(name, one) for one in value.split(","))
+def _parse_weekdays(name: str, value: str) -> frozenset[tuple[int, int]]:
+    return frozenset(_parse_positioned_weekday(name, one) for one in value.split(","))
 
 
-def _placed_weekday(name: str, value: str) -> tuple[int, int]:
+def _parse_positioned_weekday(name: str, value: str) -> tuple[int, int]:
     day = value.lstrip("+-0123456789")
-    place = value.removesuffix(day)
-    return (_number(name, place, most=53, signed=True) if place else 0, _weekday(name, day))
+    position = value.removesuffix(day)
+    return (
+        _parse_number(name, position, maximum=53, signed=True) if position else 0,
+        _parse_weekday(name, day),
+    )
 
 
-def _until(name: str, value: str) -> datetime:
+def _parse_until(name: str, value: str) -> datetime:
     if not re.fullmatch(r"[0-9]{8}(T[0-9]{6}Z?)?", value, re.ASCII):
         raise ValueError(f"{name}={value}: write a time as 20271231, 20271231T235959 or 20271231T235959Z")
     try:
@@ -164,23 +169,23 @@ def _until(name: str, value: str) -> datetime:
 
 _WEEKDAYS = ("MO", "TU", "WE", "TH", "FR", "SA", "SU")
 _READERS: Mapping[str, tuple[str, Callable[[str, str], object]]] = {
-    "FREQ": ("frequency", _frequency),
-    "INTERVAL": ("interval", partial(_number, most=MAX_INTERVAL)),
-    "COUNT": ("count", partial(_number, most=MAX_COUNT)),
-    "UNTIL": ("until", _until),
-    "BYMONTH": ("months", partial(_numbers, most=12)),
-    "BYWEEKNO": ("week_numbers", partial(_numbers, most=53, signed=True)),
-    "BYYEARDAY": ("year_days", partial(_numbers, most=366, signed=True)),
-    "BYMONTHDAY": ("month_days", partial(_numbers, most=31, signed=True)),
-    "BYDAY": ("weekdays", _weekdays),
-    "BYHOUR": ("hours", partial(_numbers, least=0, most=23)),
-    "BYMINUTE": ("minutes", partial(_numbers, least=0, most=59)),
-    "BYSETPOS": ("positions", partial(_numbers, most=366, signed=True)),
-    "WKST": ("week_start", _weekday),
+    "FREQ": ("frequency", _parse_frequency),
+    "INTERVAL": ("interval", partial(_parse_number, maximum=MAX_INTERVAL)),
+    "COUNT": ("count", partial(_parse_number, maximum=MAX_COUNT)),
+    "UNTIL": ("until", _parse_until),
+    "BYMONTH": ("months", partial(_parse_numbers, maximum=12)),
+    "BYWEEKNO": ("week_numbers", partial(_parse_numbers, maximum=53, signed=True)),
+    "BYYEARDAY": ("year_days", partial(_parse_numbers, maximum=366, signed=True)),
+    "BYMONTHDAY": ("month_days", partial(_parse_numbers, maximum=31, signed=True)),
+    "BYDAY": ("weekdays", _parse_weekdays),
+    "BYHOUR": ("hours", partial(_parse_numbers, minimum=0, maximum=23)),
+    "BYMINUTE": ("minutes", partial(_parse_numbers, minimum=0, maximum=59)),
+    "BYSETPOS": ("positions", partial(_parse_numbers, maximum=366, signed=True)),
+    "WKST": ("week_start", _parse_weekday),
 }
 
 
-def respelled_schedule(new: NewSchedule) -> NewSchedule:
+def normalize_schedule(new: NewSchedule) -> NewSchedule:
     """The schedule with its rule and its time zone in the standard spelling.
 
     Invalid values do not change; the planner rejects them.
@@ -189,44 +194,44 @@ def respelled_schedule(new: NewSchedule) -> NewSchedule:
     if zone is not None:
         with suppress(ValueError):
             zone = zone_named(zone).key
-    return msgspec.structs.replace(new, rrule=normal_rule(new.rrule), time_zone=zone)
+    return msgspec.structs.replace(new, rrule=normalize_rule(new.rrule), time_zone=zone)
 
 
-def normal_rule(text: str) -> str:
+def normalize_rule(text: str) -> str:
     """`RRULE:FREQ=weekly; BYDAY=Monday;` is `FREQ=WEEKLY;BYDAY=MO`."""
     rule = text.strip().upper().removeprefix("RRULE:").strip("; ")
-    return ";".join(_normal_part(*part.partition("=")) for part in rule.split(";"))
+    return ";".join(_normalize_part(*part.partition("=")) for part in rule.split(";"))
 
 
-def _normal_part(name: str, equals: str, value: str) -> str:
+def _normalize_part(name: str, equals: str, value: str) -> str:
     respell = _SPELLINGS.get(name.strip(), str)
     return name.strip() + equals + ",".join(respell(one.strip()) for one in value.split(","))
 
 
-def _normal_day(text: str) -> str:
+def _normalize_day(text: str) -> str:
     name = text.lstrip("+-0123456789")
-    known = _named(name, _DAY_NAMES, least=2)
+    known = _index_by_prefix(name, _DAY_NAMES, minimum=2)
     return text if known is None else text.removesuffix(name) + _DAY_NAMES[known][:2]
 
 
-def _normal_month(text: str) -> str:
-    known = _named(text, _MONTH_NAMES, least=3)
+def _normalize_month(text: str) -> str:
+    known = _index_by_prefix(text, _MONTH_NAMES, minimum=3)
     return text if known is None else str(known + 1)
 
 
-def _named(text: str, names: Sequence[str], *, least: int) -> int | None:
+def _index_by_prefix(text: str, names: Sequence[str], *, minimum: int) -> int | None:
     """The only name that begins with this text, if it is long enough to be unambiguous."""
-    return next((n for n, name in enumerate(names) if len(text) >= least and name.startswith(text)), None)
+    return next((n for n, name in enumerate(names) if len(text) >= minimum and name.startswith(text)), None)
 
 
-def _normal_until(text: str) -> str:
+def _normalize_until(text: str) -> str:
     bare = re.sub(r"[-:]", "", text).replace(" ", "T")
     return re.sub(r"(?<=T[0-9]{4})(?=Z?$)", "00", bare)
 
 
 _SPELLINGS: Mapping[str, Callable[[str], str]] = {
-    "BYDAY": _normal_day,
-    "WKST": _normal_day,
-    "BYMONTH": _normal_month,
-    "UNTIL": _normal_until,
+    "BYDAY": _normalize_day,
+    "WKST": _normalize_day,
+    "BYMONTH": _normalize_month,
+    "UNTIL": _normalize_until,
 }

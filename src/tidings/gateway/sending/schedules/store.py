@@ -14,7 +14,7 @@ from tidings.contracts.base import given
 from tidings.contracts.contents import INLINE_ID
 from tidings.contracts.key_order import in_order, key_order_of
 from tidings.contracts.schedules import NewSchedule, Schedule, ScheduleStatus
-from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, beginning
+from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, start_in_utc
 from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record as record_audit
@@ -47,7 +47,7 @@ class StoredSchedule:
     def recurrence(self) -> Recurrence:
         """The occurrences of its rule."""
         start = self.schedule.start_at_local
-        began_at = self.began_at or beginning(start, ZoneInfo(self.zone))
+        began_at = self.began_at or start_in_utc(start, ZoneInfo(self.zone))
         return Recurrence(parse_rule(self.schedule.rrule), start, began_at=began_at)
 
 
@@ -59,7 +59,7 @@ class ScheduleStore(SqlStore):
     ) -> StoredSchedule | None:
         """Store a new schedule; None if its owner has reached the limit."""
         fields = (caller.owner, caller.sandbox, new.name, new.rrule, new.start_at_local, new.time_zone)
-        began_at = beginning(new.start_at_local, ZoneInfo(zone))
+        began_at = start_in_utc(new.start_at_local, ZoneInfo(zone))
         # Fields that were not given are left out, because older gateways reject fields that they do not know.
         notification = msgspec.to_builtins(given(new.notification))
         times, key_order = (*first, now()), key_order_of(new.notification.variables, with_names=True)
@@ -71,7 +71,7 @@ class ScheduleStore(SqlStore):
                 return None
             detail = {"name": new.name, "rrule": new.rrule}
             await record_audit(connection, caller.owner, "schedule.created", str(row["id"]), detail)
-        return _kept(row)
+        return _schedule_from_row(row)
 
     async def page(
         self,
@@ -84,22 +84,22 @@ class ScheduleStore(SqlStore):
     ) -> list[Schedule]:
         """A page of schedules, newest first, starting after `before`."""
         rows = await self._database.fetch(_PAGE, owner, status, before, limit, template_id)
-        return [_kept(row).schedule for row in rows]
+        return [_schedule_from_row(row).schedule for row in rows]
 
     async def of_user(self, user_id: UUID, *, only_tests: bool) -> list[Schedule]:
         """The schedules of all owners for one recipient, oldest first."""
         rows = await self._database.fetch(_READ_OF_USER, list(spellings_of(user_id)), only_tests)
-        return [_kept(row).schedule for row in rows]
+        return [_schedule_from_row(row).schedule for row in rows]
 
     async def find(self, schedule_id: UUID, owner: str | None) -> StoredSchedule | None:
         """A schedule, if it exists."""
         row = await self._database.fetchrow(_READ, schedule_id, owner)
-        return None if row is None else _kept(row)
+        return None if row is None else _schedule_from_row(row)
 
     async def pause(self, schedule_id: UUID, *, actor: str) -> bool:
         """Pause a schedule; returns whether it was active."""
         async with self._database.transaction() as connection:
-            return await _pause(connection, "id = $1", schedule_id, BY_REQUEST, actor) > 0
+            return await _pause_matching(connection, "id = $1", schedule_id, BY_REQUEST, actor) > 0
 
     async def resume(self, schedule_id: UUID, zone: str, first: Occurrence, *, actor: str) -> bool:
         """Continue a schedule with its `first` occurrence from now on; returns whether it was paused."""
@@ -113,19 +113,21 @@ class ScheduleStore(SqlStore):
         """End a schedule permanently. Ending it twice is not an error."""
         async with self._database.transaction() as connection:
             rows = await connection.fetch(_END + "and id = $2" + _ENDED, now(), schedule_id)
-            await _record_ends(connection, rows, actor)
+            await _audit_ended_schedules(connection, rows, actor)
 
 
 async def pause_overdue(connection: Connection, because: str, *, actor: str) -> None:
     """Pause all schedules whose next occurrence has passed, in the transaction of `connection`."""
-    await _pause(connection, "next_at <= $1", now(), because, actor)
+    await _pause_matching(connection, "next_at <= $1", now(), because, actor)
 
 
-async def _pause(connection: Connection, condition: str, value: object, because: str, actor: str) -> int:
+async def _pause_matching(
+    connection: Connection, condition: str, value: object, because: str, actor: str
+) -> int:
     rows = await connection.fetch(_PAUSE.format(condition), value, because, now())
     detail = {"because": because}
-    deeds = [AuditedAction(action="schedule.paused", subject=str(row["id"]), detail=detail) for row in rows]
-    await record_all(connection, actor, deeds)
+    actions = [AuditedAction(action="schedule.paused", subject=str(row["id"]), detail=detail) for row in rows]
+    await record_all(connection, actor, actions)
     return len(rows)
 
 
@@ -137,10 +139,10 @@ async def end_for_erased(connection: Connection, names: Sequence[str], *, actor:
     await connection.execute(_LOCK_OF_USER, list(names))
     rows = await connection.fetch(_END + _OF_USER + _ENDED, now(), list(names))
     await connection.execute(_FORGET + _OF_USER, now(), list(names))
-    await _record_ends(connection, rows, actor)
+    await _audit_ended_schedules(connection, rows, actor)
 
 
-async def _record_ends(connection: Connection, rows: Sequence[asyncpg.Record], actor: str) -> None:
+async def _audit_ended_schedules(connection: Connection, rows: Sequence[asyncpg.Record], actor: str) -> None:
     for row in rows:
         await record_audit(connection, actor, "schedule.ended", str(row["id"]), {"name": row["name"]})
 
@@ -153,7 +155,7 @@ def ordered_fields(row: asyncpg.Record) -> dict[str, Any]:
     return fields
 
 
-def _kept(row: asyncpg.Record) -> StoredSchedule:
+def _schedule_from_row(row: asyncpg.Record) -> StoredSchedule:
     fields = ordered_fields(row)
     zone, next_local, next_at, began_at = (fields.pop(name) for name in _PLANNED)
     fields["next_at"] = [] if next_at is None else [next_at]

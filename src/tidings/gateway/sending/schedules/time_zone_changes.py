@@ -9,7 +9,7 @@ from tidings.kit.ids import now, spellings_of
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 
 
-class TimeZoneFollower:
+class TimeZonePoller:
     """Polls the user service for users whose time zone or frequency has changed.
 
     If this fails, a schedule notices the new time zone when it is due in the old one. Its notification can
@@ -21,23 +21,23 @@ class TimeZoneFollower:
         self._users = users
         self._digests = digests
 
-    async def follow(self) -> None:
+    async def poll_changes(self) -> None:
         received = await self._database.fetchval(_LAST_RECEIVED, limit=BACKGROUND_TIMEOUT)
         while (page := await self._users.moves(after=received)).user_ids:
             received = page.up_to
-            await self._digests.follow_users(page.user_ids)
-            await self._look_again(page.user_ids, up_to=received)
+            await self._digests.reschedule_for_users(page.user_ids)
+            await self._recheck_schedules(page.user_ids, up_to=received)
 
-    async def _look_again(self, user_ids: Sequence[UUID], *, up_to: int) -> None:
+    async def _recheck_schedules(self, user_ids: Sequence[UUID], *, up_to: int) -> None:
         """Have the schedules in these users' time zones checked again. Repeating this changes nothing."""
         names = [name for user_id in user_ids for name in spellings_of(user_id)]
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            await connection.execute(_LOOK_AGAIN, names, now())
+            await connection.execute(_RECHECK, names, now())
             await connection.execute(_NOTE_RECEIVED, up_to)
 
 
 # The same order as for due schedules, so that the two cannot deadlock.
-_LOOK_AGAIN = """
+_RECHECK = """
 with chosen as materialized (
     select id from schedules
     where notification ->> 'user_id' = any($1::text[]) and time_zone is null and status = 'active'

@@ -13,11 +13,11 @@ from prometheus_client import Counter
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.schedules import RecurringNotification, ScheduleProblem
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
-from tidings.gateway.sending.accept.acceptance import Acceptance
+from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.schedules.due import due_occurrence
-from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, beginning
+from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, start_in_utc
 from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.gateway.sending.schedules.worker_store import DueSchedule, DueScheduleStore, ScheduleStep
 from tidings.kit.errors import (
@@ -41,27 +41,29 @@ class OccurrenceBuilder:
         self._limits = limits
         self._grace = grace
 
-    async def step(self, schedule: DueSchedule) -> ScheduleStep:
+    async def build_step(self, schedule: DueSchedule) -> ScheduleStep:
         """The notifications that are due, or the reason why there are none, and the next occurrence.
 
         Nothing is stored. The notifications are counted against the limits of the schedule's API key. The
         caller refunds them if they are not stored.
         """
-        zone = await self._zone(schedule)
-        began_at = schedule.began_at or beginning(schedule.start_at_local, zone_named(schedule.zone))
+        zone = await self._resolve_time_zone(schedule)
+        began_at = schedule.began_at or start_in_utc(schedule.start_at_local, zone_named(schedule.zone))
         recurrence = Recurrence(parse_rule(schedule.rrule), schedule.start_at_local, began_at=began_at)
-        found = due_occurrence(recurrence, zone, planned=_planned(schedule), at=now(), grace=self._grace)
+        found = due_occurrence(
+            recurrence, zone, planned=_planned_occurrence(schedule), at=now(), grace=self._grace
+        )
         step = ScheduleStep(schedule, zone.key, began_at, found.following, skipped=found.skipped)
         if found.due is None:
             return step
         try:
-            return await self._with_rows(step, found.due)
+            return await self._add_notifications(step, found.due)
         except TooManyRequests as refusal:
-            return replace(step, problem=_problem(refusal), limited=True)
+            return replace(step, problem=_to_schedule_problem(refusal), limited=True)
         except (Forbidden, Unprocessable, ContentTooLarge) as refusal:
-            return replace(step, problem=_problem(refusal))
+            return replace(step, problem=_to_schedule_problem(refusal))
 
-    async def _zone(self, schedule: DueSchedule) -> ZoneInfo:
+    async def _resolve_time_zone(self, schedule: DueSchedule) -> ZoneInfo:
         if schedule.time_zone is not None:
             return zone_named(schedule.time_zone)
         try:
@@ -70,7 +72,7 @@ class OccurrenceBuilder:
             # The last known time zone will do. Whether the user still exists is checked next.
             return zone_named(schedule.zone)
 
-    async def _with_rows(self, step: ScheduleStep, due: Occurrence) -> ScheduleStep:
+    async def _add_notifications(self, step: ScheduleStep, due: Occurrence) -> ScheduleStep:
         schedule = step.schedule
         key = f"{schedule.id}/{due.at:%Y-%m-%dT%H:%M:%SZ}"
         notification = msgspec.convert(schedule.notification, RecurringNotification)
@@ -91,7 +93,7 @@ class OccurrenceBuilder:
         return replace(step, rows=tuple(resolved.rows), counted=counted)
 
 
-def _planned(schedule: DueSchedule) -> Occurrence:
+def _planned_occurrence(schedule: DueSchedule) -> Occurrence:
     """The occurrence that was planned. If a local time occurs twice, `next_at` tells which one it is."""
     wall, zone = schedule.next_local, zone_named(schedule.zone)
     second = moment_of(wall, zone, fold=1)
@@ -103,7 +105,7 @@ def as_request(notification: RecurringNotification, *, request_id: str | None = 
     return NewNotification(request_id=request_id, **msgspec.structs.asdict(notification))
 
 
-def _problem(refusal: ProblemError) -> ScheduleProblem:
+def _to_schedule_problem(refusal: ProblemError) -> ScheduleProblem:
     return ScheduleProblem(at=now(), code=refusal.code, detail=refusal.detail)
 
 
@@ -121,20 +123,22 @@ log = structlog.get_logger(__name__)
 class ScheduleWorker:
     """Creates the notifications of due schedules. If a worker is killed, another one continues its work."""
 
-    def __init__(self, store: DueScheduleStore, builder: OccurrenceBuilder, acceptance: Acceptance) -> None:
+    def __init__(
+        self, store: DueScheduleStore, builder: OccurrenceBuilder, acceptor: RequestAcceptor
+    ) -> None:
         self._store = store
         self._builder = builder
-        self._acceptance = acceptance
+        self._acceptor = acceptor
 
-    async def work(self) -> bool:
+    async def process_due(self) -> bool:
         """Process some due schedules; returns whether there may be more."""
         leased = await self._store.lease_due(limit=BURST, lease=LEASE)
         if leased:
-            steps = await asyncio.gather(*(self._step(one) for one in leased))
-            await self._commit([one for one in steps if one is not None])
+            steps = await asyncio.gather(*(self._try_build_step(one) for one in leased))
+            await self._commit_steps([one for one in steps if one is not None])
         return len(leased) == BURST
 
-    async def _commit(self, steps: Sequence[ScheduleStep]) -> None:
+    async def _commit_steps(self, steps: Sequence[ScheduleStep]) -> None:
         committed: Sequence[ScheduleStep] = ()
         try:
             committed = await self._store.commit(steps)
@@ -144,18 +148,18 @@ class ScheduleWorker:
                 if step.counted is not None and step.schedule.id not in made:
                     step.counted.refund()
         for step in committed:
-            self._note(step)
+            self._dispatch_and_count(step)
 
-    async def _step(self, schedule: DueSchedule) -> ScheduleStep | None:
+    async def _try_build_step(self, schedule: DueSchedule) -> ScheduleStep | None:
         try:
-            return await self._builder.step(schedule)
+            return await self._builder.build_step(schedule)
         except Exception:
             # An error in one schedule must not delay the others.
             log.exception("schedule_failed", schedule_id=str(schedule.id))
             return None
 
-    def _note(self, step: ScheduleStep) -> None:
-        self._acceptance.hand_over(step.rows)
+    def _dispatch_and_count(self, step: ScheduleStep) -> None:
+        self._acceptor.dispatch_rows(step.rows)
         if step.problem is not None:
             log.warning("occurrence_refused", schedule_id=str(step.schedule.id), code=step.problem.code)
         OCCURRENCES.labels("made").inc(bool(step.rows))

@@ -117,9 +117,11 @@ class DueScheduleStore(SqlStore):
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_LOCK, [one.schedule.id for one in steps])
             present = {row["id"]: row for row in rows}
-            fitting = [one for one in steps if _fits(one.schedule, present.get(one.schedule.id))]
+            fitting = [
+                one for one in steps if _is_unchanged_since_lease(one.schedule, present.get(one.schedule.id))
+            ]
             await add_notifications(connection, [row for one in fitting for row in one.rows])
-            await connection.executemany(_MOVE_ON, [_columns(one) for one in fitting])
+            await connection.executemany(_MOVE_ON, [_update_parameters(one) for one in fitting])
             for one in fitting:
                 if one.paused_because:
                     detail = {"because": one.paused_because}
@@ -127,14 +129,14 @@ class DueScheduleStore(SqlStore):
         return fitting
 
 
-def _fits(leased: DueSchedule, row: asyncpg.Record | None) -> bool:
+def _is_unchanged_since_lease(leased: DueSchedule, row: asyncpg.Record | None) -> bool:
     if row is None or (row["next_local"], row["next_at"]) != (leased.next_local, leased.next_at):
         return False
     # A later time means another lease. An earlier time asks for another check, and does not matter here.
     return bool(row["due_at"] >= leased.due_at)
 
 
-def _columns(step: ScheduleStep) -> list[Any]:
+def _update_parameters(step: ScheduleStep) -> list[Any]:
     active = step.status is ScheduleStatus.ACTIVE
     local, at = step.following if step.following is not None and active else (None, None)
     return [

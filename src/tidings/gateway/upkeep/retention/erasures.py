@@ -19,7 +19,7 @@ from tidings.gateway.notifications.states import SETTLED, UNTOUCHED, Notificatio
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.gateway.sending.broadcasts.recipients import forget_recipient
 from tidings.gateway.sending.cancel.ledger import CancelLedger
-from tidings.gateway.sending.claims.store import delete_claims, unclaimed
+from tidings.gateway.sending.claims.store import delete_claims, find_unclaimed
 from tidings.gateway.sending.schedules.store import end_for_erased
 from tidings.gateway.upkeep.retention.actors import caused_by, forget_actor
 from tidings.kit.audit.store import ACTOR
@@ -147,7 +147,7 @@ async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], li
     own = {*chosen.scheduled, *chosen.settled, *chosen.barred}
     locked = await lock(connection, [*own, *chosen.caused])
     await connection.execute(_LOCK_LETTERS, chosen.letters, list(locked))
-    barred = await unclaimed(connection, chosen.barred)
+    barred = await find_unclaimed(connection, chosen.barred)
     unsent = [
         one for one in locked.values() if one.is_untouched or (one.id in barred and not one.status.settled)
     ]

@@ -29,7 +29,7 @@ from tidings.gateway.access.limits.middleware import usage_of
 from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.search.filters import TEXT
 from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
-from tidings.gateway.sending.accept.acceptance import Acceptance, Submission
+from tidings.gateway.sending.accept.acceptance import RequestAcceptor, Submission
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.broadcasts.api import examples
 from tidings.gateway.sending.broadcasts.api.conditions import with_newer_template, with_outages
@@ -37,7 +37,14 @@ from tidings.gateway.sending.broadcasts.api.export import RecipientAddresses
 from tidings.gateway.sending.broadcasts.dry_runs.counting import AudienceCounter
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, fingerprint_of
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore
-from tidings.gateway.sending.broadcasts.states import ONGOING, PAUSE, RESUME, STOP, BroadcastStates, has_ended
+from tidings.gateway.sending.broadcasts.states import (
+    ONGOING,
+    PAUSE,
+    RESUME,
+    STOP,
+    BroadcastStates,
+    broadcast_ended_error,
+)
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.broadcasts.warnings import READ_ONLY
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
@@ -55,7 +62,9 @@ UNKNOWN = "`unknown_broadcast`: The broadcast does not exist or belongs to anoth
 ENDED = "`broadcast_ended`"
 BAD_PAGE = "`malformed_request` or `bad_cursor`"
 DOWN = "`database_unavailable`"
-AWAY = "`database_unavailable`, `users_unavailable` or `templates_unavailable`: Retry after `Retry-After`"
+SERVICE_DOWN = (
+    "`database_unavailable`, `users_unavailable` or `templates_unavailable`: Retry after `Retry-After`"
+)
 CONTENT = (
     "`invalid_request`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, `archived_template`, "
     "`missing_variable`, `invalid_variables`, `unknown_category`"
@@ -122,7 +131,7 @@ routes = Routes(
         )
     },
     opt={HAS_KEYS_OF_ITS_OWN: True},
-    errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: INVALID, 503: AWAY},
+    errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: INVALID, 503: SERVICE_DOWN},
 )
 async def send_broadcast(
     *,
@@ -157,14 +166,14 @@ async def send_broadcast(
         earlier, added = await broadcast_states.create(planned, request.user)
         if added:
             broadcast_states.wake()
-            return _accepted(earlier.broadcast, request.user)
+            return _accepted_response(earlier.broadcast, request.user)
     if earlier.fingerprint != fingerprint_of(data):
         raise Unprocessable(
             f"The key {key!r} was used for another request, which created broadcast {earlier.broadcast.id}. "
             "Use a new key for a new broadcast",
             code="idempotency_key_reused",
         )
-    return _accepted(earlier.broadcast, request.user, replayed=True)
+    return _accepted_response(earlier.broadcast, request.user, replayed=True)
 
 
 routes.add_dry_run(
@@ -185,17 +194,17 @@ routes.add_dry_run(
         403: SENDER_NOT_ALLOWED,
         413: TOO_LARGE,
         422: f"{CONTENT} or `unknown_user`: `errors` lists each invalid field",
-        503: AWAY,
+        503: SERVICE_DOWN,
     },
 )
 async def test_broadcast(
     data: JSONBody[NewBroadcastTest],
     request: AuthenticatedRequest,
     broadcast_planner: NamedDependency[BroadcastPlanner],
-    acceptance: NamedDependency[Acceptance],
+    acceptance: NamedDependency[RequestAcceptor],
 ) -> Accepted:
     """Sends the notification of a broadcast to one recipient, immediately."""
-    wanted, warnings = await broadcast_planner.test(data, request.user)
+    wanted, warnings = await broadcast_planner.plan_test(data, request.user)
     accepted, _ = await acceptance.accept(Submission(wanted, None, request.user, usage_of(request)))
     return msgspec.structs.replace(accepted, warnings=warnings)
 
@@ -292,8 +301,8 @@ async def pause_broadcast(
     Waiting notifications are cancelled. Their recipients get new ones when you resume the broadcast.
     """
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
-    await broadcast_states.request(PAUSE, found.id, request.user)
-    return await _going_on(broadcasts, broadcast_id, request.user)
+    await broadcast_states.apply_for_caller(PAUSE, found.id, request.user)
+    return await _read_ongoing_broadcast(broadcasts, broadcast_id, request.user)
 
 
 @routes.post(
@@ -301,7 +310,7 @@ async def pause_broadcast(
     status_code=HTTPStatus.OK,
     summary="Resume a broadcast",
     operation_class=example_of(answer=examples.BROADCAST),
-    errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 503: AWAY},
+    errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 503: SERVICE_DOWN},
 )
 async def resume_broadcast(
     *,
@@ -315,8 +324,8 @@ async def resume_broadcast(
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if request.user.senders and (message := await broadcasts.message(found.id)):
         await broadcast_planner.check_sender(message, request.user)
-    await broadcast_states.request(RESUME, found.id, request.user)
-    return await _going_on(broadcasts, broadcast_id, request.user)
+    await broadcast_states.apply_for_caller(RESUME, found.id, request.user)
+    return await _read_ongoing_broadcast(broadcasts, broadcast_id, request.user)
 
 
 @routes.delete(
@@ -331,23 +340,25 @@ async def stop_broadcast(
 ) -> Broadcast:
     """Stops a broadcast permanently, and cancels waiting notifications. Stopping it twice is not an error."""
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
-    await broadcast_states.request(STOP, found.id, request.user)
+    await broadcast_states.apply_for_caller(STOP, found.id, request.user)
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if found.status is BroadcastStatus.FINISHED:
         raise Conflict(f"The broadcast {broadcast_id} has already finished", code="broadcast_ended")
-    return shown_to(found, request.user)
+    return redact_for_caller(found, request.user)
 
 
-def _accepted(
+def _accepted_response(
     broadcast: Broadcast, caller: Principal, *, replayed: bool = False
 ) -> Response[Broadcast | BroadcastPlan]:
     headers = {"Location": f"{routes.path}/{broadcast.id}"}
     if replayed:
         headers["Idempotent-Replayed"] = "true"
-    return Response(shown_to(broadcast, caller), status_code=202, headers=headers)
+    return Response(redact_for_caller(broadcast, caller), status_code=202, headers=headers)
 
 
-async def _going_on(broadcasts: BroadcastStore, broadcast_id: str, caller: Principal) -> Broadcast:
+async def _read_ongoing_broadcast(
+    broadcasts: BroadcastStore, broadcast_id: str, caller: Principal
+) -> Broadcast:
     """The broadcast after a change.
 
     Raises:
@@ -355,11 +366,11 @@ async def _going_on(broadcasts: BroadcastStore, broadcast_id: str, caller: Princ
     """
     found = await find_broadcast(broadcasts, broadcast_id, caller)
     if found.status not in ONGOING:
-        raise has_ended(found.id, found.status)
-    return shown_to(found, caller)
+        raise broadcast_ended_error(found.id, found.status)
+    return redact_for_caller(found, caller)
 
 
-def shown_to(broadcast: Broadcast, caller: Principal) -> Broadcast:
+def redact_for_caller(broadcast: Broadcast, caller: Principal) -> Broadcast:
     """The broadcast, without its content if the caller must not read notifications."""
     if caller.may(Scope.NOTIFICATIONS_READ):
         return broadcast

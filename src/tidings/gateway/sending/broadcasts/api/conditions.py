@@ -11,19 +11,19 @@ from tidings.contracts.codes import Priority
 from tidings.gateway.history.explain.outages import Outage, OutageFinder
 from tidings.gateway.sending.accept.templates import TemplateChecks
 from tidings.gateway.sending.broadcasts.states import ONGOING
-from tidings.gateway.sending.broadcasts.warnings import outdated_template
+from tidings.gateway.sending.broadcasts.warnings import outdated_template_warning
 from tidings.kit.errors import Unavailable
 
 
 async def with_outages(broadcasts: Sequence[Broadcast], finder: OutageFinder) -> list[Broadcast]:
     """The broadcasts, with the cause and without an end if an outage holds them up."""
-    channels = list({one.notification.channel for one in broadcasts if _is_waiting(one)})
+    channels = list({one.notification.channel for one in broadcasts if _has_waiting_recipients(one)})
     if not channels:
         return list(broadcasts)
     broker = await finder.broker()
     conditions = await asyncio.gather(*(finder.channel(channel, Priority.BULK) for channel in channels))
     outages = {channel: broker or one.outage for channel, one in zip(channels, conditions, strict=True)}
-    return [_held_up(one, outages.get(one.notification.channel)) for one in broadcasts]
+    return [_with_outage(one, outages.get(one.notification.channel)) for one in broadcasts]
 
 
 async def with_newer_template(broadcast: Broadcast, templates: TemplateChecks) -> Broadcast:
@@ -31,20 +31,20 @@ async def with_newer_template(broadcast: Broadcast, templates: TemplateChecks) -
     template_id, kept = broadcast.notification.template_id, broadcast.template_version
     if template_id and kept and broadcast.status in ONGOING:
         with suppress(Unavailable):
-            newest = await templates.compiled(template_id, None)
+            newest = await templates.fetch_version(template_id, None)
             if newest is not None and newest.version > kept:
-                warning = outdated_template(template_id, kept=kept, newest=newest.version)
+                warning = outdated_template_warning(template_id, kept=kept, newest=newest.version)
                 return replace(broadcast, warnings=[*broadcast.warnings, warning])
     return broadcast
 
 
-def _is_waiting(broadcast: Broadcast) -> bool:
+def _has_waiting_recipients(broadcast: Broadcast) -> bool:
     progress = broadcast.progress
     return broadcast.status is BroadcastStatus.RUNNING and progress.waiting + progress.on_hold > 0
 
 
-def _held_up(broadcast: Broadcast, outage: Outage | None) -> Broadcast:
-    if outage is None or not _is_waiting(broadcast):
+def _with_outage(broadcast: Broadcast, outage: Outage | None) -> Broadcast:
+    if outage is None or not _has_waiting_recipients(broadcast):
         return broadcast
     progress = replace(broadcast.progress, ends_at=None)
     return replace(broadcast, progress=progress, waiting_because=outage.cause, next_try_at=outage.until)

@@ -10,13 +10,13 @@ from tidings.contracts.broadcasts import Broadcast
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.broadcasts.api import examples
 from tidings.gateway.sending.broadcasts.api.broadcasts import (
-    AWAY,
     CONTENT,
+    SERVICE_DOWN,
     TOO_LARGE,
     UNKNOWN,
     Store,
     find_broadcast,
-    shown_to,
+    redact_for_caller,
 )
 from tidings.gateway.sending.broadcasts.corrections.editing import BroadcastEditor
 from tidings.gateway.sending.broadcasts.corrections.retrying import BroadcastRetrier
@@ -34,7 +34,7 @@ routes = Routes(
     guards=[requires("notifications:write")],
     tags=["broadcasts"],
     not_found=UNKNOWN,
-    errors={403: SENDER_NOT_ALLOWED, 503: AWAY},
+    errors={403: SENDER_NOT_ALLOWED, 503: SERVICE_DOWN},
 )
 
 
@@ -66,7 +66,7 @@ async def edit_broadcast(
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     await broadcast_editor.edit(found.id, data, request.user)
     broadcast_states.wake()
-    return shown_to(await find_broadcast(broadcasts, broadcast_id, request.user), request.user)
+    return redact_for_caller(await find_broadcast(broadcasts, broadcast_id, request.user), request.user)
 
 
 @routes.post(

@@ -9,7 +9,7 @@ from tidings.contracts.broadcasts import NewBroadcast
 from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.broadcasts.api import examples
-from tidings.gateway.sending.broadcasts.api.broadcasts import AWAY, CONTENT, DOWN, TOO_LARGE
+from tidings.gateway.sending.broadcasts.api.broadcasts import CONTENT, DOWN, SERVICE_DOWN, TOO_LARGE
 from tidings.gateway.sending.broadcasts.dry_runs.complete import CompleteDryRuns
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
 from tidings.kit.http.examples import example_of
@@ -53,7 +53,13 @@ routes = Routes(
     status_code=202,
     summary="Start a complete dry run of a broadcast",
     operation_class=example_of(request=examples.NEW, answer=_STARTED),
-    errors={403: SENDER_NOT_ALLOWED, 409: "`too_many_dry_runs`", 413: TOO_LARGE, 422: INVALID, 503: AWAY},
+    errors={
+        403: SENDER_NOT_ALLOWED,
+        409: "`too_many_dry_runs`",
+        413: TOO_LARGE,
+        422: INVALID,
+        503: SERVICE_DOWN,
+    },
 )
 async def start_broadcast_dry_run(
     data: JSONBody[NewBroadcast],

@@ -47,12 +47,16 @@ class RecipientAddresses:
         rows = await self._database.fetch(_RECORDED, notifications, limit=TIMEOUT)
         found = {one: msgspec.convert(recipient, RecordedRecipient) for one, recipient in rows if recipient}
         others = [one for one in recipients if one.id not in found and one.user_id != SkipReason.ERASED]
-        current = await self._current([one.user_id for one in others], channel) if others else []
+        current = (
+            await self._fetch_current_addresses([one.user_id for one in others], channel) if others else []
+        )
         found.update(zip((one.id for one in others), current, strict=True))
         known = [(one, found.get(one.id, _UNKNOWN)) for one in recipients]
         return [replace(one, address=its.address, external_id=its.external_id) for one, its in known]
 
-    async def _current(self, user_ids: Sequence[str], channel: Channel) -> list[RecordedRecipient]:
+    async def _fetch_current_addresses(
+        self, user_ids: Sequence[str], channel: Channel
+    ) -> list[RecordedRecipient]:
         with needing("users", to="look up the addresses"):
             contacts = await self._users.contacts(user_ids)
         address_of = CHANNELS[channel].address_of

@@ -11,10 +11,10 @@ from tidings.contracts.broadcast_changes import MAX_REVISIONS, BroadcastPatch
 from tidings.contracts.broadcasts import BroadcastStatus, NewBroadcast
 from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage
-from tidings.gateway.sending.accept.fingerprints import storable
+from tidings.gateway.sending.accept.fingerprints import encode_storable
 from tidings.gateway.sending.broadcasts.corrections.retrying import read_sendable
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, check_warm_up
-from tidings.gateway.sending.broadcasts.store import ordered_like, stored_request
+from tidings.gateway.sending.broadcasts.store import restore_variable_order, stored_request
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.ids import now
@@ -24,7 +24,7 @@ from tidings.kit.security.auth import Principal
 _NOT_IN_REQUEST: Final = {"revision", "template_version"}
 
 
-class _Editable(msgspec.Struct, frozen=True):
+class _EditableBroadcast(msgspec.Struct, frozen=True):
     """A broadcast whose state allows changes."""
 
     id: UUID
@@ -51,11 +51,11 @@ class BroadcastEditor:
             Forbidden: the caller may not use the sender.
             Unavailable: the user service or the template service is not responding.
         """
-        storable(patch)
-        row = await _editable(self._database, _READ, broadcast_id)
+        encode_storable(patch)
+        row = await _read_editable_broadcast(self._database, _READ, broadcast_id)
         if patch.revision not in {UNSET, row.revision}:
-            raise _changed(broadcast_id)
-        old, message = ordered_like(row.message, row.request), row.message
+            raise _concurrent_change_error(broadcast_id)
+        old, message = restore_variable_order(row.message, row.request), row.message
         if caller.senders:
             await self._planner.check_sender(message, caller)
         changes = {name: value for name, value in asdict(patch).items() if value is not UNSET}
@@ -64,17 +64,19 @@ class BroadcastEditor:
         edited = [name for name, value in asdict(new).items() if value != getattr(old, name)]
         revised = None
         if changes.keys() & {"notification", "template_version"}:
-            revised = await self._revised(row, new, _version(patch, old, new, message), caller)
+            revised = await self._build_revision(
+                row, new, _choose_template_version(patch, old, new, message), caller
+            )
         if revised is None:
             edited = [name for name in edited if name != "notification"]
         elif "notification" not in edited:
             is_same_version = revised[0]["template_version"] == message.template_version
             edited.append("notification" if is_same_version else "template_version")
         if edited:
-            await self._store(row, new, revised, edited, actor=caller.owner)
+            await self._store_edit(row, new, revised, edited, actor=caller.owner)
 
-    async def _revised(
-        self, row: _Editable, new: NewBroadcast, version: int | None, caller: Principal
+    async def _build_revision(
+        self, row: _EditableBroadcast, new: NewBroadcast, version: int | None, caller: Principal
     ) -> tuple[Any, Any] | None:
         """The message and the warnings of a new revision, as they are stored; None if nothing differs."""
         old = row.message
@@ -92,9 +94,9 @@ class BroadcastEditor:
             raise Conflict(text, code="too_many_revisions")
         return with_key_order(message), msgspec.to_builtins(warnings)
 
-    async def _store(
+    async def _store_edit(
         self,
-        read: _Editable,
+        read: _EditableBroadcast,
         new: NewBroadcast,
         revised: tuple[Any, Any] | None,
         edited: list[str],
@@ -104,9 +106,9 @@ class BroadcastEditor:
         broadcast_id = read.id
         async with self._database.transaction() as connection:
             # It was not locked while other services checked the change.
-            row = await _editable(connection, _LOCK, broadcast_id)
+            row = await _read_editable_broadcast(connection, _LOCK, broadcast_id)
             if (row.revision, row.request) != (read.revision, read.request):
-                raise _changed(broadcast_id)
+                raise _concurrent_change_error(broadcast_id)
             if revised is not None:
                 await connection.execute(_KEEP_REVISION, broadcast_id, now())
                 await connection.execute(_REVISE, broadcast_id, *revised)
@@ -116,7 +118,7 @@ class BroadcastEditor:
             await record_audit(connection, actor, "broadcast.edited", str(broadcast_id), detail)
 
 
-def _version(
+def _choose_template_version(
     patch: BroadcastPatch, old: NewBroadcast, new: NewBroadcast, message: DeliveryMessage
 ) -> int | None:
     """The version of the template to send; None for the newest, and without a template."""
@@ -130,15 +132,17 @@ def _version(
     return patch.template_version
 
 
-async def _editable(source: Database | Connection, statement: str, broadcast_id: UUID) -> _Editable:
+async def _read_editable_broadcast(
+    source: Database | Connection, statement: str, broadcast_id: UUID
+) -> _EditableBroadcast:
     row = await read_sendable(source, statement, broadcast_id)
     if row["status"] == BroadcastStatus.RUNNING:
         message = f"The broadcast {broadcast_id} is running. Pause it, change it, and then resume it"
         raise Conflict(message, code="broadcast_running")
-    return msgspec.convert(dict(row), _Editable)
+    return msgspec.convert(dict(row), _EditableBroadcast)
 
 
-def _changed(broadcast_id: UUID) -> Conflict:
+def _concurrent_change_error(broadcast_id: UUID) -> Conflict:
     message = f"Another request has changed the broadcast {broadcast_id}. Read it again"
     return Conflict(message, code="broadcast_changed")
 

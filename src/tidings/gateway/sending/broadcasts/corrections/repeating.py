@@ -16,17 +16,17 @@ from tidings.contracts.broadcasts import PERSON, BroadcastStatus, OncePer
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warm_up import MAX_LIMIT, WarmUp
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.sending.broadcasts.addresses import settle_addresses
+from tidings.gateway.sending.broadcasts.addresses import deduplicate_addresses
 from tidings.gateway.sending.broadcasts.corrections.retrying import FAILURES, read_sendable
 from tidings.gateway.sending.broadcasts.recipients import MAY_REACH, SENT_OR_WAITING
 from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.broadcasts.states import reopen
-from tidings.gateway.sending.broadcasts.warm_up import SKIPPED_STATES, keep_used, read_room
+from tidings.gateway.sending.broadcasts.warm_up import SKIPPED_STATES, keep_quota_used, read_warm_up_quota
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.database import Connection, Database
 
-OTHER: Final = f"""coalesce(
+OTHER_NOTIFICATION: Final = f"""coalesce(
     (select format('the notification %s (%s)', id, status) from notifications n where user_id = {{user}}
         and coalesce(broadcast_id, retried_in, case when replay_of is not null then broadcast_of(id) end)
             = {{broadcast}} and {MAY_REACH} and (id > {{original}} or {SENT_OR_WAITING}) limit 1),
@@ -77,17 +77,21 @@ class _Broadcast(msgspec.Struct, frozen=True):
         """The time of the notification that follows `count` more; None if the speed has no limit."""
         return self.next_at + timedelta(seconds=count / self.per_second) if self.per_second else None
 
-    async def room(self, connection: Connection, *, begin: bool) -> tuple[int, Conflict]:
+    async def remaining_repeats(self, connection: Connection, *, begin: bool) -> tuple[int, Conflict]:
         """The number of repeats that it allows now, and the error for the others."""
         if self.status is BroadcastStatus.PAUSED:
             text = f"The broadcast {self.id} is paused. Resume it first"
             return 0, Conflict(text, code="broadcast_paused")
-        room = await read_room(connection, self.id, self.warm_up, begin=begin) if self.warm_up else MAX_LIMIT
+        allowed = (
+            await read_warm_up_quota(connection, self.id, self.warm_up, begin=begin)
+            if self.warm_up
+            else MAX_LIMIT
+        )
         text = f"The warm-up of the broadcast {self.id} has reached its limit. Wait for its next period"
-        return room, Conflict(text, code="warm_up_used")
+        return allowed, Conflict(text, code="warm_up_used")
 
 
-async def current_revision(
+async def apply_current_revision(
     database: Database,
     checks: RunningChecks,
     broadcast_id: UUID,
@@ -102,91 +106,97 @@ async def current_revision(
         Conflict: `broadcast_ended`, `redacted_broadcast`, or `broadcast_changed` for edits of an old text.
         Unavailable: the user service is not responding.
     """
-    broadcast = await _read(database, broadcast_id)
+    broadcast = await _read_broadcast(database, broadcast_id)
     is_once = broadcast.once_per != OncePer.PERSON
-    address = await checks.address(broadcast.message, UUID(old.user_id)) if is_once else None
+    address = await checks.fetch_address(broadcast.message, UUID(old.user_id)) if is_once else None
     claim = BroadcastClaim(broadcast_id, broadcast.revision, again, address)
     new = old
     if broadcast.corrected_at and not edited:
         own = {"notification_id": old.notification_id, "user_id": old.user_id, "expires_at": old.expires_at}
         new = replace(broadcast.message.of_broadcast(broadcast_id), **own)
     elif broadcast.corrected_at and old.accepted_at <= broadcast.corrected_at:
-        raise _corrected(broadcast_id, "since, so the edits are outdated. Retry the broadcast instead")
-    if PERSON in new.variables and edited != "person" and (person := await checks.person(old.user_id)):
+        raise _broadcast_changed_error(
+            broadcast_id, "since, so the edits are outdated. Retry the broadcast instead"
+        )
+    if PERSON in new.variables and edited != "person" and (person := await checks.fetch_person(old.user_id)):
         new = replace(new, variables={**new.variables, PERSON: person})
     return new, claim
 
 
-async def foresee(connection: Connection, broadcast_id: UUID, count: int) -> tuple[int, str]:
+async def predict_rejections(connection: Connection, broadcast_id: UUID, count: int) -> tuple[int, str]:
     """How many of `count` repeats a broadcast would reject now, and the code of the error."""
     try:
-        room, error = await (await _read(connection, broadcast_id)).room(connection, begin=False)
+        allowed, error = await (await _read_broadcast(connection, broadcast_id)).remaining_repeats(
+            connection, begin=False
+        )
     except Conflict as ended:
-        room, error = 0, ended
-    return max(0, count - room), error.code
+        allowed, error = 0, ended
+    return max(0, count - allowed), error.code
 
 
-async def lock_origins(connection: Connection, repeats: Sequence[Repeat]) -> None:
+async def lock_broadcasts_and_originals(connection: Connection, repeats: Sequence[Repeat]) -> None:
     """Lock the broadcasts of repeats, then their originals. As in a retry, dead letters are locked last."""
     if origins := {one.row.replay_of: one.claim.broadcast_id for one in repeats if one.claim}:
         await connection.execute(_LOCK_BROADCASTS, list(origins.values()))
         await connection.execute(_LOCK_ORIGINALS, list(origins))
 
 
-async def admit(
+async def admit_repeats(
     connection: Connection, broadcast_id: UUID, repeats: Sequence[Repeat]
 ) -> list[NewRow | Conflict]:
-    """The row to store for each repeat of a broadcast, or the error. Call `lock_origins` first."""
+    """The row to store for each repeat of a broadcast, or the error. Call `lock_broadcasts_and_originals` first."""
     try:
-        broadcast = await _read(connection, broadcast_id)
+        broadcast = await _read_broadcast(connection, broadcast_id)
     except Conflict as ended:
         return [ended] * len(repeats)
-    room, no_room = await broadcast.room(connection, begin=True)
+    allowed, limit_error = await broadcast.remaining_repeats(connection, begin=True)
     wanted = [(row.message.user_id, row.replay_of, claim and claim.address) for row, claim in repeats]
-    places = await connection.fetch(_PLACES, broadcast_id, *zip(*wanted, strict=True))
+    existing = await connection.fetch(_EXISTING, broadcast_id, *zip(*wanted, strict=True))
     outcomes: list[NewRow | Conflict] = []
     replaced, admitted, uncounted = {}, 0, 0
     taken: set[str | UUID] = set()
     present: dict[DueRecipient, UUID] = {}
-    for (row, claim), (other, old_id, status, held, is_shared) in zip(repeats, places, strict=True):
+    for (row, claim), (other, old_id, status, held, is_shared) in zip(repeats, existing, strict=True):
         user_id, address = row.message.user_id, claim.address if claim else None
         is_free = not is_shared and address not in taken
         if claim is None or claim.revision != broadcast.revision:
-            outcomes.append(_corrected(broadcast_id, "during this request. Send the request again"))
+            outcomes.append(
+                _broadcast_changed_error(broadcast_id, "during this request. Send the request again")
+            )
         elif (other or user_id in taken or not is_free) and not claim.again:
             found = f"{other} for this user" if other else "another notification for this address"
             text = f"The broadcast {broadcast_id} has {found}. To send it anyway, set `again`"
             outcomes.append(Conflict(text, code="already_sent"))
-        elif admitted == room:
-            outcomes.append(no_room)
+        elif admitted == allowed:
+            outcomes.append(limit_error)
         else:
-            if takes_place := user_id not in taken and (status in FAILURES or status in SKIPPED_STATES):
+            if replaces_old := user_id not in taken and (status in FAILURES or status in SKIPPED_STATES):
                 replaced[old_id] = row.message
                 if address and is_free:
                     present[DueRecipient(UUID(user_id), held, None)] = address
-            place_in = broadcast_id if takes_place else None
-            outcomes.append(replace(row, broadcast_id=place_in, send_at=broadcast.time_after(admitted)))
+            counted_in = broadcast_id if replaces_old else None
+            outcomes.append(replace(row, broadcast_id=counted_in, send_at=broadcast.time_after(admitted)))
             taken |= {user_id, address or user_id}
             # The counts only show a warm-up that it has less room if a skipped notification is replaced.
-            admitted, uncounted = admitted + 1, uncounted + (not takes_place or status in FAILURES)
+            admitted, uncounted = admitted + 1, uncounted + (not replaces_old or status in FAILURES)
     if replaced:
         await connection.execute(
             _REPLACE, broadcast_id, list(replaced), [one.user_id for one in replaced.values()]
         )
         addresses = {one.user_id: address for one, address in present.items()}
-        await settle_addresses(connection, broadcast_id, list(present), addresses)
+        await deduplicate_addresses(connection, broadcast_id, list(present), addresses)
         await reopen(connection, broadcast_id, min(one.notification_id for one in replaced.values()))
-    await keep_used(connection, broadcast_id, removed=uncounted)
+    await keep_quota_used(connection, broadcast_id, removed=uncounted)
     if admitted and broadcast.per_second:
         await connection.execute(_POSTPONE, broadcast_id, broadcast.time_after(admitted))
     return outcomes
 
 
-async def _read(source: Database | Connection, broadcast_id: UUID) -> _Broadcast:
+async def _read_broadcast(source: Database | Connection, broadcast_id: UUID) -> _Broadcast:
     return msgspec.convert(dict(await read_sendable(source, _READ, broadcast_id)), _Broadcast)
 
 
-def _corrected(broadcast_id: UUID, rest: str) -> Conflict:
+def _broadcast_changed_error(broadcast_id: UUID, rest: str) -> Conflict:
     return Conflict(f"The broadcast {broadcast_id} was corrected {rest}", code="broadcast_changed")
 
 
@@ -200,8 +210,8 @@ from broadcasts where id = $1
 _LOCK_BROADCASTS = "select from broadcasts where id = any($1::uuid[]) order by id for no key update"
 _LOCK_ORIGINALS = "select from notifications where id = any($1::uuid[]) order by id for update"
 # `is not distinct from` keeps PostgreSQL from searching all notifications of the broadcast.
-_PLACES = f"""
-select {OTHER.format(user="wanted.id", broadcast="$1", original="original")}, its.id, its.status,
+_EXISTING = f"""
+select {OTHER_NOTIFICATION.format(user="wanted.id", broadcast="$1", original="original")}, its.id, its.status,
     (select address from broadcast_recipients
      where user_id = wanted.id::uuid and broadcast_id is not distinct from $1),
     (select user_id::text <> wanted.id from broadcast_recipients

@@ -12,7 +12,7 @@ from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.postgres.session_plans import BY_KEY
 
 NEXT_REPLACING: Final = "select min(replacing_at) from broadcasts where replacing_at is not null"
-AGAIN_SECONDS: Final = 3.0
+RECHECK_SECONDS: Final = 3.0
 """The delay before the next look. A worker may have been sending a notification that now waits again."""
 REASON: Final = "The broadcast was corrected. It creates another notification with the new content"
 
@@ -24,9 +24,9 @@ class RevisionReplacer:
         self._database = database
         self._canceller = canceller
 
-    async def work(self) -> bool:
+    async def cancel_outdated(self) -> bool:
         """Cancel the outdated notifications of a broadcast; returns whether any broadcast was due."""
-        claimed = await self._database.fetchrow(_CLAIM, AGAIN_SECONDS, limit=BACKGROUND_TIMEOUT)
+        claimed = await self._database.fetchrow(_CLAIM, RECHECK_SECONDS, limit=BACKGROUND_TIMEOUT)
         if claimed is None:
             return False
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:

@@ -27,8 +27,8 @@ from tidings.gateway.sending.broadcasts.recipients import (
     WAS_REPEATED,
 )
 from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING
-from tidings.gateway.sending.broadcasts.states import REOPEN, BroadcastStates, has_ended
-from tidings.gateway.sending.broadcasts.warm_up import keep_used
+from tidings.gateway.sending.broadcasts.states import REOPEN, BroadcastStates, broadcast_ended_error
+from tidings.gateway.sending.broadcasts.warm_up import keep_quota_used
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id
@@ -45,7 +45,7 @@ _FIRST: Final = UUID(int=0)
 _LAST: Final = UUID(int=2**128 - 1)
 
 
-class _Retry(NamedTuple):
+class _RetryCursor(NamedTuple):
     """A retry that has passed the notifications up to `after`, and ends at `up_to`."""
 
     broadcast_id: UUID
@@ -87,7 +87,7 @@ class BroadcastRetrier:
             await connection.execute(BY_KEY)
             await read_sendable(connection, _READ, broadcast_id)
             counts = await counts_of(connection, broadcast_id)
-            rows = await _failed(connection, broadcast_id, _FIRST, _LAST, limit=MOST_CHECKED)
+            rows = await _read_failures(connection, broadcast_id, _FIRST, _LAST, limit=MOST_CHECKED)
         rows = await self._without_old_bounces(rows)
         left_out = Counter(row.obstacle for row in rows if row.obstacle)
         is_exact = len(rows) < MOST_CHECKED
@@ -98,7 +98,7 @@ class BroadcastRetrier:
             if reason in FINAL_REASONS:
                 left_out[FINAL_REASONS[reason].value] += count
         same = Counter(row.reason for row in rows if row.has_same_content and not row.obstacle)
-        warnings = [_same_content(same)] if same else []
+        warnings = [_same_content_warning(same)] if same else []
         return BroadcastRetry(
             recipients=recipients, left_out=dict(left_out), exact=is_exact, warnings=warnings
         )
@@ -116,31 +116,33 @@ class BroadcastRetrier:
                 await read_sendable(connection, _LOCK, broadcast_id)
                 await self._states.apply(connection, REOPEN, broadcast_id)
                 (retry,) = await connection.fetch(_START, broadcast_id, FAILURES, new_id())
-                await self._step(connection, _Retry(*retry))
+                await self._requeue_next_batch(connection, _RetryCursor(*retry))
                 detail = {"recipients": counted.recipients}
                 await record_audit(connection, actor, "broadcast.retried", str(broadcast_id), detail)
         return counted
 
-    async def work(self) -> bool:
+    async def continue_retry(self) -> bool:
         """Take the next step of a retry; returns whether there was one."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
             if retry := await connection.fetchrow(_NEXT):
-                await self._step(connection, _Retry(*retry))
+                await self._requeue_next_batch(connection, _RetryCursor(*retry))
         return retry is not None
 
-    async def _step(self, connection: Connection, retry: _Retry) -> None:
+    async def _requeue_next_batch(self, connection: Connection, retry: _RetryCursor) -> None:
         """Make the next recipients due. The transaction has locked the broadcast."""
         broadcast_id, is_stopped, after, up_to = retry
-        found = [] if is_stopped else await _failed(connection, broadcast_id, after, up_to, limit=BATCH)
+        found = (
+            [] if is_stopped else await _read_failures(connection, broadcast_id, after, up_to, limit=BATCH)
+        )
         if ids := [one.id for one in await self._without_old_bounces(found) if not one.obstacle]:
             with_repeats = [*ids, *await connection.fetchval(_THEIR_REPEATS, ids)]
             await connection.execute(LOCK_SPAN, *span_of(with_repeats))
             await connection.execute(_LOCK_LETTERS, with_repeats)
             # A replay or a late receipt may have come before the locks.
-            again = await _failed(connection, broadcast_id, after, found[-1].id, limit=BATCH)
+            again = await _read_failures(connection, broadcast_id, after, found[-1].id, limit=BATCH)
             still = {one.id for one in set(again).intersection(found)}
-            await self._make_due(connection, broadcast_id, [one for one in ids if one in still])
+            await self._requeue_recipients(connection, broadcast_id, [one for one in ids if one in still])
         position = (found[-1].id, up_to) if len(found) == BATCH else (None, None)
         await connection.execute(_MOVE_ON, broadcast_id, *position)
 
@@ -148,19 +150,19 @@ class BroadcastRetrier:
         """The failures, without the obstacle of a hard bounce if the user has another address by now."""
         contacts = await self._finder.contacts([one.user_id for one in failures if one.bounced_at])
 
-        def has_moved(one: _Failure) -> bool:
+        def has_new_address(one: _Failure) -> bool:
             address = (
                 CHANNELS[one.channel].address_of(contact) if (contact := contacts.get(one.user_id)) else None
             )
             return bool(address and one.bounced_at and address.casefold() != one.bounced_at.casefold())
 
-        return [one._replace(obstacle=None) if has_moved(one) else one for one in failures]
+        return [one._replace(obstacle=None) if has_new_address(one) else one for one in failures]
 
-    async def _make_due(self, connection: Connection, broadcast_id: UUID, ids: list[UUID]) -> None:
+    async def _requeue_recipients(self, connection: Connection, broadcast_id: UUID, ids: list[UUID]) -> None:
         due = await connection.fetchval(_MAKE_DUE, broadcast_id, *span_of(ids)) if ids else 0
         if due:
             await change_counts(connection, broadcast_id, {(CREATED, ""): -due, (PENDING, ""): due})
-            await keep_used(connection, broadcast_id, removed=due)
+            await keep_quota_used(connection, broadcast_id, removed=due)
             # A build before 1.0 may have finished it between two steps.
             await self._states.apply(connection, REOPEN, broadcast_id)
 
@@ -173,14 +175,14 @@ async def read_sendable(source: Database | Connection, statement: str, broadcast
     """
     row = await source.fetchrow(statement, broadcast_id)
     if row is None or row["status"] == BroadcastStatus.STOPPED:
-        raise has_ended(broadcast_id, row["status"] if row else "deleted")
+        raise broadcast_ended_error(broadcast_id, row["status"] if row else "deleted")
     if row["is_redacted"]:
         message = f"The content of the broadcast {broadcast_id} has been deleted. Send another broadcast"
         raise Conflict(message, code="redacted_broadcast")
     return row
 
 
-def _same_content(failures: Counter[str]) -> RequestWarning:
+def _same_content_warning(failures: Counter[str]) -> RequestWarning:
     reasons = ", ".join(f"{count:,} {reason}" for reason, count in sorted(failures.items()))
     message = (
         f"The retry sends the same content and template version that failed ({reasons}). Unless you have "
@@ -189,7 +191,7 @@ def _same_content(failures: Counter[str]) -> RequestWarning:
     return RequestWarning(code="same_content", field="$.notification", message=message)
 
 
-async def _failed(
+async def _read_failures(
     connection: Connection, broadcast_id: UUID, after: UUID, up_to: UUID, *, limit: int
 ) -> list[_Failure]:
     """Failed notifications without a final reason, by id."""

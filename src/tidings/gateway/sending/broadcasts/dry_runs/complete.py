@@ -37,11 +37,11 @@ class CompleteDryRuns:
         Raises:
             Conflict: `too_many_dry_runs`.
         """
-        tally = await self._counter.begin(planned)
+        tally = await self._counter.start_tally(planned)
         async with self._database.transaction() as connection:
-            await connection.execute(_TAKE_TURNS, owner)
-            fields = (new_id(), owner, planned.request.audience, _stored(tally), tally.numbers)
-            started = await _read(connection, _INSERT, *fields, MOST_RUNNING)
+            await connection.execute(_LOCK_OWNER, owner)
+            fields = (new_id(), owner, planned.request.audience, _tally_for_storage(tally), tally.numbers)
+            started = await _fetch_dry_run(connection, _INSERT, *fields, MOST_RUNNING)
         if started is None:
             message = f"{MOST_RUNNING} complete dry runs are running, which is the limit. Wait for one to end"
             raise Conflict(message, code="too_many_dry_runs")
@@ -50,9 +50,9 @@ class CompleteDryRuns:
 
     async def find(self, dry_run_id: UUID, owner: str | None) -> BroadcastDryRun | None:
         """A dry run, if it exists. If `owner` is None, it can have any owner."""
-        return await _read(self._database, _READ, dry_run_id, owner)
+        return await _fetch_dry_run(self._database, _READ, dry_run_id, owner)
 
-    async def work(self) -> bool:
+    async def count_next_part(self) -> bool:
         """Count the next part of an audience, or delete an old dry run; returns whether any was due."""
         row = await self._database.fetchrow(_CLAIM, LEASE, LIFETIME)
         if row is None:
@@ -69,19 +69,21 @@ class CompleteDryRuns:
             )
             return True
         if tally.is_complete:
-            plan = await self._counter.result(tally)
+            plan = await self._counter.build_result(tally)
             await self._database.execute(_END, *lease, DryRunStatus.FINISHED, None, plan, LIFETIME)
         else:
-            await self._database.execute(_MOVE_ON, *lease, _stored(tally), tally.numbers)
+            await self._database.execute(_MOVE_ON, *lease, _tally_for_storage(tally), tally.numbers)
         return True
 
 
-def _stored(tally: Tally) -> object:
+def _tally_for_storage(tally: Tally) -> object:
     """Without the defaults of requests, so that gateways of other releases can continue it."""
     return msgspec.structs.asdict(tally) | {"request": given(tally.request), "query": given(tally.query)}
 
 
-async def _read(source: Database | Connection, statement: str, *values: object) -> BroadcastDryRun | None:
+async def _fetch_dry_run(
+    source: Database | Connection, statement: str, *values: object
+) -> BroadcastDryRun | None:
     row = await source.fetchrow(statement, *values)
     if row is None:
         return None
@@ -89,7 +91,7 @@ async def _read(source: Database | Connection, statement: str, *values: object) 
     return msgspec.convert({**row, "counted": counted}, BroadcastDryRun)
 
 
-_TAKE_TURNS = "select pg_advisory_xact_lock(hashtext(current_schema || '.broadcast_dry_runs'), hashtext($1))"
+_LOCK_OWNER = "select pg_advisory_xact_lock(hashtext(current_schema || '.broadcast_dry_runs'), hashtext($1))"
 _INSERT = """
 insert into broadcast_dry_runs (id, owner, audience, status, tally, plan, due_at, created_at)
 select $1, $2, $3, 'running', $4, $5, now(), now()

@@ -24,10 +24,14 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.gateway.sending.accept.templates import TemplateChecks
-from tidings.gateway.sending.broadcasts.planner import about_audience
+from tidings.gateway.sending.broadcasts.planner import await_audience_response
 from tidings.gateway.sending.broadcasts.rules import due_in_zone
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
-from tidings.gateway.sending.broadcasts.warnings import details_in, lack_warnings, warm_up_warnings
+from tidings.gateway.sending.broadcasts.warnings import (
+    find_person_fields,
+    missing_value_warnings,
+    warm_up_warnings,
+)
 
 QUICK_SECONDS: Final = 5.0
 """How long a quick dry run counts."""
@@ -42,7 +46,7 @@ _UNREACHABLE: Final = ("no_address", "suppressed", "opted_out", "topic_muted")
 class Tally(msgspec.Struct, frozen=True, kw_only=True):
     """The numbers of a dry run so far. `query` asks for the next part of the audience.
 
-    It can be stored: `request` and `message` have no content. `needs` comes from `details_in`.
+    It can be stored: `request` and `message` have no content. `needs` comes from `find_person_fields`.
     """
 
     request: NewBroadcast
@@ -79,16 +83,16 @@ class AudienceCounter:
 
     async def count_quickly(self, planned: PlannedBroadcast) -> BroadcastPlan:
         """Count for about 5 seconds. Raises the errors of `add_part`."""
-        tally, ends = await self.begin(planned), monotonic() + QUICK_SECONDS
+        tally, ends = await self.start_tally(planned), monotonic() + QUICK_SECONDS
         while True:
             tally = await self.add_part(tally)
             if tally.is_complete or monotonic() > ends:
-                return await self.result(tally)
+                return await self.build_result(tally)
 
-    async def begin(self, planned: PlannedBroadcast) -> Tally:
+    async def start_tally(self, planned: PlannedBroadcast) -> Tally:
         """An empty tally."""
         message = planned.message
-        needs, unchecked = await self._needs(message)
+        needs, unchecked = await self._find_used_user_details(message)
         empty = BroadcastNotification(channel=message.channel, template_id=message.template_id)
         return Tally(
             request=replace(planned.request, name=None, notification=empty),
@@ -110,7 +114,7 @@ class AudienceCounter:
         """
         # The stored query has no `topic`, so that gateways of release 0.1 can continue it.
         query = replace(tally.query, topic=tally.message.topic)
-        part = await about_audience(self._reach(tally.request.audience, query))
+        part = await await_audience_response(self._count_reachable_users(tally.request.audience, query))
         skipped = {reason: getattr(part, reason) for reason in _UNREACHABLE}
         skipped[SkipReason.TOO_LATE.value] = sum(
             count
@@ -122,28 +126,32 @@ class AudienceCounter:
             query=replace(tally.query, after=part.next, up_to=part.up_to),
             is_complete=part.next is None,
             reachable=tally.reachable + part.reachable,
-            skipped=_added(tally.skipped, skipped),
-            lacking=_added(tally.lacking, part.lacking),
-            countries=_added(tally.countries, part.countries),
+            skipped=_sum_counts(tally.skipped, skipped),
+            lacking=_sum_counts(tally.lacking, part.lacking),
+            countries=_sum_counts(tally.countries, part.countries),
         )
 
-    async def result(self, tally: Tally) -> BroadcastPlan:
+    async def build_result(self, tally: Tally) -> BroadcastPlan:
         """The numbers with all warnings."""
         plan = tally.numbers
         waits = await self._providers.waits_of(
             tally.message, recipients=plan.recipients, countries=tally.countries, starts_at=tally.starts_at
         )
-        lacks = lack_warnings(tally.needs, tally.lacking, tally.reachable)
+        lacks = missing_value_warnings(tally.needs, tally.lacking, tally.reachable)
         warming = warm_up_warnings(tally.request.warm_up, plan.recipients)
         return replace(plan, warnings=[*plan.warnings, *lacks, *warming, *waits])
 
-    async def _needs(self, message: DeliveryMessage) -> tuple[dict[str, bool], list[RequestWarning]]:
+    async def _find_used_user_details(
+        self, message: DeliveryMessage
+    ) -> tuple[dict[str, bool], list[RequestWarning]]:
         if PERSON not in message.variables:
             return {}, []
-        template = await self._templates.compiled(message.template_id, message.template_version)
-        return await asyncio.to_thread(details_in, template, message.channel) if template else ({}, [])
+        template = await self._templates.fetch_version(message.template_id, message.template_version)
+        return (
+            await asyncio.to_thread(find_person_fields, template, message.channel) if template else ({}, [])
+        )
 
-    async def _reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
+    async def _count_reachable_users(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
         try:
             return await self._users.audience_reach(audience_id, query)
         except RemoteProblem as refused:
@@ -153,5 +161,5 @@ class AudienceCounter:
         return await self._users.audience_reach(audience_id, replace(query, topic=None))
 
 
-def _added(total: dict[str, int], part: dict[str, int]) -> dict[str, int]:
+def _sum_counts(total: dict[str, int], part: dict[str, int]) -> dict[str, int]:
     return dict(Counter(total) + Counter(part))

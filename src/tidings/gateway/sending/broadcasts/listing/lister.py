@@ -31,7 +31,7 @@ UNKNOWN_AUDIENCE: Final = "unknown_audience"
 log = structlog.get_logger(__name__)
 
 
-class _Part(msgspec.Struct, frozen=True):
+class _AudiencePart(msgspec.Struct, frozen=True):
     """The next part of an audience, which this gateway reads."""
 
     id: UUID
@@ -53,16 +53,18 @@ class AudienceLister:
         self._users = users
         self._receivers = ReceiverCopier(database, users)
 
-    async def work(self) -> bool:
+    async def list_next_part(self) -> bool:
         """Read the next part of an audience; returns whether there was any."""
         row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
         if row is None:
             return False
         if row["looked_again"] and (up_to := row["listed_up_to"]):
             # A build before 1.0 has asked for the newest users again, but they may have joined since.
-            await self._add(row["id"], row["listed_after"], AudienceSlice(people=[], up_to=up_to), [])
+            await self._store_recipients(
+                row["id"], row["listed_after"], AudienceSlice(people=[], up_to=up_to), []
+            )
             return True
-        part = msgspec.convert(dict(row), _Part)
+        part = msgspec.convert(dict(row), _AudiencePart)
         request = part.request
         query = AudienceSliceQuery(
             after=part.listed_after,
@@ -87,10 +89,10 @@ class AudienceLister:
                 await self._states.pause_automatically(connection, part.id, because)
             return True
         lister = recipient_lister(request, part.planned_start)
-        await self._add(part.id, part.listed_after, found, [lister(one) for one in found.people])
+        await self._store_recipients(part.id, part.listed_after, found, [lister(one) for one in found.people])
         return True
 
-    async def _add(
+    async def _store_recipients(
         self, broadcast_id: UUID, after: UUID | None, found: AudienceSlice, listed: Sequence[ListedRecipient]
     ) -> None:
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:

@@ -29,7 +29,7 @@ from tidings.kit.security.auth import Principal
 
 NEXT_COPY: Final = "select min(due_at) from receiver_copies"
 BATCH_TIMEOUT: Final = 20.0
-HURRY_SECONDS: Final = 2.0
+FOREGROUND_SECONDS: Final = 2.0
 """How long a request or the start of a broadcast copies. The rest follows in the background."""
 PAUSE_SECONDS: Final = 5.0
 """The least time between passes. Large broadcasts, and those that ended long ago, wait longer."""
@@ -44,7 +44,7 @@ _UNSENT: Final = [
 _FIRST: Final = UUID(int=0)
 
 
-class _Copy(msgspec.Struct, frozen=True):
+class _CopyProgress(msgspec.Struct, frozen=True):
     """The progress of a copy (migrations/0064_receiver_copies.sql)."""
 
     broadcast_id: UUID
@@ -61,7 +61,7 @@ class ReceiverCopier:
         self._database = database
         self._users = users
 
-    async def name(self, broadcast_ids: Sequence[UUID], caller: Principal) -> None:
+    async def start_copying(self, broadcast_ids: Sequence[UUID], caller: Principal) -> None:
         """Start to copy the broadcasts that a caller's filter names. The user service rejects unknown ones.
 
         Raises:
@@ -85,7 +85,7 @@ class ReceiverCopier:
             return
         await self._database.execute(_ADD, broadcast_ids, limit=BATCH_TIMEOUT)
         with needing("users", to="use the broadcast"):
-            await self._hurry([row["id"] for row in rows], rows[0]["now"])
+            await self._copy_in_foreground([row["id"] for row in rows], rows[0]["now"])
 
     async def catch_up(self, audience_id: str, since: datetime) -> bool:
         """Work on the copies that an audience needs; returns whether they are all newer than `since`.
@@ -96,33 +96,41 @@ class ReceiverCopier:
         if not await self._database.fetchval(_ANY):
             return True
         ids = await self._users.audience_broadcasts(audience_id)
-        return not await self._database.fetchval(_IS_HALTING, ids) and await self._hurry(ids, since)
+        return not await self._database.fetchval(_IS_HALTING, ids) and await self._copy_in_foreground(
+            ids, since
+        )
 
-    async def work(self) -> bool:
+    async def copy_next_due(self) -> bool:
         """Copy the next part of a broadcast; returns whether any was due."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             copy = await connection.fetchrow(_NEXT)
             if copy is not None:
-                await self._step(connection, msgspec.convert(dict(copy), _Copy), only_if_changed=True)
+                await self._copy_next_part(
+                    connection, msgspec.convert(dict(copy), _CopyProgress), only_if_changed=True
+                )
         return copy is not None
 
-    async def _hurry(self, broadcast_ids: Sequence[UUID], since: datetime) -> bool:
+    async def _copy_in_foreground(self, broadcast_ids: Sequence[UUID], since: datetime) -> bool:
         """Take at least one step for each copy that is older than `since`; returns whether none is left."""
-        ends, behind = monotonic() + HURRY_SECONDS, list(broadcast_ids)
-        while behind := [one for one in behind if not await self._advance(one, since)]:
+        ends, behind = monotonic() + FOREGROUND_SECONDS, list(broadcast_ids)
+        while behind := [one for one in behind if not await self._copy_part_if_stale(one, since)]:
             if monotonic() > ends:
                 return False
         return True
 
-    async def _advance(self, broadcast_id: UUID, since: datetime) -> bool:
+    async def _copy_part_if_stale(self, broadcast_id: UUID, since: datetime) -> bool:
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             copy = await connection.fetchrow(_LOCK, broadcast_id, since)
             if copy is None or copy["is_fresh"]:
                 return True
-            await self._step(connection, msgspec.convert(dict(copy), _Copy), only_if_changed=False)
+            await self._copy_next_part(
+                connection, msgspec.convert(dict(copy), _CopyProgress), only_if_changed=False
+            )
         return False
 
-    async def _step(self, connection: Connection, copy: _Copy, *, only_if_changed: bool) -> None:
+    async def _copy_next_part(
+        self, connection: Connection, copy: _CopyProgress, *, only_if_changed: bool
+    ) -> None:
         broadcast_id = copy.broadcast_id
         await connection.execute(BY_KEY)
         counts = await counts_of(connection, broadcast_id)
@@ -131,7 +139,7 @@ class ReceiverCopier:
             repeated = await connection.fetchval(_REPEATED, broadcast_id, _UNSENT, MOST_WATCHED)
             progress = repr((sorted(counts.items()), repeated))
             if only_if_changed and copy.copied_at and progress == copy.counts:
-                await connection.execute(_REST, broadcast_id, pause)
+                await connection.execute(_POSTPONE, broadcast_id, pause)
                 return
             await connection.execute(_BEGIN, broadcast_id, progress)
         unchanged_before = copy.copied_at and copy.copied_at - OVERLAP
@@ -149,7 +157,7 @@ class ReceiverCopier:
             await connection.execute(_MOVE_ON, broadcast_id, number, rows[-1]["position"])
         else:
             await connection.execute(_END, broadcast_id, number)
-            await connection.execute(_REST, broadcast_id, pause)
+            await connection.execute(_POSTPONE, broadcast_id, pause)
 
 
 _OWNERS = "select id, owner, sandbox, now() from broadcasts where id = any($1::uuid[]) order by id"
@@ -176,7 +184,7 @@ _END = "update receiver_copies set list = $2, after = null, copied_at = began_at
 _START_AGAIN = """
 update receiver_copies set list = $2, after = null, copied_at = null, due_at = now() where broadcast_id = $1
 """
-_REST = """
+_POSTPONE = """
 update receiver_copies set due_at = clock_timestamp() + make_interval(secs => $2)
     + coalesce((select now() - finished_at from broadcasts where id = $1), '0') / 1000
 where broadcast_id = $1

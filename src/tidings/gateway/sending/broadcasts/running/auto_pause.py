@@ -8,7 +8,7 @@ import msgspec
 from tidings.contracts.broadcasts import NewBroadcast
 from tidings.contracts.codes import Reason, Status
 from tidings.gateway.sending.broadcasts.counts import counts_of
-from tidings.gateway.sending.broadcasts.rules import unfinished
+from tidings.gateway.sending.broadcasts.rules import count_unfinished
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.postgres.session_plans import BY_KEY
@@ -28,14 +28,14 @@ REFUSALS: Final = (
 """The failures that count besides bounces and complaints. A block as spam is `content_refused`."""
 
 
-class RefusalWatch:
+class AutoPauser:
     """Watches the first and the latest notifications of each running broadcast."""
 
     def __init__(self, database: Database, states: BroadcastStates) -> None:
         self._database = database
         self._states = states
 
-    async def look(self) -> None:
+    async def pause_failing_broadcasts(self) -> None:
         """Pause the broadcasts whose limit is exceeded."""
         if not await self._database.fetchval(_ANY_WATCHED, limit=BACKGROUND_TIMEOUT):
             return
@@ -44,7 +44,7 @@ class RefusalWatch:
             rows = await connection.fetch(_REFUSED, REFUSALS, TRIED, WATCHED)
         for row in rows:
             share = msgspec.convert(row["request"], NewBroadcast).stop_if_refused_over
-            if _are_too_many(row["refused"], row["tried"], share):
+            if _has_too_many_failures(row["refused"], row["tried"], share):
                 because = (
                     f"{row['refused']:,} of the {row['name']} {row['tried']:,} notifications with an outcome "
                     "bounced, were rejected, could not be rendered or were reported as spam. Check the "
@@ -56,14 +56,14 @@ class RefusalWatch:
         """Pause a broadcast, unless it has nothing left to send."""
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             is_complete = await connection.fetchval(_LOCK, broadcast_id)
-            if is_complete and not unfinished(await counts_of(connection, broadcast_id)):
+            if is_complete and not count_unfinished(await counts_of(connection, broadcast_id)):
                 return
             if await self._states.pause_automatically(connection, broadcast_id, because):
                 # If a person resumes it, failures no longer pause it.
                 await connection.execute(_UNWATCH, broadcast_id)
 
 
-def _are_too_many(refused: int, tried: int, share: float) -> bool:
+def _has_too_many_failures(refused: int, tried: int, share: float) -> bool:
     """Whether more than the share failed, and enough that it is not chance."""
     return refused > WATCHED * share or (refused >= FEWEST_REFUSED and refused > tried * share)
 

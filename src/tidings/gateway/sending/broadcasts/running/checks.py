@@ -13,7 +13,7 @@ from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.gateway.sending.accept.templates import TemplateChecks
-from tidings.gateway.sending.broadcasts.rules import digest_of
+from tidings.gateway.sending.broadcasts.rules import hash_address
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Unavailable
 from tidings.rendering.schemas.secrets import may_be_secret
@@ -25,7 +25,7 @@ _REMOVED: Final = frozenset({"unknown_category", "unknown_sender"})
 
 
 @dataclass(frozen=True, slots=True)
-class Unfit:
+class PauseReason:
     """The reason why a broadcast must be paused."""
 
     because: str
@@ -37,30 +37,32 @@ class RunningChecks:
     def __init__(self, users: UsersClient, templates: TemplateChecks) -> None:
         self._users = users
         self._templates = templates
-        self._single = Batcher(self._addresses_of)
-        self._single_person = Batcher(self._people_of)
+        self._single = Batcher(self._fetch_address_batch)
+        self._single_person = Batcher(self._fetch_person_batch)
 
-    async def address(self, message: DeliveryMessage, user_id: UUID) -> UUID | None:
+    async def fetch_address(self, message: DeliveryMessage, user_id: UUID) -> UUID | None:
         """One of the `addresses`. Simultaneous calls for the same broadcast's message share a request."""
         return await self._single.submit((message, user_id))
 
-    async def _addresses_of(self, wanted: list[tuple[DeliveryMessage, UUID]]) -> list[UUID | None]:
+    async def _fetch_address_batch(self, wanted: list[tuple[DeliveryMessage, UUID]]) -> list[UUID | None]:
         found = {}
         for key, message in {one.notification_id: one for one, _ in wanted}.items():
-            present = await self.addresses(
+            present = await self.fetch_addresses(
                 message, [user for one, user in wanted if one.notification_id == key]
             )
             found[key] = present if isinstance(present, dict) else {}
         return [found[one.notification_id].get(user_id) for one, user_id in wanted]
 
-    async def addresses(self, message: DeliveryMessage, user_ids: Sequence[UUID]) -> dict[UUID, UUID] | Unfit:
+    async def fetch_addresses(
+        self, message: DeliveryMessage, user_ids: Sequence[UUID]
+    ) -> dict[UUID, UUID] | PauseReason:
         """The digest of the address of each user who can get the message now.
 
         The user service also caches the contacts. Otherwise, workers would request them a few at a time,
         which costs five times as much.
         """
         category = await self._category_of(message)
-        if isinstance(category, Unfit):
+        if isinstance(category, PauseReason):
             return category
         parts = message.email or EmailParts()
         query = ReachableQuery(
@@ -74,37 +76,39 @@ class RunningChecks:
             found = await self._users.reachable(query)
         except (RemoteUnavailable, RemoteProblem) as error:
             if not isinstance(error, RemoteProblem) or error.code not in _REMOVED:
-                raise _not_responding(error) from error
-            return Unfit(f"{error.problem.detail}. Add it and resume the broadcast, or stop the broadcast")
-        return {user_id: digest_of(key) for user_id, key in found.address_keys.items()}
+                raise _users_unavailable_error(error) from error
+            return PauseReason(
+                f"{error.problem.detail}. Add it and resume the broadcast, or stop the broadcast"
+            )
+        return {user_id: hash_address(key) for user_id, key in found.address_keys.items()}
 
-    async def person(self, user_id: str) -> Details | None:
+    async def fetch_person(self, user_id: str) -> Details | None:
         """One of the `people`. Simultaneous calls share a request."""
         return await self._single_person.submit(user_id)
 
-    async def _people_of(self, user_ids: list[str]) -> list[Details | None]:
-        return [*map((await self.people(user_ids)).get, user_ids)]
+    async def _fetch_person_batch(self, user_ids: list[str]) -> list[Details | None]:
+        return [*map((await self.fetch_people(user_ids)).get, user_ids)]
 
-    async def people(self, user_ids: Sequence[str]) -> dict[str, Details]:
+    async def fetch_people(self, user_ids: Sequence[str]) -> dict[str, Details]:
         """The present `person` of these users."""
         try:
             return await self._users.people(user_ids) if user_ids else {}
         except (RemoteUnavailable, RemoteProblem) as error:
-            raise _not_responding(error) from error
+            raise _users_unavailable_error(error) from error
 
-    async def _category_of(self, message: DeliveryMessage) -> str | Unfit:
+    async def _category_of(self, message: DeliveryMessage) -> str | PauseReason:
         """The id of the category of a broadcast's message, unless its template cannot be sent."""
         if message.content is not None:
             return message.content.category
-        template = await self._templates.compiled(message.template_id, message.template_version)
+        template = await self._templates.fetch_version(message.template_id, message.template_version)
         if template is None:
-            return Unfit(f"There is no version {message.template_version} of {message.template_id}")
+            return PauseReason(f"There is no version {message.template_version} of {message.template_id}")
         if has_secret_person(template, message):
-            return Unfit(f"{SECRET_PERSON}. Stop the broadcast")
+            return PauseReason(f"{SECRET_PERSON}. Stop the broadcast")
         return template.category
 
 
-def _not_responding(error: Exception) -> Unavailable:
+def _users_unavailable_error(error: Exception) -> Unavailable:
     return Unavailable(f"The user service is not responding: {error}", code="users_unavailable")
 
 

@@ -16,14 +16,14 @@ from tidings.contracts.broadcasts import SkipReason
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason, Status
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
-from tidings.gateway.sending.broadcasts.addresses import move_holders
+from tidings.gateway.sending.broadcasts.addresses import release_unused_addresses
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED
-from tidings.gateway.sending.broadcasts.rules import CREATED, SKIPPED, Counts, digest_of
+from tidings.gateway.sending.broadcasts.rules import CREATED, SKIPPED, Counts, hash_address
 from tidings.gateway.sending.broadcasts.states import FINISH, BroadcastStates
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.session_plans import BY_KEY
 
-OF_THE_USER: Final = frozenset(
+USER_SPECIFIC_REASONS: Final = frozenset(
     {
         Reason.UNKNOWN_USER,
         Reason.USER_ERASED,
@@ -51,14 +51,14 @@ class _SharedAddress(NamedTuple):
     may_have_arrived: bool
 
 
-class BroadcastEnding:
+class BroadcastFinisher:
     """Takes the last steps of running and paused broadcasts."""
 
     def __init__(self, users: UsersClient, states: BroadcastStates) -> None:
         self._users = users
         self._states = states
 
-    async def step(self, connection: Connection, broadcast_id: UUID, counts: Counts) -> None:
+    async def try_finish(self, connection: Connection, broadcast_id: UUID, counts: Counts) -> None:
         """Check the next shared addresses, or finish the broadcast if there are none. Until then, it is due.
 
         The transaction of `connection` must have locked the broadcast, and all recipients must have outcomes.
@@ -78,22 +78,24 @@ class BroadcastEnding:
             log.info("broadcast_finished", broadcast_id=str(broadcast_id), created=created)
             return
         try:
-            digests = await self._digests({one.recipient for one in shared if one.recipient})
+            digests = await self._hash_addresses({one.recipient for one in shared if one.recipient})
         except (RemoteUnavailable, RemoteProblem) as error:
             log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=str(error))
             await connection.execute(DUE_IN, broadcast_id, UNCHECKED_SECONDS)
             return
-        await move_holders(connection, broadcast_id, _unserved(shared, digests))
+        await release_unused_addresses(connection, broadcast_id, _find_unused_addresses(shared, digests))
         checked = [one.address for one in shared], [one.id for one in shared]
         await connection.execute(_CHECKED, broadcast_id, *checked)
         await connection.execute(DUE_IN, broadcast_id, 0.0)
 
-    async def _digests(self, addresses: set[str]) -> dict[str, UUID]:
+    async def _hash_addresses(self, addresses: set[str]) -> dict[str, UUID]:
         keys = await self._users.address_keys(AddressKeysQuery(addresses=[*addresses])) if addresses else {}
-        return {address: digest_of(key) for address, key in keys.items()}
+        return {address: hash_address(key) for address, key in keys.items()}
 
 
-def _unserved(shared: list[_SharedAddress], digests: Mapping[str, UUID]) -> dict[UUID, UUID | None]:
+def _find_unused_addresses(
+    shared: list[_SharedAddress], digests: Mapping[str, UUID]
+) -> dict[UUID, UUID | None]:
     """The addresses that certainly got nothing, each with the address that was used instead, if any."""
     found: dict[UUID, UUID | None] = {}
     for one in shared:
@@ -103,7 +105,7 @@ def _unserved(shared: list[_SharedAddress], digests: Mapping[str, UUID]) -> dict
             # If a person cancels a notification, no other one replaces it.
             if one.is_erased:
                 found[one.address] = None
-        elif one.reason in OF_THE_USER:
+        elif one.reason in USER_SPECIFIC_REASONS:
             found[one.address] = None
         elif one.recipient and (used := digests.get(one.recipient)) not in {None, one.address}:
             found[one.address] = used

@@ -12,15 +12,15 @@ from tidings.contracts.broadcasts import BroadcastStatus
 from tidings.gateway.notifications.states import WAITING
 from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.recipients import WAITING_COPIES
-from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
-from tidings.gateway.sending.broadcasts.running.ending import DUE_IN, BroadcastEnding
+from tidings.gateway.sending.broadcasts.rules import count_on_hold, count_unfinished, count_untried
+from tidings.gateway.sending.broadcasts.running.ending import DUE_IN, BroadcastFinisher
 from tidings.gateway.sending.broadcasts.states import IS_HALTED, SETTLE, BroadcastStates
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 
 NEXT_HALTING: Final = f"select min(due_at) from broadcasts where {IS_HALTED}"  # noqa: S608 - a constant of ours
 LEASE_SECONDS: Final = 10.0
-AGAIN_SECONDS: Final = 1.0
+RECHECK_SECONDS: Final = 1.0
 """The delay before the next check of notifications that a worker is sending."""
 
 _REASONS: Final[Mapping[BroadcastStatus, str]] = {
@@ -35,10 +35,10 @@ class BroadcastHalter:
 
     database: Database
     canceller: Canceller
-    ending: BroadcastEnding
+    finisher: BroadcastFinisher
     states: BroadcastStates
 
-    async def work(self) -> bool:
+    async def cancel_waiting(self) -> bool:
         """Cancel the waiting notifications of a broadcast; returns whether any broadcast was due."""
         row = await self.database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
         if row is None:
@@ -49,21 +49,21 @@ class BroadcastHalter:
         await self.canceller.cancel_queued(ids, _REASONS[status])
         if status is BroadcastStatus.STOPPED:  # after a pause, nothing would replace them
             await self.canceller.stop_retries(ids)
-        await self._settle(row["id"], status)
+        await self._complete_halt(row["id"], status)
         return True
 
-    async def _settle(self, broadcast_id: UUID, status: BroadcastStatus) -> None:
+    async def _complete_halt(self, broadcast_id: UUID, status: BroadcastStatus) -> None:
         async with self.database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             locked = await connection.fetchrow(_LOCK, broadcast_id)
             if locked is None or locked["status"] != status:
                 return
             counts = await counts_of(connection, broadcast_id)
-            if untried(counts) + held(counts):
-                await connection.execute(DUE_IN, broadcast_id, AGAIN_SECONDS)
+            if count_untried(counts) + count_on_hold(counts):
+                await connection.execute(DUE_IN, broadcast_id, RECHECK_SECONDS)
             elif status is BroadcastStatus.STOPPED:
                 await self.states.apply(connection, SETTLE, broadcast_id)
-            elif locked["complete"] and not unfinished(counts):
-                await self.ending.step(connection, broadcast_id, counts)
+            elif locked["complete"] and not count_unfinished(counts):
+                await self.finisher.try_finish(connection, broadcast_id, counts)
             else:
                 await connection.execute("update broadcasts set due_at = null where id = $1", broadcast_id)
 

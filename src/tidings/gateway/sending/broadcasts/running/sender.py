@@ -22,31 +22,31 @@ from tidings.contracts.warm_up import WarmUp
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.storage.short_rows import short_rows
 from tidings.gateway.notifications.store import add_notifications
-from tidings.gateway.sending.accept.acceptance import Acceptance
-from tidings.gateway.sending.broadcasts.addresses import settle_addresses
+from tidings.gateway.sending.accept.acceptance import RequestAcceptor
+from tidings.gateway.sending.broadcasts.addresses import deduplicate_addresses
 from tidings.gateway.sending.broadcasts.counts import change_counts, counts_of
-from tidings.gateway.sending.broadcasts.recipients import next_due, take_due, without_details
+from tidings.gateway.sending.broadcasts.recipients import find_recipients_without_details, peek_due, take_due
 from tidings.gateway.sending.broadcasts.rules import (
     CREATED,
     MOST_AT_ONCE,
     PENDING,
     DueRecipient,
-    held,
-    room_for,
-    unfinished,
-    untried,
+    count_on_hold,
+    count_unfinished,
+    count_untried,
+    free_capacity,
 )
 from tidings.gateway.sending.broadcasts.running.auto_pause import WATCHED
-from tidings.gateway.sending.broadcasts.running.checks import RunningChecks, Unfit
-from tidings.gateway.sending.broadcasts.running.ending import UNCHECKED_SECONDS, BroadcastEnding
+from tidings.gateway.sending.broadcasts.running.checks import PauseReason, RunningChecks
+from tidings.gateway.sending.broadcasts.running.ending import UNCHECKED_SECONDS, BroadcastFinisher
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
-from tidings.gateway.sending.broadcasts.warm_up import read_room
+from tidings.gateway.sending.broadcasts.warm_up import read_warm_up_quota
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.telemetry.logs import trace_headers
 
-LATELY_SECONDS: Final = 4.0
+SPEED_WINDOW_SECONDS: Final = 4.0
 SHORTEST_WAIT: Final = 0.2
 LONGEST_WAIT: Final = 1.0
 
@@ -73,10 +73,10 @@ class WorkerSpeed:
         self._seconds = 0.0
         self.per_second = 0.0
 
-    def note(self, tried: int, *, at: float) -> None:
+    def add_sample(self, tried: int, *, at: float) -> None:
         """Note how many notifications the workers had tried `at` this second."""
         self._seen.append((at, tried))
-        while len(self._seen) > 1 and self._seen[1][0] < at - LATELY_SECONDS:
+        while len(self._seen) > 1 and self._seen[1][0] < at - SPEED_WINDOW_SECONDS:
             self._seen.popleft()
         since, before = self._seen[0]
         self._seconds = at - since
@@ -107,7 +107,7 @@ class _DueBroadcast(msgspec.Struct, frozen=True):
     round: int
 
 
-class _OthersAreDue(Exception):
+class _DueRecipientsChanged(Exception):
     """Rolls back a step, because the next recipients changed while they were checked."""
 
 
@@ -116,43 +116,43 @@ class BroadcastSender:
     """Creates notifications for the recipients who are due."""
 
     database: Database
-    acceptance: Acceptance
+    acceptor: RequestAcceptor
     checks: RunningChecks
-    ending: BroadcastEnding
+    finisher: BroadcastFinisher
     states: BroadcastStates
     _speeds: LRUCache[tuple[UUID, int], WorkerSpeed] = field(default_factory=lambda: LRUCache(MOST_MEASURED))
 
-    async def work(self) -> bool:
+    async def send_next_batch(self) -> bool:
         """Create the next notifications of a running broadcast, or finish it; False if none is due."""
-        with suppress(_OthersAreDue):
+        with suppress(_DueRecipientsChanged):
             async with self.database.transaction(limit=BATCH_TIMEOUT) as connection:
                 due = await connection.fetchrow(_NEXT)
                 if due is None:
                     return False
-                rows = await self._step(connection, msgspec.convert(dict(due), _DueBroadcast))
-            self.acceptance.hand_over(rows)
+                rows = await self._advance_broadcast(connection, msgspec.convert(dict(due), _DueBroadcast))
+            self.acceptor.dispatch_rows(rows)
         return True
 
-    async def _step(self, connection: Connection, broadcast: _DueBroadcast) -> Sequence[NewRow]:
+    async def _advance_broadcast(self, connection: Connection, broadcast: _DueBroadcast) -> Sequence[NewRow]:
         broadcast_id, common = broadcast.id, broadcast.message
-        counts, size = await counts_of(connection, broadcast_id), _size(broadcast)
-        asleep = await connection.fetchval(_ASLEEP, common.channel)
+        counts, size = await counts_of(connection, broadcast_id), _batch_size(broadcast)
+        in_quiet_hours = await connection.fetchval(_IN_QUIET_HOURS, common.channel)
         speed = self._speeds.setdefault(run := (broadcast_id, broadcast.round), WorkerSpeed())
-        speed.note(counts.get((CREATED, ""), 0) - untried(counts), at=monotonic())
-        room = room_for(counts, asleep=asleep, per_second=speed.per_second)
+        speed.add_sample(counts.get((CREATED, ""), 0) - count_untried(counts), at=monotonic())
+        capacity = free_capacity(counts, in_quiet_hours=in_quiet_hours, per_second=speed.per_second)
         if warm_up := broadcast.request.warm_up:
-            size = min(size, await read_room(connection, broadcast_id, warm_up, begin=False))
+            size = min(size, await read_warm_up_quota(connection, broadcast_id, warm_up, begin=False))
         # Wait for room for a whole step, or for the rest. Many small steps would cost several times as much.
-        lacking = max(0, min(size, counts.get((PENDING, ""), size)) - room)
+        lacking = max(0, min(size, counts.get((PENDING, ""), size)) - capacity)
         user_ids = (
-            [] if lacking or not size else await next_due(connection, broadcast_id, limit=min(size, room))
+            [] if lacking or not size else await peek_due(connection, broadcast_id, limit=min(size, capacity))
         )
-        if not user_ids and not untried(counts):
+        if not user_ids and not count_untried(counts):
             del self._speeds[run]  # workers without work are not slow
         try:
-            is_sending = user_ids or untried(counts) + held(counts)
-            present = await self.checks.addresses(common, user_ids) if is_sending else {}
-            people = await self._missing_people(connection, broadcast_id, common, user_ids)
+            is_sending = user_ids or count_untried(counts) + count_on_hold(counts)
+            present = await self.checks.fetch_addresses(common, user_ids) if is_sending else {}
+            people = await self._fetch_missing_user_details(connection, broadcast_id, common, user_ids)
         except Unavailable as error:
             log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=error.detail)
             await connection.execute(_POSTPONE, broadcast_id, UNCHECKED_SECONDS)
@@ -162,28 +162,32 @@ class BroadcastSender:
         if locked is None:
             return []
         if warm_up and is_sending:
-            user_ids = user_ids[: await read_room(connection, broadcast_id, warm_up, begin=True)]
-        if isinstance(present, Unfit):
+            user_ids = user_ids[: await read_warm_up_quota(connection, broadcast_id, warm_up, begin=True)]
+        if isinstance(present, PauseReason):
             await self.states.pause_automatically(connection, broadcast_id, present.because)
         elif user_ids:
-            return await _create(connection, broadcast, user_ids, present=present, people=people)
-        elif locked["complete"] and not unfinished(counts := await counts_of(connection, broadcast_id)):
-            await self.ending.step(connection, broadcast_id, counts)
+            return await _create_notifications(
+                connection, broadcast, user_ids, present=present, people=people
+            )
+        elif locked["complete"] and not count_unfinished(counts := await counts_of(connection, broadcast_id)):
+            await self.finisher.try_finish(connection, broadcast_id, counts)
         else:
             await connection.execute(
                 _POSTPONE, broadcast_id, speed.wait_for(lacking) if lacking else IDLE_SECONDS
             )
         return []
 
-    async def _missing_people(
+    async def _fetch_missing_user_details(
         self, connection: Connection, broadcast_id: UUID, common: DeliveryMessage, user_ids: Sequence[UUID]
     ) -> Mapping[str, Details]:
         if not user_ids or PERSON not in common.variables:
             return {}
-        return await self.checks.people(await without_details(connection, broadcast_id, user_ids))
+        return await self.checks.fetch_people(
+            await find_recipients_without_details(connection, broadcast_id, user_ids)
+        )
 
 
-async def _create(
+async def _create_notifications(
     connection: Connection,
     broadcast: _DueBroadcast,
     user_ids: Sequence[UUID],
@@ -198,15 +202,15 @@ async def _create(
     broadcast_id, rate = broadcast.id, broadcast.request.per_second
     due = await take_due(connection, broadcast_id, limit=len(user_ids), round_number=broadcast.round)
     if {one.user_id for one in due}.difference(user_ids):
-        raise _OthersAreDue
+        raise _DueRecipientsChanged
     if broadcast.request.once_per != OncePer.PERSON:
-        due = await settle_addresses(connection, broadcast_id, due, present)
+        due = await deduplicate_addresses(connection, broadcast_id, due, present)
     common = msgspec.structs.replace(broadcast.message.of_broadcast(broadcast_id), accepted_at=now())
-    rows = _rows(broadcast, common, due, people)
+    rows = _build_rows(broadcast, common, due, people)
     if not rows:
         return []
     created = (await counts_of(connection, broadcast_id)).get((CREATED, ""), 0)
-    await add_notifications(connection, _scattered(await short_rows(connection, common, rows)))
+    await add_notifications(connection, _scatter_across_pages(await short_rows(connection, common, rows)))
     await change_counts(connection, broadcast_id, {(PENDING, ""): -len(rows), (CREATED, ""): len(rows)})
     watched = [row.message.notification_id for row in rows[: max(0, WATCHED - created)]]
     first, last = (watched[0], watched[-1]) if watched else (None, None)
@@ -214,7 +218,7 @@ async def _create(
     return rows
 
 
-def _scattered(rows: Sequence[NewRow]) -> list[NewRow]:
+def _scatter_across_pages(rows: Sequence[NewRow]) -> list[NewRow]:
     """Rows in an order in which those that are sent together are stored in different pages.
 
     A report then changes few rows of a page, and their new versions fit where the last report left old ones.
@@ -222,13 +226,13 @@ def _scattered(rows: Sequence[NewRow]) -> list[NewRow]:
     return [row for first in range(PAGES) for row in rows[first::PAGES]]
 
 
-def _size(broadcast: _DueBroadcast) -> int:
+def _batch_size(broadcast: _DueBroadcast) -> int:
     """The number of notifications that one step creates."""
     rate = broadcast.request.per_second
     return MOST_AT_ONCE if rate is None else min(MOST_AT_ONCE, max(1, round(rate * SLICE_SECONDS)))
 
 
-def _rows(
+def _build_rows(
     broadcast: _DueBroadcast,
     common: DeliveryMessage,
     due: Sequence[DueRecipient],
@@ -242,7 +246,7 @@ def _rows(
             common,
             notification_id=new_id(),
             user_id=user_id,
-            variables=_variables(common.variables, recipient.details or people.get(user_id)),
+            variables=_variables_with_person(common.variables, recipient.details or people.get(user_id)),
         )
         body = msgspec.json.encode(message)
         row = NewRow(message=message, body=body, owner=owner, headers=headers, broadcast_id=broadcast.id)
@@ -250,7 +254,7 @@ def _rows(
     return rows
 
 
-def _variables(common: dict[str, Any], details: dict[str, Any] | None) -> dict[str, Any]:
+def _variables_with_person(common: dict[str, Any], details: dict[str, Any] | None) -> dict[str, Any]:
     return common if details is None or PERSON not in common else {**common, PERSON: details}
 
 
@@ -269,7 +273,7 @@ select listing_at is null as complete from broadcasts
 where id = $1 and status = 'running' and round = $2 and due_at <= clock_timestamp() for no key update
 """
 # All broadcasts on a channel share its waiting queues.
-_ASLEEP = """
+_IN_QUIET_HOURS = """
 select coalesce(sum(count), 0)::bigint from broadcast_counts c join broadcasts b on b.id = c.broadcast_id
 where c.status = 'parked' and c.reason = 'quiet_hours' and b.request #>> '{notification,channel}' = $1
 """

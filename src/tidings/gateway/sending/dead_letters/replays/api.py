@@ -79,7 +79,7 @@ async def start_replay_job(
     job_id = await replays.start(data, actor=request.user.owner, sandbox=request.user.sandbox)
     replayer.wakeup.wake()
     headers = {"Location": f"/v1/dead-letters/replays/{job_id}"}
-    return Response(await _job(replays, str(job_id), request.user), status_code=202, headers=headers)
+    return Response(await _require_job(replays, str(job_id), request.user), status_code=202, headers=headers)
 
 
 routes.add_dry_run(
@@ -108,7 +108,7 @@ async def list_replay_jobs(
 @routes.get("/{job_id:str}", summary="Read a replay job", operation_class=example_of(answer=examples.JOB))
 async def read_replay_job(job_id: IdInPath, request: AuthenticatedRequest, replays: Replays) -> ReplayJob:
     """Counts the dead letters that were replayed, were skipped (by reason) or remain."""
-    return await _job(replays, job_id, request.user)
+    return await _require_job(replays, job_id, request.user)
 
 
 @routes.get(
@@ -132,7 +132,7 @@ async def list_replay_items(
         job, outcome=outcome, after=position_of(cursor), limit=limit + 1, only_tests=request.user.sandbox
     )
     if not found:
-        await _job(replays, job_id, request.user)
+        await _require_job(replays, job_id, request.user)
     page, next_cursor = page_of(found, limit)
     return ReplayItems(items=page, next_cursor=next_cursor)
 
@@ -146,11 +146,11 @@ async def list_replay_items(
 )
 async def cancel_replay_job(job_id: IdInPath, request: AuthenticatedRequest, replays: Replays) -> ReplayJob:
     """Stops a job permanently. It replays nothing more, but notifications already replayed are still sent."""
-    job = await _job(replays, job_id, request.user)
+    job = await _require_job(replays, job_id, request.user)
     if not await replays.cancel(job.id, actor=request.user.owner):
         raise Conflict(f"The replay job {job_id} has already finished", code="replay_over")
-    return await _job(replays, job_id, request.user)
+    return await _require_job(replays, job_id, request.user)
 
 
-async def _job(replays: ReplayStore, text: str, caller: Principal) -> ReplayJob:
+async def _require_job(replays: ReplayStore, text: str, caller: Principal) -> ReplayJob:
     return REPLAY.found(await replays.job(REPLAY.id_of(text), only_tests=caller.sandbox), text)

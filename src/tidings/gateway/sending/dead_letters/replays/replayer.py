@@ -12,10 +12,15 @@ from prometheus_client import Counter
 from tidings.contracts.codes import Status
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
-from tidings.gateway.sending.dead_letters.editor import changed_meanwhile, edited_part, found, revised
+from tidings.gateway.sending.dead_letters.editor import (
+    concurrent_change_error,
+    edited_message_of,
+    edited_part,
+    require_dead_letter,
+)
 from tidings.gateway.sending.dead_letters.replays.store import Replay, ReplayStore, ReplayTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
-from tidings.gateway.sending.resend.origins import Original, Origins, new_row
+from tidings.gateway.sending.resend.preparer import OriginalMessage, ResendPreparer, build_resend_row
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
@@ -37,7 +42,7 @@ class Replayer:
 
     letters: DeadLetterStore
     replays: ReplayStore
-    origins: Origins
+    preparer: ResendPreparer
     dispatcher: NotificationDispatcher
 
     def __post_init__(self) -> None:
@@ -52,11 +57,11 @@ class Replayer:
             Forbidden: the caller cannot use the sender.
             Unprocessable: it has expired, or could not be delivered.
         """
-        letter = await found(self.letters, letter_id, only_tests=terms.sandbox)
-        replay = await self._prepared(letter, terms)
+        letter = await require_dead_letter(self.letters, letter_id, only_tests=terms.sandbox)
+        replay = await self._prepare_replay(letter, terms)
         if not (committed := await self.replays.commit(replay, actor=terms.actor)):
-            raise changed_meanwhile(letter_id)
-        self._hand_over(committed)
+            raise concurrent_change_error(letter_id)
+        self._dispatch_replays(committed)
         return replay.row.message.notification_id
 
     async def replay_some(self) -> bool:
@@ -72,21 +77,23 @@ class Replayer:
         if claimed is None:
             return False
         terms = claimed.terms
-        kept = await self.letters.kept(claimed.letter_ids, only_tests=terms.sandbox, limit=BACKGROUND_TIMEOUT)
+        kept = await self.letters.read_many(
+            claimed.letter_ids, only_tests=terms.sandbox, limit=BACKGROUND_TIMEOUT
+        )
         letters = {letter.summary.id: letter for letter in kept}
-        outcomes = await asyncio.gather(*(self._outcome(one, terms) for one in letters.values()))
+        outcomes = await asyncio.gather(*(self._prepare_or_skip(one, terms) for one in letters.values()))
         skipped = {letter_id: DISCARDED for letter_id in claimed.letter_ids if letter_id not in letters}
         skipped |= {one: code for one, code in zip(letters, outcomes, strict=True) if isinstance(code, str)}
         replays = [outcome for outcome in outcomes if isinstance(outcome, Replay)]
         committed, rejected = await self.replays.commit_slice(claimed, replays, skipped)
-        self._hand_over(committed)
+        self._dispatch_replays(committed)
         for reason in (skipped | rejected).values():
             REPLAYS.labels(reason).inc()
         return True
 
-    async def _outcome(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay | str:
+    async def _prepare_or_skip(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay | str:
         try:
-            return await self._prepared(letter, terms)
+            return await self._prepare_replay(letter, terms)
         except Unavailable:
             raise
         except ProblemError as refusal:
@@ -96,30 +103,30 @@ class Replayer:
             log.exception("replay_failed", dead_letter_id=str(letter.summary.id))
             return BROKEN
 
-    async def _prepared(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay:
-        message = revised(letter)
+    async def _prepare_replay(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay:
+        message = edited_message_of(letter)
         if not terms.again:
-            _refuse_second(letter)
+            _reject_unless_replayable(letter)
         if not terms.skip_expired and message.expires_at is not None and message.expires_at <= now():
             message = msgspec.structs.replace(message, expires_at=None)
-        original = Original(message, letter.address, letter.summary.broadcast_id, edited_part(letter))
+        original = OriginalMessage(message, letter.address, letter.summary.broadcast_id, edited_part(letter))
         # The template may just have been fixed, and an older version would fail the same way.
-        message, claim = await self.origins.renew(
+        message, claim = await self.preparer.prepare_message(
             original, terms.senders, again=terms.again, to_current=terms.to_current_address, fresh=True
         )
-        row, copies = new_row(
+        row, copies = build_resend_row(
             message, letter.owner or terms.actor, letter.summary.notification_id, sandbox=terms.sandbox
         )
         return Replay(letter.summary.id, letter.revision, row, copies, claim)
 
-    def _hand_over(self, replays: Sequence[Replay]) -> None:
+    def _dispatch_replays(self, replays: Sequence[Replay]) -> None:
         for one in replays:
             if one.row.send_at is None:
                 self.dispatcher.hand_over(Dispatch.of(one.row))
         REPLAYS.labels("replayed").inc(len(replays))
 
 
-def _refuse_second(letter: StoredDeadLetter) -> None:
+def _reject_unless_replayable(letter: StoredDeadLetter) -> None:
     earlier = letter.summary.replayed_as
     if earlier:
         message = (

@@ -16,15 +16,15 @@ from tidings.gateway.notifications.storage.attachments import copy_files
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.broadcasts.corrections.repeating import (
-    OTHER,
+    OTHER_NOTIFICATION,
     BroadcastClaim,
     Repeat,
-    foresee,
-    lock_origins,
+    lock_broadcasts_and_originals,
+    predict_rejections,
 )
 from tidings.gateway.sending.broadcasts.recipients import SENT_OR_WAITING
-from tidings.gateway.sending.dead_letters.filters import LETTERS, conditions
-from tidings.gateway.sending.resend.origins import add_repeats
+from tidings.gateway.sending.dead_letters.filters import LETTERS, filter_sql
+from tidings.gateway.sending.resend.preparer import add_repeats
 from tidings.kit.audit.store import record as audit
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id, now
@@ -76,7 +76,7 @@ class ReplayTerms:
 
 
 @dataclass(frozen=True, slots=True)
-class Slice:
+class ClaimedSlice:
     """Some dead letters of a job, claimed by this gateway for a while."""
 
     job_id: UUID
@@ -93,7 +93,7 @@ class ReplayStore:
 
     async def plan(self, wanted: NewReplayJob, *, sandbox: bool) -> ReplayPlan:
         """The result that a job would have now. With `sandbox`, only dead letters of test keys count."""
-        where, values = conditions(wanted.filter, only_tests=sandbox, first=4)
+        where, values = filter_sql(wanted.filter, only_tests=sandbox, first=4)
         statement = _PLAN.format(letters=LETTERS, where=where)
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_EACH_LIST_ONCE)
@@ -102,7 +102,7 @@ class ReplayStore:
             for verdict, broadcast_id, count in rows:
                 counts[verdict] += count
                 if broadcast_id and verdict == REPLAYED:
-                    rejected, code = await foresee(connection, broadcast_id, count)
+                    rejected, code = await predict_rejections(connection, broadcast_id, count)
                     counts.update({REPLAYED: -rejected, code: rejected})
         return ReplayPlan(
             matched=sum(counts.values()),
@@ -114,7 +114,7 @@ class ReplayStore:
     async def start(self, wanted: NewReplayJob, *, actor: str, sandbox: bool) -> UUID:
         """Create a job for the dead letters that match now; returns its id."""
         job_id = new_id()
-        where, values = conditions(wanted.filter, only_tests=sandbox, first=2)
+        where, values = filter_sql(wanted.filter, only_tests=sandbox, first=2)
         terms = msgspec.to_builtins(wanted)
         async with self._database.transaction(limit=START_TIMEOUT) as connection:
             await connection.execute(
@@ -150,7 +150,7 @@ class ReplayStore:
         self._finished.update(
             {row["id"]: found[row["id"]] for row in rows if row["state"] != ReplayState.RUNNING}
         )
-        return [_job(row, found[row["id"]]) for row in rows]
+        return [_job_from_row(row, found[row["id"]]) for row in rows]
 
     async def items(
         self, job_id: UUID, *, outcome: str | None, after: UUID | None, limit: int, only_tests: bool
@@ -171,7 +171,7 @@ class ReplayStore:
                 await audit(connection, actor, "replay_job.cancelled", str(job_id))
         return done is not None
 
-    async def claim(self) -> Slice | None:
+    async def claim(self) -> ClaimedSlice | None:
         """Claim the next dead letters of a job that is due. A job without any left is completed."""
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             job = await connection.fetchrow(_NEXT_JOB)
@@ -185,7 +185,7 @@ class ReplayStore:
                 await connection.execute(_CLOSE, job["id"], ReplayState.COMPLETED, now(), SLICE_SECONDS)
                 return None
         terms = {name: job[name] for name in ("actor", "sandbox", "senders", "again", "skip_expired")}
-        return Slice(job["id"], ReplayTerms(**terms), [row["dead_letter_id"] for row in rows])
+        return ClaimedSlice(job["id"], ReplayTerms(**terms), [row["dead_letter_id"] for row in rows])
 
     async def commit(self, replay: Replay, *, actor: str) -> list[Replay]:
         """Replay a dead letter, and return it unless it was edited or replayed since it was read.
@@ -195,7 +195,7 @@ class ReplayStore:
         """
         limit = BACKGROUND_TIMEOUT if replay.row.message.is_digest else DATABASE_TIMEOUT  # its events move
         async with self._database.transaction(limit=limit) as connection:
-            committed, rejected = await _commit(connection, [replay])
+            committed, rejected = await _commit_replays(connection, [replay])
             if rejected:
                 raise rejected[replay.letter_id]
             if committed:
@@ -204,7 +204,7 @@ class ReplayStore:
         return committed
 
     async def commit_slice(
-        self, claimed: Slice, replays: Sequence[Replay], skipped: Mapping[UUID, str]
+        self, claimed: ClaimedSlice, replays: Sequence[Replay], skipped: Mapping[UUID, str]
     ) -> tuple[list[Replay], dict[UUID, str]]:
         """Finish claimed dead letters in one transaction; returns the replays, and why others were rejected.
 
@@ -216,7 +216,9 @@ class ReplayStore:
                 return [], {}
             rows = await connection.fetch(_LOCK_ITEMS, claimed.job_id, claimed.letter_ids)
             ours = {row["dead_letter_id"] for row in rows}
-            committed, errors = await _commit(connection, [one for one in replays if one.letter_id in ours])
+            committed, errors = await _commit_replays(
+                connection, [one for one in replays if one.letter_id in ours]
+            )
             rejected = {one: error.code for one, error in errors.items()}
             settled: list[tuple[UUID, str, UUID | None]] = [
                 (one.letter_id, REPLAYED, one.row.message.notification_id) for one in committed
@@ -227,7 +229,7 @@ class ReplayStore:
         return committed, rejected
 
 
-def _job(row: asyncpg.Record, outcomes: Outcomes) -> Job:
+def _job_from_row(row: asyncpg.Record, outcomes: Outcomes) -> Job:
     counts = dict(outcomes)
     fields = {
         **row,
@@ -239,11 +241,11 @@ def _job(row: asyncpg.Record, outcomes: Outcomes) -> Job:
     return msgspec.convert(fields, Job)
 
 
-async def _commit(
+async def _commit_replays(
     connection: Connection, replays: Sequence[Replay]
 ) -> tuple[list[Replay], dict[UUID, Conflict]]:
     """Commit the replays whose dead letters have not changed, except those that their broadcasts reject."""
-    await lock_origins(connection, [Repeat(one.row, one.claim) for one in replays])
+    await lock_broadcasts_and_originals(connection, [Repeat(one.row, one.claim) for one in replays])
     locked = await connection.fetch(_LOCK_LETTERS, [one.letter_id for one in replays])
     revisions = {row["id"]: row["revision"] for row in locked}
     same = [one for one in replays if revisions.get(one.letter_id) == one.revision]
@@ -258,7 +260,9 @@ async def _commit(
     return fresh, {one.letter_id: error for one, error in judged if isinstance(error, Conflict)}
 
 
-_OTHER = OTHER.format(user="chosen.user_id", broadcast="origin", original="chosen.notification_id")
+_OTHER = OTHER_NOTIFICATION.format(
+    user="chosen.user_id", broadcast="origin", original="chosen.notification_id"
+)
 # Without a nested loop, PostgreSQL reads each list only once.
 _EACH_LIST_ONCE = f"set local enable_nestloop = off; set local jit = off; {PLAN_ONCE}"
 # Most notifications are still dead-lettered, and an index lists them. Only the others are looked up one by

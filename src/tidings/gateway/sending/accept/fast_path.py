@@ -20,9 +20,9 @@ from tidings.contracts.codes import Priority
 from tidings.contracts.notifications import Accepted
 from tidings.gateway.access.limits.middleware import headers_of
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
-from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, Submission
+from tidings.gateway.sending.accept.acceptance import Outcome, RequestAcceptor, Submission
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
-from tidings.gateway.sending.accept.reading import PlainNotification
+from tidings.gateway.sending.accept.reading import BaseNotification
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import ProblemError
 from tidings.kit.http.fast_path import PlainRequest, ShortResponse, fall_back, respond_to
@@ -32,7 +32,7 @@ from tidings.kit.security.auth import Authenticator, Principal
 from tidings.kit.telemetry.logs import continue_logging
 
 MOST_BYTES: Final = 64 * 1024
-AT_ONCE: Final = 500
+MAX_GROUP_SIZE: Final = 500
 """The maximum size of a group. Groups follow each other, so if the database hangs, callers wait for the time
 limit of each group before theirs."""
 BUSY_GROUP: Final = 8
@@ -40,20 +40,20 @@ GATHER_SECONDS: Final = 0.01
 """After a group with so many look-ups, the next one waits at most so long for the same callers to return."""
 MOST_FLOWS: Final = 500
 
-_UNUSUAL = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
+_UNSUPPORTED_HEADERS = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
 _HOST = re.compile(rb"[\w.:\[\]-]+")
 
 
-class PlainAccepts:
+class AcceptFastPath:
     """The shortcut of the gateway. It gives the responses that `send_notification` gives."""
 
-    def __init__(self, authenticator: Authenticator, acceptance: Acceptance, limits: CallerLimits) -> None:
+    def __init__(self, authenticator: Authenticator, acceptor: RequestAcceptor, limits: CallerLimits) -> None:
         self._authenticator = authenticator
-        self._acceptance = acceptance
+        self._acceptor = acceptor
         self._limits = limits
         self._admitting: set[asyncio.Task[None]] = set()
-        self._line_of = lru_cache(MOST_FLOWS)(
-            lambda *flow: Batcher(partial(self._accept, *flow), max_size=AT_ONCE)
+        self._queue_of = lru_cache(MOST_FLOWS)(
+            lambda *flow: Batcher(partial(self._accept_group, *flow), max_size=MAX_GROUP_SIZE)
         )
 
     def accepts(self, scope: HTTPScope) -> bool:
@@ -62,7 +62,7 @@ class PlainAccepts:
             return False
         headers = dict(reversed(list(scope["headers"])))  # the framework reads the first of two with one name
         return (
-            _UNUSUAL.isdisjoint(headers)
+            _UNSUPPORTED_HEADERS.isdisjoint(headers)
             and int(headers.get(b"content-length", MOST_BYTES + 1)) <= MOST_BYTES
             and headers.get(b"content-type", b"").startswith(b"application/json")
             and _HOST.fullmatch(headers.get(b"host", b"")) is not None
@@ -73,29 +73,29 @@ class PlainAccepts:
         """Check each credential in its own task, because a check can take long, above all a failing one."""
         by_credential: dict[str, list[PlainRequest]] = defaultdict(list)
         for one in requests:
-            by_credential[_credential(one)].append(one)
+            by_credential[_authorization_header(one)].append(one)
         for credential, group in by_credential.items():
-            task = asyncio.create_task(self._admit_requests(credential, group))
+            task = asyncio.create_task(self._enqueue_requests(credential, group))
             self._admitting.add(task)
             task.add_done_callback(self._admitting.discard)
 
-    async def _admit_requests(self, credential: str, requests: Sequence[PlainRequest]) -> None:
+    async def _enqueue_requests(self, credential: str, requests: Sequence[PlainRequest]) -> None:
         """Let the valid requests of a caller who may send wait in the lines of their flows.
 
         The others are left to the framework.
         """
         try:
-            caller = await self._caller(credential)
+            caller = await self._authorize_caller(credential)
             for one in requests:
-                if caller and (submission := self._submission(one, caller)):
+                if caller and (submission := self._parse_submission(one, caller)):
                     one.scope["path_template"] = PATH
-                    self._line_of(caller.owner, submission.request.priority).add((submission, one))
+                    self._queue_of(caller.owner, submission.request.priority).add((submission, one))
                 else:
                     one.leave_to_application()
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(requests, error)
 
-    async def _accept(
+    async def _accept_group(
         self, owner: str, priority: Priority, group: list[tuple[Submission, PlainRequest]]
     ) -> Sequence[None]:
         arrived = dict(group)
@@ -107,32 +107,32 @@ class PlainAccepts:
                 try:
                     if isinstance(outcome, Exception):
                         await usage.settle()
-                        responses[request] = _refusal(request, outcome, usage)
+                        responses[request] = _error_response(request, outcome, usage)
                     else:
-                        responses[request] = _response(outcome, usage)
+                        responses[request] = _accepted_response(outcome, usage)
                 except Exception as error:  # noqa: BLE001 - the other requests still get their responses
                     fall_back([request], error)
             respond_to(responses)
 
         try:
-            waited = await self._acceptance.accept_promptly(list(arrived), respond)
+            waited = await self._acceptor.accept_and_respond(list(arrived), respond)
             if waited >= BUSY_GROUP and priority is not Priority.CRITICAL:
-                await self._line_of(owner, priority).gather(len(group), GATHER_SECONDS)
+                await self._queue_of(owner, priority).gather(len(group), GATHER_SECONDS)
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(arrived.values(), error)
         return [None] * len(group)
 
-    async def _caller(self, credential: str) -> Principal | None:
+    async def _authorize_caller(self, credential: str) -> Principal | None:
         try:
             caller = await self._authenticator.authenticate(credential)
         except ProblemError:
             return None
         return caller if caller.may(SCOPE) else None
 
-    def _submission(self, request: PlainRequest, caller: Principal) -> Submission | None:
+    def _parse_submission(self, request: PlainRequest, caller: Principal) -> Submission | None:
         body = request.body
         try:
-            notification = read_as(PlainNotification, decode_json(body))
+            notification = read_as(BaseNotification, decode_json(body))
         except (ProblemError, ValueError, RecursionError):  # msgspec's errors are ValueErrors
             return None
         if notification.is_for_several:
@@ -141,7 +141,7 @@ class PlainAccepts:
         return Submission(notification, None, caller, usage, request.log_ids, body=body)
 
 
-def _response(outcome: tuple[Accepted, bool], usage: RateLimitUsage) -> ShortResponse:
+def _accepted_response(outcome: tuple[Accepted, bool], usage: RateLimitUsage) -> ShortResponse:
     accepted, replayed = outcome
     content = msgspec.json.encode(accepted)
     headers = [(b"content-type", b"application/json"), (b"content-length", b"%d" % len(content))]
@@ -150,7 +150,7 @@ def _response(outcome: tuple[Accepted, bool], usage: RateLimitUsage) -> ShortRes
     return ShortResponse(202, headers + headers_of(usage), content)
 
 
-def _refusal(plain: PlainRequest, error: Exception, usage: RateLimitUsage) -> ShortResponse:
+def _error_response(plain: PlainRequest, error: Exception, usage: RateLimitUsage) -> ShortResponse:
     continue_logging(plain.log_ids)
     request: Request[Any, Any, Any] = Request(plain.scope)
     response = render_problem(request, error).to_asgi_response(None, request)
@@ -159,6 +159,6 @@ def _refusal(plain: PlainRequest, error: Exception, usage: RateLimitUsage) -> Sh
     )
 
 
-def _credential(request: PlainRequest) -> str:
+def _authorization_header(request: PlainRequest) -> str:
     header = next(value for name, value in request.scope["headers"] if name == b"authorization")
     return header.decode("latin-1")

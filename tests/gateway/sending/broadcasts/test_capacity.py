@@ -2,14 +2,14 @@
 
 import pytest
 
-from tidings.gateway.sending.broadcasts.rules import room_for
+from tidings.gateway.sending.broadcasts.rules import free_capacity
 from tidings.gateway.sending.broadcasts.running.sender import WorkerSpeed
 
 ASLEEP, DOWN = ("parked", "quiet_hours"), ("retrying", "provider_unavailable")
 
 
 @pytest.mark.parametrize(
-    ("counts", "asleep", "room"),
+    ("counts", "in_quiet_hours", "capacity"),
     [
         pytest.param({}, 0, 5_000, id="start"),
         pytest.param({("created", ""): 9_000, ("sent", ""): 5_000}, 0, 1_000, id="workers are behind"),
@@ -27,16 +27,16 @@ ASLEEP, DOWN = ("parked", "quiet_hours"), ("retrying", "provider_unavailable")
         pytest.param({("created", ""): 100, ASLEEP: 100}, 100_100, 5_000, id="few of another broadcast"),
     ],
 )
-def test_room(counts: dict[tuple[str, str], int], asleep: int, room: int):
+def test_capacity(counts: dict[tuple[str, str], int], in_quiet_hours: int, capacity: int):
     """A broadcast waits for its workers, for providers that are down, and for full waiting queues."""
-    assert room_for(counts, asleep=asleep, per_second=9_000) == room
+    assert free_capacity(counts, in_quiet_hours=in_quiet_hours, per_second=9_000) == capacity
 
 
-@pytest.mark.parametrize(("per_second", "room"), [(0, 1_000), (1_000, 2_000), (4_000, 4_500)])
-def test_room_follows_the_speed_of_workers(per_second: int, room: int):
+@pytest.mark.parametrize(("per_second", "capacity"), [(0, 1_000), (1_000, 2_000), (4_000, 4_500)])
+def test_capacity_follows_the_speed_of_workers(per_second: int, capacity: int):
     """The more notifications the workers have just sent, the more may wait for them."""
     counts = {("created", ""): 9_000, ("sent", ""): 8_500}
-    assert room_for(counts, asleep=0, per_second=per_second) == room
+    assert free_capacity(counts, in_quiet_hours=0, per_second=per_second) == capacity
 
 
 @pytest.mark.parametrize(
@@ -54,5 +54,5 @@ def test_wait_for_room_follows_the_speed_of_workers(seen: dict[float, int], per_
     """A broadcast without room looks again when the workers should have made room, within a second."""
     speed = WorkerSpeed()
     for at, tried in seen.items():
-        speed.note(tried, at=at)
+        speed.add_sample(tried, at=at)
     assert (speed.per_second, speed.wait_for(500)) == (per_second, wait)

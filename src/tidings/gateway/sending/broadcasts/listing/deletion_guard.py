@@ -5,30 +5,30 @@ from tidings.kit.errors import Conflict
 from tidings.kit.postgres.stores import SqlStore
 
 
-class BroadcastNeeds(SqlStore):
+class DeletionGuard(SqlStore):
     """Finds the broadcasts that need something. Those of test keys do not count."""
 
-    async def keep_audience(self, audience_id: str) -> None:
+    async def check_audience_unused(self, audience_id: str) -> None:
         """Check that no broadcast still has to read an audience.
 
         Raises:
             Conflict: `audience_in_use`.
         """
-        if ids := await self._ids(_NEED_AUDIENCE, audience_id):
+        if ids := await self._list_broadcast_ids(_NEED_AUDIENCE, audience_id):
             message = f"These broadcasts have not read the audience yet: {ids}. Stop them, or wait for them"
             raise Conflict(message, code="audience_in_use")
 
-    async def keep_sender(self, sender_id: str) -> None:
+    async def check_sender_unused(self, sender_id: str) -> None:
         """Check that all broadcasts that name a sender have ended.
 
         Raises:
             Conflict: `sender_in_use`.
         """
-        if ids := await self._ids(_NEED_SENDER, sender_id):
+        if ids := await self._list_broadcast_ids(_NEED_SENDER, sender_id):
             message = f"These broadcasts come from the sender {sender_id}: {ids}. Stop them, or wait for them"
             raise Conflict(message, code="sender_in_use")
 
-    async def _ids(self, statement: str, needed: str) -> str:
+    async def _list_broadcast_ids(self, statement: str, needed: str) -> str:
         return ", ".join(str(row["id"]) for row in await self._database.fetch(statement, needed))
 
 

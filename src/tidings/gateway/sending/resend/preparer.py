@@ -17,31 +17,31 @@ from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.resolver import RequestResolver
-from tidings.gateway.sending.accept.stored_messages import resolve_again
+from tidings.gateway.sending.accept.stored_messages import revalidate_message
 from tidings.gateway.sending.broadcasts.corrections.repeating import (
     BroadcastClaim,
     Edited,
     Repeat,
-    admit,
-    current_revision,
+    admit_repeats,
+    apply_current_revision,
 )
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.digests import closed_store
 from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT
-from tidings.gateway.sending.digests.contents import digests_of
+from tidings.gateway.sending.digests.contents import build_digests
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.telemetry.logs import trace_headers
 
-OF_ORIGIN = (
+RESEND_CONFLICTS = (
     "`broadcast_ended`, `redacted_broadcast`, `broadcast_paused`, `warm_up_used` or `broadcast_changed`: "
     "The broadcast of the notification rejects it. `removed_from_topic`: No event of the digest is left"
 )
 
 
 @dataclass(frozen=True, slots=True)
-class Original:
+class OriginalMessage:
     """A message to send again. Without a template version, it gets the newest one.
 
     `address` is that of its last attempt.
@@ -54,33 +54,33 @@ class Original:
 
 
 @dataclass(frozen=True, slots=True)
-class Origins:
+class ResendPreparer:
     """Brings messages up to date, and checks them like new requests."""
 
     database: Database
     resolver: RequestResolver
     checks: RunningChecks
 
-    async def renew(
-        self, original: Original, senders: Sequence[str], *, again: bool, to_current: bool, fresh: bool
+    async def prepare_message(
+        self, original: OriginalMessage, senders: Sequence[str], *, again: bool, to_current: bool, fresh: bool
     ) -> tuple[DeliveryMessage, BroadcastClaim | None]:
         """The message to send, still with its old id, and the claim that its broadcast must `admit`.
 
-        It raises the errors of `_without_removed`, `current_revision`, `resolve_again` and `_readdressed`.
+        It raises the errors of `_without_removed_events`, `apply_current_revision`, `revalidate_message` and `_choose_address`.
         """
-        message, claim = await _without_removed(self.database, original.message), None
+        message, claim = await _without_removed_events(self.database, original.message), None
         if broadcast_id := original.broadcast_id:
-            message, claim = await current_revision(
+            message, claim = await apply_current_revision(
                 self.database, self.checks, broadcast_id, message, edited=original.edited, again=again
             )
-        message = await resolve_again(
+        message = await revalidate_message(
             self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh
         )
         finder = self.resolver.recipients
-        return await _readdressed(finder, message, original.address, to_current_address=to_current), claim
+        return await _choose_address(finder, message, original.address, to_current_address=to_current), claim
 
 
-async def _readdressed(
+async def _choose_address(
     finder: RecipientFinder, message: DeliveryMessage, used: str | None, *, to_current_address: bool
 ) -> DeliveryMessage:
     """The message to send again. `used` is the address of its last attempt, if that was recorded.
@@ -110,7 +110,7 @@ async def _readdressed(
     return replace(message, address=address)
 
 
-def new_row(
+def build_resend_row(
     old: DeliveryMessage, owner: str, replay_of: UUID | None, *, sandbox: bool
 ) -> tuple[NewRow, dict[UUID, UUID]]:
     """The row that sends a message again, and the new ids of its files. `sandbox`: a test key sends it."""
@@ -125,16 +125,18 @@ async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list
     outcomes: list[NewRow | Conflict] = [one.row for one in repeats]
     origins = [one.claim.broadcast_id if one.claim else None for one in repeats]
     for broadcast_id in set(filter(None, origins)):
-        its = {place: one for place, one in enumerate(repeats) if origins[place] == broadcast_id}
-        for place, outcome in zip(its, await admit(connection, broadcast_id, [*its.values()]), strict=True):
-            outcomes[place] = outcome
+        its = {index: one for index, one in enumerate(repeats) if origins[index] == broadcast_id}
+        for index, outcome in zip(
+            its, await admit_repeats(connection, broadcast_id, [*its.values()]), strict=True
+        ):
+            outcomes[index] = outcome
     rows = [one for one in outcomes if isinstance(one, NewRow)]
     await add_notifications(connection, rows)
-    await _take_over_events(connection, rows)
+    await _move_events_to_copies(connection, rows)
     return outcomes
 
 
-async def _without_removed(database: Database, message: DeliveryMessage) -> DeliveryMessage:
+async def _without_removed_events(database: Database, message: DeliveryMessage) -> DeliveryMessage:
     """A stored message as it is sent again. A worker judges mutes and addresses, as at each attempt.
 
     Raises:
@@ -149,14 +151,14 @@ async def _without_removed(database: Database, message: DeliveryMessage) -> Deli
         if not old.events:
             text = "The user was removed from the topics of all events in this digest, so it is not sent"
             raise Conflict(text, code="removed_from_topic")
-        [row] = await digests_of(connection, [(message.template_id, [one.id for one in old.events])])
+        [row] = await build_digests(connection, [(message.template_id, [one.id for one in old.events])])
     new, address = row.message, row.message.address if message.address else None
     return replace(
         message, variables=new.variables, topic=new.topic, address=address, of_events=new.of_events
     )
 
 
-async def _take_over_events(connection: Connection, rows: Sequence[NewRow]) -> None:
+async def _move_events_to_copies(connection: Connection, rows: Sequence[NewRow]) -> None:
     """Let events follow the new copies of their digests, in the transaction that stores those."""
     moves = {
         event.id: row.message.notification_id
@@ -167,4 +169,4 @@ async def _take_over_events(connection: Connection, rows: Sequence[NewRow]) -> N
         for event in old.events
     }
     if moves:
-        await closed_store.move(connection, moves)
+        await closed_store.move_events(connection, moves)

@@ -13,28 +13,28 @@ WAIT_SECONDS: Final = 10
 WAIT_FOR_OTHERS_SECONDS: Final = 15  # the outbox and the intake give up after 20 s
 
 
-class Room:
+class FanOutQuota:
     """The notifications that one request or batch has in memory.
 
-    Once they are many, it holds `turn` until the end of its `with` block. All requests share its one place.
+    Once they are many, it holds `semaphore` until the end of its `with` block. All requests share its one place.
     """
 
-    def __init__(self, turn: FairSemaphore) -> None:
-        self._turn = turn
-        self._entering: asyncio.Task[None] | None = None
-        self._has_turn = self._is_left = False
+    def __init__(self, semaphore: FairSemaphore) -> None:
+        self._semaphore = semaphore
+        self._acquiring: asyncio.Task[None] | None = None
+        self._has_slot = self._is_closed = False
         self._count = self._size = 0
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._is_left = True
-        if self._has_turn:
-            self._has_turn = False
-            self._turn.release()
+        self._is_closed = True
+        if self._has_slot:
+            self._has_slot = False
+            self._semaphore.release()
 
-    async def take(self, count: int, size: int) -> None:
+    async def reserve(self, count: int, size: int) -> None:
         """Make room for `count` notifications, whose messages have `size` bytes together.
 
         Raises:
@@ -51,15 +51,15 @@ class Room:
             )
         self._count, self._size = count, size
         if is_large(count, size):
-            self._entering = self._entering or asyncio.create_task(self._wait_for_turn())
-            await self._entering  # the events of a batch share one wait, and its error
+            self._acquiring = self._acquiring or asyncio.create_task(self._acquire_slot())
+            await self._acquiring  # the events of a batch share one wait, and its error
 
-    async def _wait_for_turn(self) -> None:
-        is_behind_own = self._turn.has_backlog()
+    async def _acquire_slot(self) -> None:
+        is_behind_own = self._semaphore.has_backlog()
         seconds = WAIT_SECONDS if is_behind_own else WAIT_FOR_OTHERS_SECONDS
         try:
             async with asyncio.timeout(seconds):
-                await self._turn.acquire()
+                await self._semaphore.acquire()
         except TimeoutError as error:
             message = (
                 "The gateway accepts one request with more than 1,000 notifications at a time, and this one "
@@ -68,6 +68,6 @@ class Room:
             if is_behind_own:
                 raise Overloaded(message, code="busy", retry_after=5) from error
             raise Unavailable(message, code="busy", retry_after=5) from error
-        self._has_turn = True
-        if self._is_left:  # the tasks of a batch can outlive its request
+        self._has_slot = True
+        if self._is_closed:  # the tasks of a batch can outlive its request
             self.__exit__()
