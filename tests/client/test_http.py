@@ -20,7 +20,7 @@ from tidings.contracts.batches import NewBatch
 from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import UserPatch
-from tidings.gateway.access.outages import needing
+from tidings.gateway.access.outages import requiring_service
 from tidings.kit.concurrency.fair_queuing import Flow
 from tidings.kit.errors import Unavailable
 from tidings.kit.telemetry.logs import continue_logging
@@ -331,7 +331,7 @@ async def test_only_own_backlog_gets_429(session: aiohttp.ClientSession, remote:
     remote.replies(Reply(seconds=1))
 
     async def look_up():
-        with pytest.raises(Unavailable) as refused, needing("users", to="find a user"):
+        with pytest.raises(Unavailable) as refused, requiring_service("users", to="find a user"):
             await http.call("GET", "/")
         return refused.value.status, refused.value.code, refused.value.headers["Retry-After"]
 

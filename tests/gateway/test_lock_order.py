@@ -33,7 +33,7 @@ from tidings.gateway.sending.accept.ids import MOST_OTHERS, sibling_id
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, FailedMessage
-from tidings.gateway.upkeep.retention.erasures import HistoryErasures
+from tidings.gateway.upkeep.retention.erasures import HistoryEraser
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection, Database
@@ -52,7 +52,7 @@ class Stores:
     tracking: TrackingStore
     cancelling: CancelStore
     letters: DeadLetterStore
-    erasing: HistoryErasures
+    erasing: HistoryEraser
     redacting: RedactionStore
     forgetting: SecretsStore
 
@@ -91,7 +91,7 @@ async def opened(url: str) -> AsyncIterator[Stores]:
             TrackingStore(states),
             CancelStore(database, states),
             DeadLetterStore(database, states),
-            HistoryErasures(database, states, CancelLedger(None)),
+            HistoryEraser(database, states, CancelLedger(None)),
             RedactionStore(database),
             SecretsStore(database),
         )

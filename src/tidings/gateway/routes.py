@@ -11,9 +11,9 @@ from tidings.gateway.access.audit import api as audit
 from tidings.gateway.access.credentials import api as credentials
 from tidings.gateway.access.credentials import token_api as tokens
 from tidings.gateway.access.credentials.sessions import api as sessions
-from tidings.gateway.access.idempotency.middleware import IdempotencyMiddleware, keep_responses
+from tidings.gateway.access.idempotency.middleware import IdempotencyMiddleware, store_responses
 from tidings.gateway.access.limits import api as limits
-from tidings.gateway.access.limits.middleware import count_request, tell_what_is_left
+from tidings.gateway.access.limits.middleware import add_rate_limit_headers, count_request
 from tidings.gateway.access.limits.usage import CallerLimits
 from tidings.gateway.front.diagnosis import api as diagnosis
 from tidings.gateway.front.diagnosis import buffering
@@ -22,7 +22,7 @@ from tidings.gateway.front.proxy import webhooks
 from tidings.gateway.front.proxy.public_pages import PUBLIC_PAGES
 from tidings.gateway.front.proxy.services import forwarding_routes
 from tidings.gateway.front.schema.api import service_page_routes
-from tidings.gateway.front.schema.description import describe
+from tidings.gateway.front.schema.description import add_shared_description
 from tidings.gateway.history.events import api as events
 from tidings.gateway.history.explain import api as explain
 from tidings.gateway.history.providers import api as providers
@@ -89,18 +89,18 @@ PUBLIC_API = (
 )
 
 
-async def _begin(request: Request[Principal | None, Any, Any]) -> Response[bytes] | None:
+async def _before_request(request: Request[Principal | None, Any, Any]) -> Response[bytes] | None:
     """Runs after the guards, and before the body is read."""
     await count_request(collaborator(request.scope, CallerLimits), request)
     await refuse_unknown_parameters(request)
     return await collaborator(request.scope, IdempotencyMiddleware).begin(request)
 
 
-def _public(route: HTTPRouteHandler) -> HTTPRouteHandler:
+def _with_public_middleware(route: HTTPRouteHandler) -> HTTPRouteHandler:
     route = copy(route)
-    route.before_request = _begin
-    route.middleware = [tell_what_is_left, keep_responses]
-    describe(route)
+    route.before_request = _before_request
+    route.middleware = [add_rate_limit_headers, store_responses]
+    add_shared_description(route)
     return route
 
 
@@ -110,5 +110,8 @@ API = HttpApi(
     description="The part of the API that the gateway itself provides. The whole API is at `/schema`.",
     schema_path="/schema/gateway",
     webhooks=WEBHOOKS,
-    routes=[*map(_public, [*PUBLIC_API, *webhooks.routes, *INBOX_ROUTES]), *service_page_routes()],
+    routes=[
+        *map(_with_public_middleware, [*PUBLIC_API, *webhooks.routes, *INBOX_ROUTES]),
+        *service_page_routes(),
+    ],
 )

@@ -211,7 +211,7 @@ async def test_metrics(watched):
     await store.held()
     await BacklogStore(watched).read(sandbox=False)
     newest = await SearchStore(watched).page(NotificationFilter(), before=None, limit=1, only_tests=False)
-    await ExplanationStore(watched).ahead(newest[0])
+    await ExplanationStore(watched).count_ahead(newest[0])
     assert await watched.whole_scans() == []
 
 

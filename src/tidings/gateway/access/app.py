@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 
-from tidings.gateway.access.audit.api import AuditLogs
+from tidings.gateway.access.audit.api import AuditLogReader
 from tidings.gateway.access.credentials.app import build_credentials
 from tidings.gateway.access.idempotency.middleware import IdempotencyMiddleware
 from tidings.gateway.access.idempotency.responses import ResponseEncryption
@@ -44,7 +44,7 @@ async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
         yield AccessParts(
             authenticator=credentials.authenticator,
             limits=limits,
-            concerns=production_checks(settings, api_keys=credentials.check_first_keys),
+            concerns=production_checks(settings, api_keys=credentials.check_bootstrap_keys),
             provides=[
                 *credentials.provides,
                 tokens,
@@ -52,7 +52,7 @@ async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
                 idempotency,
                 connections.upgrade_gate,
                 IntakeGate(connections.upgrade_gate, connections.front_ends(READ_TIMEOUT).get("intake")),
-                AuditLogs(AuditLog(database), connections.services()),
+                AuditLogReader(AuditLog(database), connections.services()),
             ],
             jobs=[
                 *credentials.jobs,

@@ -11,7 +11,7 @@ _NOUNS: Final = {"users": "user", "templates": "template", "email": "email"}
 
 
 @contextmanager
-def needing(service: str, *, to: str, retry_after: int = 2) -> Iterator[None]:
+def requiring_service(service: str, *, to: str, retry_after: int = 2) -> Iterator[None]:
     """Raise `Unavailable` if a call to the service fails in the block. `to` says what the call is for."""
     try:
         yield

@@ -12,11 +12,11 @@ from tidings.client.internal.inboxes import InboxesClient
 from tidings.client.internal.users import UsersClient
 from tidings.gateway.access.app import AccessParts
 from tidings.gateway.access.credentials.store import KeyStore
-from tidings.gateway.front.diagnosis.app import diagnoses
+from tidings.gateway.front.diagnosis.app import build_diagnosis_collector
 from tidings.gateway.front.diagnosis.collector import FindingsGauge
 from tidings.gateway.front.inbox.feed import CountFeed
 from tidings.gateway.front.proxy.categories import TemplateCategories
-from tidings.gateway.front.proxy.changes import ForwardedChanges
+from tidings.gateway.front.proxy.changes import ForwardedChangeValidator
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder
 from tidings.gateway.front.proxy.webhooks import open_webhooks
@@ -38,7 +38,7 @@ async def open_front(
     inbox = connections.services().get("inbox")
     inboxes = None if inbox is None else InboxesClient(inbox)
     counts = CountFeed(inboxes)
-    diagnosed = diagnoses(connections, access.concerns)
+    diagnosed = build_diagnosis_collector(connections, access.concerns)
     findings = FindingsGauge(diagnosed)
     diagnosing = Job(
         "diagnosis", findings.diagnose, wakeup=findings.scraped, pause=120, waits="diagnosis_failed"
@@ -48,7 +48,7 @@ async def open_front(
         yield Parts(
             provides=[
                 Forwarder(connections.session, {name: url for name, url in urls.items() if url}),
-                ForwardedChanges(
+                ForwardedChangeValidator(
                     connections.services(), KeyStore(database), broadcasts.needs, broadcasts.receivers
                 ),
                 TemplateCategories(UsersClient(connections.services()["users"])),
@@ -59,18 +59,18 @@ async def open_front(
                 diagnosed,
                 diagnosed.own,
             ],
-            jobs=[*_inbox_streams(counts), diagnosing],
+            jobs=[*_inbox_stream_jobs(counts), diagnosing],
             readings=[findings.reading],
             on_stop=[counts.end_streams],
         )
 
 
-def _inbox_streams(feed: CountFeed) -> list[Job]:
+def _inbox_stream_jobs(feed: CountFeed) -> list[Job]:
     job = partial(Job, outages=(RemoteProblem, msgspec.DecodeError))
     return [
         job(
             "inbox_changes", feed.follow, wakeup=feed.follower, endless=True, waits="inbox_changes_not_heard"
         ),
-        job("inbox_counts", feed.send_some, wakeup=feed.wakeup, waits="inboxes_not_counted"),
+        job("inbox_counts", feed.send_due_counts, wakeup=feed.wakeup, waits="inboxes_not_counted"),
         Job("inbox_readers", feed.check_readers, every=5, waits="readers_not_checked"),
     ]

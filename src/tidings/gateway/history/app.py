@@ -5,7 +5,7 @@ import asyncpg
 from tidings.client.internal.templates import TemplatesClient
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.queues import STATUS_QUEUE
-from tidings.gateway.history.events.feed import CHANNEL, Feed
+from tidings.gateway.history.events.feed import CHANNEL, EventFeed
 from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.explain.store import ExplanationStore
@@ -14,13 +14,13 @@ from tidings.gateway.history.results.reactions import Unsubscriptions
 from tidings.gateway.history.results.store import ResultStore
 from tidings.gateway.history.search.expected import ExpectedSubjects
 from tidings.gateway.history.search.store import SearchStore
-from tidings.gateway.history.search.user_ids import UserIds
+from tidings.gateway.history.search.user_ids import UserIdResolver
 from tidings.gateway.history.statistics.backlog import BacklogStore
-from tidings.gateway.history.statistics.rejections import PastRequests
+from tidings.gateway.history.statistics.rejections import DraftImpactChecker
 from tidings.gateway.history.statistics.store import OutcomeStore
 from tidings.gateway.history.tracking.consumer import CONCURRENCY as REPORTS_AT_ONCE
-from tidings.gateway.history.tracking.consumer import Tracker
-from tidings.gateway.history.tracking.engagement import Engagements
+from tidings.gateway.history.tracking.consumer import StatusReportHandler
+from tidings.gateway.history.tracking.engagement import EngagementRecorder
 from tidings.gateway.history.tracking.store import TrackingStore
 from tidings.gateway.notifications.app import NotificationParts
 from tidings.gateway.parts import READ_TIMEOUT, Connections, Parts, QueueConsumer
@@ -32,14 +32,14 @@ def build_history(connections: Connections, notifications: NotificationParts) ->
     settings, database = connections.settings, connections.database
     tracking = TrackingStore(notifications.states, notifications.dispatcher.marks.drop)
     events, outcomes, results = EventStore(database), OutcomeStore(database), ResultStore(database)
-    feed = Feed(events, most=settings.limit_event_streams)
+    feed = EventFeed(events, max_streams=settings.limit_event_streams)
     providers = ProviderReader(connections.services())
     users = UsersClient(connections.services(max(READ_TIMEOUT, settings.look_up_seconds))["users"])
     return Parts(
         provides=[
-            Engagements(TrackingStore(notifications.states), settings.service_secrets),
+            EngagementRecorder(TrackingStore(notifications.states), settings.service_secrets),
             SearchStore(database),
-            UserIds(users, SearchStore(database)),
+            UserIdResolver(users, SearchStore(database)),
             ExpectedSubjects(database, TemplatesClient(connections.services()["templates"])),
             TemplatesClient(connections.services()["templates"]),
             events,
@@ -49,13 +49,13 @@ def build_history(connections: Connections, notifications: NotificationParts) ->
             OutageFinder(providers, connections.broker),
             outcomes,
             BacklogStore(database),
-            PastRequests(database),
+            DraftImpactChecker(database),
             results,
             Unsubscriptions(database),
         ],
-        consumers=[QueueConsumer(STATUS_QUEUE, Tracker(tracking), REPORTS_AT_ONCE)],
+        consumers=[QueueConsumer(STATUS_QUEUE, StatusReportHandler(tracking), REPORTS_AT_ONCE)],
         jobs=[
-            *event_streams(feed, settings.database_direct_url or settings.database_url),
+            *event_stream_jobs(feed, settings.database_direct_url or settings.database_url),
             Job("statistics", outcomes.add_up, every=10, waits="counts_wait"),
             Job("results", results.add_up, every=10, waits="counts_wait"),
         ],
@@ -63,7 +63,7 @@ def build_history(connections: Connections, notifications: NotificationParts) ->
     )
 
 
-def event_streams(feed: Feed, url: str) -> list[Job]:
+def event_stream_jobs(feed: EventFeed, url: str) -> list[Job]:
     """The jobs that follow the events in the database at `url`, and send them to the open streams."""
     outages = (asyncpg.PostgresError,)
     return [
@@ -76,7 +76,12 @@ def event_streams(feed: Feed, url: str) -> list[Job]:
             is_wanted=feed.has_streams,
         ),
         Job(
-            "events", feed.hand_out, wakeup=feed.wakeup, polls=True, waits="events_not_read", outages=outages
+            "events",
+            feed.distribute_events,
+            wakeup=feed.wakeup,
+            polls=True,
+            waits="events_not_read",
+            outages=outages,
         ),
         Job("event_readers", feed.check_readers, every=3, waits="readers_not_checked"),
     ]

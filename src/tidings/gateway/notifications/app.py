@@ -10,7 +10,7 @@ from tidings.client.internal.changes import ChangeFeed
 from tidings.contracts.codes import Priority
 from tidings.contracts.queues import CALLBACKS_QUEUE
 from tidings.gateway.notifications.callbacks.app import Callbacks, open_callbacks
-from tidings.gateway.notifications.callbacks.changes import ChangeFollower
+from tidings.gateway.notifications.callbacks.changes import UserChangePoller
 from tidings.gateway.notifications.callbacks.lease_store import NEXT_CALLBACK
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.losses import CONFIRM_SECONDS, LossRecovery, QueueInspector
@@ -46,7 +46,7 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
     delete_secrets = SecretsStore(database).delete_due
     async with open_callbacks(settings, database) as callbacks:
         states = NotificationStates(database, callbacks.recorder)
-        changes = ChangeFollower(database, callbacks.recorder, ChangeFeed(connections.services()["users"]))
+        changes = UserChangePoller(database, callbacks.recorder, ChangeFeed(connections.services()["users"]))
         yield NotificationParts(
             store=NotificationStore(database, states, lifetime=timedelta(hours=settings.idempotency_hours)),
             states=states,
@@ -55,7 +55,7 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
             provides=[callbacks, AttachmentStore(database)],
             consumers=[QueueConsumer(CALLBACKS_QUEUE, callbacks.dispatcher.take_over, concurrency=1)],
             jobs=[
-                *dispatching(dispatcher),
+                *dispatch_jobs(dispatcher),
                 Job(
                     "lost_messages",
                     recovery.check_queues,
@@ -69,7 +69,7 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
         )
 
 
-def dispatching(dispatcher: NotificationDispatcher) -> list[Job]:
+def dispatch_jobs(dispatcher: NotificationDispatcher) -> list[Job]:
     """The jobs that publish notifications to the broker."""
     marks, publish, sweep = dispatcher.marks, dispatcher.publish_due, dispatcher.sweep
     return [
@@ -99,7 +99,7 @@ def dispatching(dispatcher: NotificationDispatcher) -> list[Job]:
     ]
 
 
-def _callback_jobs(callbacks: Callbacks, changes: ChangeFollower) -> list[Job]:
+def _callback_jobs(callbacks: Callbacks, changes: UserChangePoller) -> list[Job]:
     run_round, wakeup = callbacks.dispatcher.run_round, callbacks.dispatcher.wakeup
     return [
         Job("callbacks", run_round, due=NEXT_CALLBACK, wakeup=wakeup, waits="callbacks_not_dispatched"),

@@ -13,7 +13,7 @@ _BY_REMARK = {Reason.DISPLAYED: Reached.DISPLAYED, Reason.CLICKED: Reached.CLICK
 
 
 @dataclass(frozen=True, slots=True)
-class First:
+class PrimaryNotification:
     """A notification that has a fallback, with its state and how far it is known to have got."""
 
     fallback_id: UUID
@@ -33,31 +33,31 @@ class First:
         return cls(fallback_id, status, reason, max(filter(None, signs), key=_ORDER.index, default=None))
 
     @property
-    def decides(self) -> bool:
+    def is_decisive(self) -> bool:
         """Whether its state can decide about the fallback."""
         return self.reached is not None or self.status.settled
 
 
 @dataclass(frozen=True, slots=True)
-class NotSent:
+class CancelFallback:
     """The fallback is not sent."""
 
     reason: Reason | None
     detail: str
 
 
-class AtOnce:
+class SendFallbackNow:
     """The fallback is sent immediately."""
 
 
-def decide_fallback(first: First, unless: Reached) -> NotSent | AtOnce | None:
+def decide_fallback(primary: PrimaryNotification, unless: Reached) -> CancelFallback | SendFallbackNow | None:
     """Decide about a waiting fallback. It is not sent if the first notification got as far as `unless`."""
-    if first.reached is not None and _ORDER.index(first.reached) >= _ORDER.index(unless):
-        return NotSent(Reason.NOT_NEEDED, f"The first notification was {first.reached}")
-    if first.status is Status.CANCELLED:
-        return NotSent(first.reason, "The first notification was cancelled")
-    if first.reason is Reason.DIGESTED:
+    if primary.reached is not None and _ORDER.index(primary.reached) >= _ORDER.index(unless):
+        return CancelFallback(Reason.NOT_NEEDED, f"The first notification was {primary.reached}")
+    if primary.status is Status.CANCELLED:
+        return CancelFallback(primary.reason, "The first notification was cancelled")
+    if primary.reason is Reason.DIGESTED:
         return None  # the digest's outcome decides (sending/digests/following.py)
-    if first.status.settled and first.status not in _BY_STATE:
-        return AtOnce()
+    if primary.status.settled and primary.status not in _BY_STATE:
+        return SendFallbackNow()
     return None

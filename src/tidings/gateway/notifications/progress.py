@@ -9,7 +9,7 @@ import msgspec
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
-from tidings.gateway.notifications.fallbacks import First
+from tidings.gateway.notifications.fallbacks import PrimaryNotification
 
 REMARKS: Final = frozenset({Reason.DEFERRED, Reason.COMPLAINED, Reason.DISPLAYED, Reason.CLICKED})
 """Reports from providers that do not explain the notification's state."""
@@ -37,7 +37,7 @@ class LockedNotification(msgspec.Struct, frozen=True, gc=False):
     """Empty unless it was asked for."""
 
 
-class Progress:
+class StateTransitions:
     """The effect of reports on locked notifications.
 
     `events` are the reports for the timelines, without those about unknown notifications. `moves` are those
@@ -47,13 +47,13 @@ class Progress:
     def __init__(self, locked: Mapping[UUID, LockedNotification], reports: Sequence[StatusEvent]) -> None:
         self.locked = locked
         self.events = [
-            _redacted(report) if one.is_redacted else report
+            _redact_event(report) if one.is_redacted else report
             for report in reports
             if (one := locked.get(report.notification_id))
         ]
         self.moves: list[StatusEvent] = []
         self._states = {one.id: (one.status, one.reason) for one in locked.values()}
-        for event in sorted(self.events, key=_turn):
+        for event in sorted(self.events, key=_event_sort_key):
             if _moves_forward(*self._states[event.notification_id], event):
                 self._states[event.notification_id] = event.status, reason_of(event)
                 self.moves.append(event)
@@ -61,10 +61,10 @@ class Progress:
     def remarks(self) -> list[StatusEvent]:
         return [event for event in self.events if event.reason in REMARKS]
 
-    def firsts(self) -> list[First]:
+    def primaries(self) -> list[PrimaryNotification]:
         """The notifications that have fallbacks, with their new states."""
         return [
-            First.of(
+            PrimaryNotification.of(
                 one.fallback_id,
                 *self._states[one.id],
                 (event.reason for event in self.events if event.notification_id == one.id),
@@ -79,12 +79,12 @@ def reason_of(event: StatusEvent) -> Reason | None:
     return None if event.reason in REMARKS else event.reason
 
 
-def _redacted(event: StatusEvent) -> StatusEvent:
+def _redact_event(event: StatusEvent) -> StatusEvent:
     # Late reports of providers often quote the address, which would restore redacted data.
     return msgspec.structs.replace(event, detail=None, provider_ref=None, trace=[], recipient=None)
 
 
-def _turn(event: StatusEvent) -> tuple[bool, int, datetime]:
+def _event_sort_key(event: StatusEvent) -> tuple[bool, int, datetime]:
     # Reports from providers have no attempt. They are sorted after the send, which otherwise would not count
     # as progress.
     return (not event.attempt and event.status in FROM_PROVIDERS, event.attempt, event.at)

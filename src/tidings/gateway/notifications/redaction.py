@@ -59,10 +59,10 @@ class RedactionStore(SqlStore):
     async def redact_notifications(self, older_than: datetime, *, limit: int) -> int:
         """Redact the next notifications of that age; returns how many were examined.
 
-        Unfinished ones are stored for `redact_put_off`. If another gateway is redacting, this does nothing.
+        Unfinished ones are stored for `redact_deferred`. If another gateway is redacting, this does nothing.
         """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            if not await connection.fetchval(_ALONE):
+            if not await connection.fetchval(_TRY_LOCK):
                 return 0
             position = await connection.fetchval(_POSITION)
             rows = await connection.fetch(_NEXT, position, first_id_at(older_than), limit)
@@ -75,7 +75,7 @@ class RedactionStore(SqlStore):
             await connection.execute(_MOVE_ON, rows[-1]["id"])
         return len(rows)
 
-    async def redact_put_off(self, *, limit: int) -> int:
+    async def redact_deferred(self, *, limit: int) -> int:
         """Redact stored notifications that have finished meanwhile; returns how many."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             rows = await connection.fetch(_TAKE_PUT_OFF, SETTLED, limit)
@@ -86,7 +86,7 @@ class RedactionStore(SqlStore):
         """Redact the next dead letters of that age; returns how many."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             rows = await connection.fetch(_OLD_LETTERS, first_id_at(older_than), limit)
-            await redact_letters(connection, rows, erased=False)
+            await redact_dead_letter_rows(connection, rows, erased=False)
         return len(rows)
 
     async def redact_recipients(self, older_than: datetime, *, limit: int) -> int:
@@ -112,11 +112,13 @@ async def redact(connection: Connection, ids: Sequence[UUID], *, erased: bool) -
     await connection.execute(_NOTIFICATIONS, *span, now(), erased, ERASED)
     await connection.execute(_EVENTS, *span, erased)
     await connection.execute(_ATTACHMENTS, span.ids)
-    await redact_letters(connection, await connection.fetch(_LETTERS_OF, span.ids), erased=erased)
+    await redact_dead_letter_rows(connection, await connection.fetch(_LETTERS_OF, span.ids), erased=erased)
     await _redact_callbacks(connection, span.ids, erased=erased)
 
 
-async def redact_letters(connection: Connection, rows: Sequence[asyncpg.Record], *, erased: bool) -> None:
+async def redact_dead_letter_rows(
+    connection: Connection, rows: Sequence[asyncpg.Record], *, erased: bool
+) -> None:
     """Redact dead letters, given as locked rows with their `id` and `body`."""
     changed = [(row["id"], redacted_message(row["body"], erased=erased)) for row in rows]
     if changed:
@@ -146,7 +148,7 @@ async def _redact_callbacks(connection: Connection, ids: Sequence[UUID], *, eras
 
 
 # Not the row's lock, because storing an erasure holds that for a moment.
-_ALONE = "select pg_try_advisory_xact_lock(hashtext(current_schema || '.redaction'))"
+_TRY_LOCK = "select pg_try_advisory_xact_lock(hashtext(current_schema || '.redaction'))"
 _POSITION = "select redacted_up_to from data_life"
 _MOVE_ON = "update data_life set redacted_up_to = $1"
 _NEXT = "select id, status, redacted_at from notifications where id > $1 and id < $2 order by id limit $3"

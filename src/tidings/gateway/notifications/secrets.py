@@ -45,10 +45,10 @@ class SecretsStore(SqlStore):
 
     async def delete_due(self) -> None:
         """Delete all expired secrets."""
-        while await self._delete_some() == BATCH:
+        while await self._delete_batch() == BATCH:
             pass
 
-    async def _delete_some(self) -> int:
+    async def _delete_batch(self) -> int:
         async with self._database.transaction(limit=BATCH_SECONDS) as connection:
             due = await connection.fetch(_DUE, BATCH, list(Channel))
             if not due:

@@ -5,7 +5,7 @@
 | `mark_queued` | the broker has confirmed the message |
 | `NotificationStates.advance` | workers and providers have reported events |
 | `NotificationStates.finish` | the gateway ends notifications, for example by a cancel or with a digest |
-| `NotificationStates.decide` | the outcome of a digest ends the fallbacks of its events, or makes them due |
+| `NotificationStates.decide_fallbacks` | the outcome of a digest ends the fallbacks of its events, or makes them due |
 
 `advance` and `finish` also write the timeline, decide about fallbacks and store callbacks, in the same
 transaction. So a fallback that is still `scheduled` when it is due is needed, and the sweeper sends it.
@@ -28,8 +28,13 @@ from tidings.contracts.decoding import known
 from tidings.contracts.messages import StatusEvent
 from tidings.gateway.notifications import timeline
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
-from tidings.gateway.notifications.fallbacks import AtOnce, First, NotSent, decide_fallback
-from tidings.gateway.notifications.progress import UNMARKED, LockedNotification, Progress, reason_of
+from tidings.gateway.notifications.fallbacks import (
+    CancelFallback,
+    PrimaryNotification,
+    SendFallbackNow,
+    decide_fallback,
+)
+from tidings.gateway.notifications.progress import UNMARKED, LockedNotification, StateTransitions, reason_of
 from tidings.gateway.notifications.storage.id_spans import Span, span_of
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database, sparse
@@ -60,7 +65,7 @@ class NotificationStates:
         """A transaction for `advance` and `finish`. Their callbacks are sent after its commit."""
         async with self._database.transaction(limit=limit) as connection:
             yield connection
-        self._callbacks.announce()
+        self._callbacks.wake_dispatcher()
 
     @asynccontextmanager
     async def locking(
@@ -77,7 +82,7 @@ class NotificationStates:
             async with self.transaction(limit=BACKGROUND_TIMEOUT) as connection:
                 if lock_seconds:
                     await connection.execute(lock_wait(lock_seconds))
-                locked = await _lock(connection, span, with_priority=True, waits=waits)
+                locked = await _lock_rows(connection, span, with_priority=True, waits=waits)
                 fallbacks = {one.fallback_id for one in locked.values() if one.fallback_id}
                 if not fallbacks or fallbacks.issubset(span.ids):
                     if not waits and (missed := fallbacks - locked.keys()):
@@ -86,7 +91,9 @@ class NotificationStates:
                     return
             span = span_of([*span.ids, *fallbacks])
 
-    async def advance(self, connection: Connection, progress: Progress, labels: Mapping[UUID, str]) -> None:
+    async def advance(
+        self, connection: Connection, progress: StateTransitions, labels: Mapping[UUID, str]
+    ) -> None:
         """Store reports about locked notifications. Repeating it is harmless.
 
         A notification that changes its state also gets its `labels` for the results, which saves an update.
@@ -96,7 +103,7 @@ class NotificationStates:
             _, first, last = span_of(progress.locked)
             columns = _advance_columns(progress, labels)
             await connection.execute(_ADVANCE, *columns, now(), first, last, UNMARKED)
-        followed = await _decide_fallbacks(connection, progress.firsts())
+        followed = await _decide_fallbacks(connection, progress.primaries())
         moves = [*progress.moves, *followed]
         await self._callbacks.record(connection, moves=moves, remarks=progress.remarks())
 
@@ -115,12 +122,16 @@ class NotificationStates:
             endings: the last event of each notification.
             digests: the digest of each notification that went into one.
         """
-        ended, firsts = await _end(connection, endings, digests)
-        await self._callbacks.record(connection, moves=[*ended, *await _decide_fallbacks(connection, firsts)])
+        ended, primaries = await _write_final_states(connection, endings, digests)
+        await self._callbacks.record(
+            connection, moves=[*ended, *await _decide_fallbacks(connection, primaries)]
+        )
 
-    async def decide(self, connection: Connection, firsts: Iterable[First]) -> None:
+    async def decide_fallbacks(
+        self, connection: Connection, primaries: Iterable[PrimaryNotification]
+    ) -> None:
         """Decide about the fallbacks of events, from the states of their digests, inside a `transaction`."""
-        await self._callbacks.record(connection, moves=await _decide_fallbacks(connection, firsts))
+        await self._callbacks.record(connection, moves=await _decide_fallbacks(connection, primaries))
 
 
 async def mark_queued(
@@ -140,10 +151,10 @@ async def lock(connection: Connection, ids: Iterable[UUID], *, only_tests: bool 
     span = span_of(ids)
     if fallbacks := [row["fallback_id"] for row in await connection.fetch(_FALLBACKS, *span)]:
         span = span_of([*span.ids, *fallbacks])
-    return await _lock(connection, span, only_tests=only_tests)
+    return await _lock_rows(connection, span, only_tests=only_tests)
 
 
-async def _lock(
+async def _lock_rows(
     connection: Connection,
     span: Span,
     *,
@@ -154,17 +165,17 @@ async def _lock(
     rows = await connection.fetch(
         _LOCK if waits else f"{_LOCK} skip locked", *span, only_tests, with_priority
     )
-    return {row[0]: LockedNotification(row[0], *_state(row[1], row[2]), *row[3:]) for row in rows}
+    return {row[0]: LockedNotification(row[0], *_parse_state(row[1], row[2]), *row[3:]) for row in rows}
 
 
 @cache
-def _state(status: str, reason: str | None) -> tuple[Status, Reason | None]:
+def _parse_state(status: str, reason: str | None) -> tuple[Status, Reason | None]:
     return Status(status), known(reason, Reason)
 
 
-async def _end(
+async def _write_final_states(
     connection: Connection, endings: Sequence[StatusEvent], digests: Mapping[UUID, UUID]
-) -> tuple[list[StatusEvent], list[First]]:
+) -> tuple[list[StatusEvent], list[PrimaryNotification]]:
     """Write states and timelines; returns the endings that took place, and those with a fallback."""
     by_id = {one.notification_id: one for one in endings}
     if not by_id:
@@ -177,18 +188,20 @@ async def _end(
     ended = [ending for one, ending in by_id.items() if one in fallbacks]
     await timeline.add(connection, ended)
     return ended, [
-        First.of(fallback_id, one.status, one.reason, ())
+        PrimaryNotification.of(fallback_id, one.status, one.reason, ())
         for one in ended
         if (fallback_id := fallbacks[one.notification_id])
     ]
 
 
-async def _decide_fallbacks(connection: Connection, firsts: Iterable[First]) -> list[StatusEvent]:
+async def _decide_fallbacks(
+    connection: Connection, primaries: Iterable[PrimaryNotification]
+) -> list[StatusEvent]:
     """Cancel the fallbacks that are not needed, and make the needed ones due; returns the cancellations.
 
     Repeating it is harmless: fallbacks that the sweeper has taken, or that are finished, do not change.
     """
-    deciding = {first.fallback_id: first for first in firsts if first.decides}
+    deciding = {first.fallback_id: first for first in primaries if first.is_decisive}
     if not deciding:
         return []
     waiting = await connection.fetch(_WAITING_FALLBACKS, *span_of(deciding))
@@ -196,20 +209,20 @@ async def _decide_fallbacks(connection: Connection, firsts: Iterable[First]) -> 
         row["id"]: decide_fallback(deciding[row["id"]], Reached(row["fallback_unless"])) for row in waiting
     }
     moment = now()
-    if needed := [one for one, verdict in verdicts.items() if isinstance(verdict, AtOnce)]:
+    if needed := [one for one, verdict in verdicts.items() if isinstance(verdict, SendFallbackNow)]:
         await connection.execute(_MAKE_DUE, *span_of(needed), moment)
     endings = [
         StatusEvent(
             notification_id=one, status=Status.CANCELLED, at=moment, reason=why.reason, detail=why.detail
         )
         for one, why in verdicts.items()
-        if isinstance(why, NotSent)
+        if isinstance(why, CancelFallback)
     ]
-    cancelled, _ = await _end(connection, endings, {})  # a fallback has none of its own
+    cancelled, _ = await _write_final_states(connection, endings, {})  # a fallback has none of its own
     return cancelled
 
 
-def _advance_columns(progress: Progress, labels: Mapping[UUID, str]) -> list[list[Any]]:
+def _advance_columns(progress: StateTransitions, labels: Mapping[UUID, str]) -> list[list[Any]]:
     """For each changed notification: id, state, reason, provider, time of queueing, labels, next attempt."""
     moves, events = progress.moves, progress.events
     last = {event.notification_id: event for event in moves}

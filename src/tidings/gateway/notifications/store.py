@@ -16,13 +16,17 @@ from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import Accepted
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import add_files
-from tidings.gateway.notifications.storage.business_keys import DedupeHolder, find_holders, fold
+from tidings.gateway.notifications.storage.business_keys import (
+    DedupeHolder,
+    claim_business_keys,
+    find_holders,
+)
 from tidings.gateway.notifications.storage.resolved import (
     AcceptReceipt,
     NewRow,
     ResolvedRequest,
     fresh_receipt,
-    kept_receipt,
+    receipt_with_response,
 )
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.fair_queuing import Flow, current_flow
@@ -45,7 +49,7 @@ DISPATCH_GRACE = timedelta(seconds=10)
 """How long the fast path has before the sweeper publishes a row as well."""
 
 
-class KeyTaken(Exception):
+class IdempotencyKeyConflict(Exception):
     """An idempotency key belongs to a request that says something else."""
 
     def __init__(self, key: str, receipt: AcceptReceipt) -> None:
@@ -64,12 +68,12 @@ class NotificationStore:
         self._states = states
         self.barrier = database.barrier
         self.lifetime = lifetime
-        self._lines: dict[float, Batcher[ResolvedRequest, AcceptReceipt]] = {
-            DATABASE_TIMEOUT: Batcher(self._commit, isolating=True),
-            ATTACHMENTS_TIMEOUT: Batcher(self._commit, max_size=WITH_FILES_AT_ONCE, isolating=True),
-            LARGE_TIMEOUT: Batcher(self._commit, max_size=1),
+        self._batchers: dict[float, Batcher[ResolvedRequest, AcceptReceipt]] = {
+            DATABASE_TIMEOUT: Batcher(self._commit_batch, isolating=True),
+            ATTACHMENTS_TIMEOUT: Batcher(self._commit_batch, max_size=WITH_FILES_AT_ONCE, isolating=True),
+            LARGE_TIMEOUT: Batcher(self._commit_batch, max_size=1),
         }
-        self._look_ups: Batcher[tuple[str, str], AcceptReceipt | None] = Batcher(self._look_up)
+        self._look_ups: Batcher[tuple[str, str], AcceptReceipt | None] = Batcher(self._read_receipts)
 
     def commit(self, requests: Sequence[ResolvedRequest]) -> list[asyncio.Future[AcceptReceipt]]:
         """Commit each request with its key. A used key gives its first request's receipt.
@@ -78,18 +82,18 @@ class NotificationStore:
         their own, which hold up no others. A key older than `lifetime` is free again.
         """
         # Requests with a common key wait in one line, so that the earlier one gets the key.
-        times = list(map(_time_for, requests))
+        timeouts = list(map(_commit_timeout, requests))
         slow = sorted(
-            (time, key)
-            for one, time in zip(requests, times, strict=True)
-            if time > DATABASE_TIMEOUT
+            (timeout, key)
+            for one, timeout in zip(requests, timeouts, strict=True)
+            if timeout > DATABASE_TIMEOUT
             for key in _keys_of(one)
         )
-        if longest := {key: time for time, key in slow}:
-            times = [max(longest.get(key, DATABASE_TIMEOUT) for key in _keys_of(one)) for one in requests]
+        if longest := {key: timeout for timeout, key in slow}:
+            timeouts = [max(longest.get(key, DATABASE_TIMEOUT) for key in _keys_of(one)) for one in requests]
         rank, source = current_flow.get()  # without a source, the requests may have several owners
-        pairs = zip(requests, times, strict=True)
-        return [self._lines[time].add(one, Flow(rank, source or one.owner)) for one, time in pairs]
+        pairs = zip(requests, timeouts, strict=True)
+        return [self._batchers[timeout].add(one, Flow(rank, source or one.owner)) for one, timeout in pairs]
 
     async def commit_together(self, requests: Sequence[ResolvedRequest]) -> list[AcceptReceipt]:
         """Commit all requests in one transaction, or none. Each has a key of its own.
@@ -98,13 +102,13 @@ class NotificationStore:
             KeyTaken: meanwhile, another request has used one of the keys.
         """
         is_long = sum(len(one.rows) for one in requests) > ROWS_AT_ONCE
-        limit = max(LARGE_TIMEOUT if is_long else ATTACHMENTS_TIMEOUT, *map(_time_for, requests))
+        limit = max(LARGE_TIMEOUT if is_long else ATTACHMENTS_TIMEOUT, *map(_commit_timeout, requests))
         async with self._states.transaction(limit=limit) as connection:
-            earlier = await self._take(connection, requests)
+            earlier = await self._claim_keys_and_insert(connection, requests)
             for one in requests:
                 receipt = earlier.get((one.owner, one.key))
                 if receipt is not None and receipt.fingerprint != one.fingerprint:
-                    raise KeyTaken(one.key, receipt)
+                    raise IdempotencyKeyConflict(one.key, receipt)
         return [earlier.get((one.owner, one.key)) or fresh_receipt(one) for one in requests]
 
     def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
@@ -116,20 +120,20 @@ class NotificationStore:
 
     async def holders(self, request: ResolvedRequest) -> dict[str, DedupeHolder]:
         """The notifications that have the business key and would be sent instead, by recipient."""
-        async with self._database.connection(limit=_time_for(request)) as connection:
+        async with self._database.connection(limit=_commit_timeout(request)) as connection:
             return request.holders_in(await find_holders(connection, request.claims))
 
-    async def _commit(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt | Unavailable]:
+    async def _commit_batch(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt | Unavailable]:
         # Two requests with one key may meet in a batch: the first is committed, the others repeat it.
         first: dict[tuple[str, str], ResolvedRequest] = {}
         for one in batch:
             first.setdefault((one.owner, one.key), one)
         ordered = list(first.values())
         earlier: Mapping[tuple[str, str], AcceptReceipt | Unavailable] = {}
-        if rest := await self._take_at_once(ordered):
+        if rest := await self._commit_in_one_statement(ordered):
             try:
-                async with self._states.transaction(limit=max(map(_time_for, rest))) as connection:
-                    earlier = await self._take(connection, rest)
+                async with self._states.transaction(limit=max(map(_commit_timeout, rest))) as connection:
+                    earlier = await self._claim_keys_and_insert(connection, rest)
             except Unavailable as error:  # the other requests are committed already
                 earlier = {(one.owner, one.key): error for one in rest}
         receipts = {key: earlier.get(key) or fresh_receipt(one) for key, one in first.items()}
@@ -140,25 +144,27 @@ class NotificationStore:
             for one in batch
         ]
 
-    async def _look_up(self, keys: list[tuple[str, str]]) -> Sequence[AcceptReceipt | None]:
+    async def _read_receipts(self, keys: list[tuple[str, str]]) -> Sequence[AcceptReceipt | None]:
         owners, names = [owner for owner, _ in keys], [key for _, key in keys]
         rows = await self._database.fetch(f"{_READ_KEYS} where expires_at > $3", owners, names, now())
-        found = _by_key(rows)
+        found = _receipts_by_key(rows)
         return [found.get(key) for key in keys]
 
-    async def _take_at_once(self, ordered: Sequence[ResolvedRequest]) -> Sequence[ResolvedRequest]:
+    async def _commit_in_one_statement(self, ordered: Sequence[ResolvedRequest]) -> Sequence[ResolvedRequest]:
         """Commit all requests with a free key in one statement, if none needs steps; returns the rest."""
         if any(one.files or one.dedupe_key or one.keeps_response for one in ordered):
             return ordered
-        requests = _by_turn(ordered)
+        requests = _in_lock_order(ordered)
         # The first rows come first, so that each stands beside its key.
         rows = [one.first_row for one in requests] + [row for one in requests for row in one.rows[1:]]
         keys, fingerprints = [one.key for one in requests], [one.fingerprint for one in requests]
         columns = _notification_columns(rows)
-        refused = set(await self._database.fetchval(_TAKE, *columns, keys, fingerprints, self.lifetime))
+        refused = set(
+            await self._database.fetchval(_CLAIM_AND_INSERT, *columns, keys, fingerprints, self.lifetime)
+        )
         return [one for one in ordered if one.first.notification_id in refused] if refused else []
 
-    async def _take(
+    async def _claim_keys_and_insert(
         self, connection: Connection, ordered: Sequence[ResolvedRequest]
     ) -> dict[tuple[str, str], AcceptReceipt]:
         """Store requests in steps; returns the receipts that do not follow from the requests."""
@@ -167,27 +173,31 @@ class NotificationStore:
         taken = [one for one in ordered if one.first.notification_id not in fresh]
         new = [one for one in ordered if one.first.notification_id in fresh]
         claims = [claim for one in new for claim in one.claims]
-        folded = await fold(connection, claims) if claims else {}
-        made, late, kept = [], [], {}
+        folded = await claim_business_keys(connection, claims) if claims else {}
+        created, duplicates, kept = [], [], {}
         for one in new:
             holders = one.holders_in(folded)
             if holders and not one.is_event:
-                late.append(one)
+                duplicates.append(one)
                 continue
-            made.append(stored := one.without(holders, "deduplicated"))
+            created.append(stored := one.without(holders, "deduplicated"))
             if one.keeps_response:
-                kept[one.owner, one.key] = kept_receipt(one, stored, holders)
-        await self._add(connection, made)
+                kept[one.owner, one.key] = receipt_with_response(one, stored, holders)
+        await self._insert_requests(connection, created)
         if kept:
             await connection.execute(_KEEP_RESPONSES, *_response_columns(kept))
-        return kept | await _earlier_receipts(connection, taken, late) if taken or late else kept
+        return (
+            kept | await _read_earlier_receipts(connection, taken, duplicates)
+            if taken or duplicates
+            else kept
+        )
 
-    async def _add(self, connection: Connection, made: Sequence[ResolvedRequest]) -> None:
-        rows = [row for one in made for row in one.rows]
+    async def _insert_requests(self, connection: Connection, created: Sequence[ResolvedRequest]) -> None:
+        rows = [row for one in created for row in one.rows]
         step = min(ROWS_AT_ONCE, BYTES_AT_ONCE // max((len(row.body) for row in rows), default=1) + 1)
         for start in range(0, len(rows), step):
             await add_notifications(connection, rows[start : start + step])
-        if files := [pair for one in made if one.files for pair in one.kept_files()]:
+        if files := [pair for one in created if one.files for pair in one.attachment_files()]:
             await add_files(connection, files)
         # The row of an event for no one is ended afterwards, because triggers count outcomes and delete
         # secret values when a state changes.
@@ -199,7 +209,7 @@ class NotificationStore:
                 reason=Reason.NO_RECIPIENTS,
                 detail=one.left_out_in_words(),
             )
-            for one in made
+            for one in created
             if one.unsent
         ]
         await self._states.finish(connection, endings)
@@ -210,7 +220,7 @@ def is_large(count: int, size: int) -> bool:
     return count > ROWS_AT_ONCE or size > BYTES_AT_ONCE
 
 
-def _time_for(request: ResolvedRequest) -> float:
+def _commit_timeout(request: ResolvedRequest) -> float:
     """How long the commit of a request may take."""
     if len(request.recipients) > 1:
         # The rows of the first recipient stand for those of all others.
@@ -236,25 +246,25 @@ def _keys_of(request: ResolvedRequest) -> set[str]:
     return {request.key, request.dedupe_key} if request.dedupe_key else {request.key}
 
 
-async def _earlier_receipts(
-    connection: Connection, taken: Sequence[ResolvedRequest], late: Sequence[ResolvedRequest]
+async def _read_earlier_receipts(
+    connection: Connection, taken: Sequence[ResolvedRequest], duplicates: Sequence[ResolvedRequest]
 ) -> dict[tuple[str, str], AcceptReceipt]:
     """The earlier receipts, for requests with a used key and for those with a used business key."""
-    both = [*taken, *late]
+    both = [*taken, *duplicates]
     rows = await connection.fetch(_READ_KEYS, [one.owner for one in both], [one.key for one in both])
-    found = _by_key(rows)
+    found = _receipts_by_key(rows)
     # A commit whose response was lost is repeated, and finds its own key. A business key may have left out
     # some recipients of an event, so the sweeper publishes those requests.
     own = [one for one in taken if found[one.owner, one.key].notification_id == one.first.notification_id]
-    fresh = [(one.owner, one.key) for one in (*late, *(one for one in own if not one.dedupe_key))]
+    fresh = [(one.owner, one.key) for one in (*duplicates, *(one for one in own if not one.dedupe_key))]
     return found | {key: replace(found[key], fresh=True) for key in fresh}
 
 
-def _by_key(rows: Sequence[asyncpg.Record]) -> dict[tuple[str, str], AcceptReceipt]:
-    return {(row["owner"], row["key"]): _earlier_receipt(row) for row in rows}
+def _receipts_by_key(rows: Sequence[asyncpg.Record]) -> dict[tuple[str, str], AcceptReceipt]:
+    return {(row["owner"], row["key"]): _receipt_from_row(row) for row in rows}
 
 
-def _earlier_receipt(row: asyncpg.Record) -> AcceptReceipt:
+def _receipt_from_row(row: asyncpg.Record) -> AcceptReceipt:
     return AcceptReceipt(
         row["notification_id"],
         row["request_id"],
@@ -276,13 +286,13 @@ def _response_columns(kept: Mapping[tuple[str, str], AcceptReceipt]) -> list[Any
     return list(zip(*rows, strict=True))
 
 
-def _by_turn(requests: Sequence[ResolvedRequest]) -> list[ResolvedRequest]:
+def _in_lock_order(requests: Sequence[ResolvedRequest]) -> list[ResolvedRequest]:
     """The order in which keys are claimed, so that two transactions with common keys cannot deadlock."""
     return sorted(requests, key=attrgetter("owner", "key"))
 
 
 def _key_columns(requests: Sequence[ResolvedRequest], lifetime: timedelta) -> list[Any]:
-    requests = _by_turn(requests)
+    requests = _in_lock_order(requests)
     return [
         [one.owner for one in requests],
         [one.key for one in requests],
@@ -387,7 +397,7 @@ from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text
 """
 # Both in one statement, which spares the accept path three round trips. Of a request for several channels,
 # the rows share the claim of the first. The result lists the first rows whose keys were taken.
-_TAKE = f"""
+_CLAIM_AND_INSERT = f"""
 with claimed as ({_CLAIM.format("$2", "$23", "$24", "$1", "$9", "$3", "$25")}), added as (
     {_INSERT_NOTIFICATIONS}
     where coalesce(group_id, id) in (select notification_id from claimed)

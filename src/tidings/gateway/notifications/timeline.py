@@ -11,7 +11,7 @@ import msgspec
 
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import SENT_AGAIN, StatusEvent
-from tidings.gateway.notifications.progress import FROM_PROVIDERS, Progress
+from tidings.gateway.notifications.progress import FROM_PROVIDERS, StateTransitions
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import StoredTrace, stored_traces
 from tidings.kit.postgres.database import Connection, sparse
@@ -26,20 +26,20 @@ async def add(
         await connection.execute(_INSERT_EVENTS, *_event_columns(events, traces))
 
 
-async def add_reports(connection: Connection, progress: Progress) -> None:
+async def add_reports(connection: Connection, progress: StateTransitions) -> None:
     """Store the reports of workers and providers, with a remark on each attempt that was sent twice."""
     events, locked = progress.events, progress.locked.values()
     await add(connection, events, {one.id: one.shared_part for one in locked if one.shared_part})
     sent = {one.id for one in locked if one.status in FROM_PROVIDERS}
     may_repeat = sent or len(events) > len({event.notification_id for event in events})
-    if may_repeat and (repeats := _possible_repeats(events, sent)):
-        await connection.execute(_REMARK_REPEATS, *_repeat_parameters(repeats))
+    if may_repeat and (repeats := _possible_duplicate_sends(events, sent)):
+        await connection.execute(_REMARK_REPEATS, *_duplicate_send_parameters(repeats))
 
 
 def _event_columns(events: Sequence[StatusEvent], traces: Sequence[StoredTrace]) -> list[list[Any]]:
     return [
         *(sparse(list(map(attrgetter(name), events))) for name in _PLAIN_FIELDS),
-        *(_storable(sparse(list(map(attrgetter(name), events)))) for name in _TEXT_FIELDS),
+        *(_strip_nul(sparse(list(map(attrgetter(name), events)))) for name in _TEXT_FIELDS),
         [event.recipient and msgspec.json.encode(event.recipient).decode() for event in events],
         [one.trace for one in traces],
         sparse([one.subject for one in traces]),
@@ -50,40 +50,40 @@ _PLAIN_FIELDS = ("notification_id", "attempt", "status", "at", "reason", "next_a
 _TEXT_FIELDS = ("detail", "provider", "provider_ref", "target")
 
 
-def _storable(texts: Iterable[str | None]) -> list[str | None]:
+def _strip_nul(texts: Iterable[str | None]) -> list[str | None]:
     # Responses of providers may contain U+0000, which PostgreSQL's text cannot store.
     return [text and text.replace("\0", "") for text in texts]
 
 
-def _possible_repeats(events: Sequence[StatusEvent], sent: Container[UUID]) -> list[StatusEvent]:
+def _possible_duplicate_sends(events: Sequence[StatusEvent], sent: Container[UUID]) -> list[StatusEvent]:
     """The reports of sends that may not be the first ones of their attempts.
 
     `sent` contains the notifications that had been sent before these reports.
     """
     sends = [event for event in events if event.status is Status.SENT and event.attempt]
-    times = Counter(map(_identity, sends))
-    return [event for event in sends if event.notification_id in sent or times[_identity(event)] > 1]
+    times = Counter(map(_attempt_key, sends))
+    return [event for event in sends if event.notification_id in sent or times[_attempt_key(event)] > 1]
 
 
-def _identity(event: StatusEvent) -> tuple[UUID, int, str | None]:
+def _attempt_key(event: StatusEvent) -> tuple[UUID, int, str | None]:
     return event.notification_id, event.attempt, event.target
 
 
-def _repeat_parameters(events: Sequence[StatusEvent]) -> list[Any]:
+def _duplicate_send_parameters(events: Sequence[StatusEvent]) -> list[Any]:
     _, first, last = span_of(event.notification_id for event in events)
     return [
         [event.notification_id for event in events],
         [event.attempt for event in events],
         [event.target or "" for event in events],
         [event.at for event in events],
-        [_remark(event) for event in events],
+        [_duplicate_send_note(event) for event in events],
         first,
         last,
         SENT_AGAIN,
     ]
 
 
-def _remark(event: StatusEvent) -> str:
+def _duplicate_send_note(event: StatusEvent) -> str:
     _, found, reason = (event.detail or "").partition(SENT_AGAIN)
     return (
         found + reason or f"{SENT_AGAIN}{event.provider} also accepted it at {event.at:%Y-%m-%dT%H:%M:%SZ}]"

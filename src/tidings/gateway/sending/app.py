@@ -71,7 +71,7 @@ def build_sending(
     users = UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
     preparer = ResendPreparer(database, resolver, RunningChecks(users, resolver.templates))
     letters = build_dead_letters(database, dispatcher, states, preparer)
-    digests = DigestReconciler(database, users, states, dispatcher.hand_over)
+    digests = DigestReconciler(database, users, states, dispatcher.enqueue)
     claims = ClaimStore(database)
     canceller = Canceller(CancelStore(database, states), ledger)
     removals = RemovalCanceller(RemovalStore(database), canceller, digests)

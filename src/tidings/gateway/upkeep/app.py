@@ -12,7 +12,7 @@ from tidings.gateway.notifications.app import NotificationParts
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.upkeep.monitoring.gauges import HEALTH_TIMEOUT, gauge_readings
-from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, HistoryErasures, receive_erasures
+from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, HistoryEraser, receive_erasures
 from tidings.gateway.upkeep.retention.worker import RetentionWorker
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.jobs import Job, Wakeup
@@ -26,7 +26,7 @@ async def build_upkeep(
     retention = RetentionWorker(database, settings)
     await retention.make_partitions()
     users = UsersClient(connections.services()["users"])
-    history = HistoryErasures(database, notifications.states, ledger)
+    history = HistoryEraser(database, notifications.states, ledger)
     # Two jobs, so that other erasures are received while a long history is erased, and take turns with it.
     receive = partial(receive_erasures, history, users, received := Wakeup())
     apply = partial(history.apply_next, unsettled_after=timedelta(seconds=settings.erasure_seconds))

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from tidings.contracts.scopes import Role
-from tidings.gateway.access.credentials.sessions.openid import Identity, IdTokens, values_in
+from tidings.gateway.access.credentials.sessions.openid import Identity, IdTokenVerifier, claim_values
 from tidings.kit.errors import Unauthenticated
 from tidings.kit.ids import now
 from tidings.kit.security.openid import VerificationKeyOfProvider, nonce_of
@@ -31,8 +31,8 @@ class Provider:
 
 
 @pytest.fixture
-def id_tokens() -> IdTokens:
-    return IdTokens(Provider(), "tidings", roles_claim="app.roles", roles=["a=b=viewer", "boss=admin"])  # type: ignore[arg-type]  # the only method that is used
+def id_tokens() -> IdTokenVerifier:
+    return IdTokenVerifier(Provider(), "tidings", roles_claim="app.roles", roles=["a=b=viewer", "boss=admin"])  # type: ignore[arg-type]  # the only method that is used
 
 
 def signed(**changed: object) -> str:
@@ -62,7 +62,9 @@ def signed(**changed: object) -> str:
         ({"name": "boss@example.com of sales"}, "boss@example.com of sales (login.example.com)"),
     ],
 )
-async def test_name_and_role_of_a_person(id_tokens: IdTokens, claims: dict[str, object], name: str) -> None:
+async def test_name_and_role_of_a_person(
+    id_tokens: IdTokenVerifier, claims: dict[str, object], name: str
+) -> None:
     """The name is a verified address or a full name, never that of a key. The best role counts."""
     identity = Identity(ISSUER, "7", name, Role.ADMIN, "the claim app.roles contains a=b, boss")
     assert await id_tokens.check(signed(**claims), SECRET) == identity
@@ -77,13 +79,15 @@ async def test_name_and_role_of_a_person(id_tokens: IdTokens, claims: dict[str, 
         ({"nonce": None}, "nonce"),
     ],
 )
-async def test_id_token_for_another_client(id_tokens: IdTokens, claims: dict[str, object], why: str) -> None:
+async def test_id_token_for_another_client(
+    id_tokens: IdTokenVerifier, claims: dict[str, object], why: str
+) -> None:
     """A token for another client, or without a sign-in, is rejected."""
     with pytest.raises(Unauthenticated, match=why):
         await id_tokens.check(signed(**claims), SECRET)
 
 
-async def test_public_key_as_hs256_secret(id_tokens: IdTokens) -> None:
+async def test_public_key_as_hs256_secret(id_tokens: IdTokenVerifier) -> None:
     """ID tokens signed with HS256 and the public key are rejected."""
     public = KEY.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     parts = signed().split(".")
@@ -96,6 +100,6 @@ async def test_public_key_as_hs256_secret(id_tokens: IdTokens) -> None:
 
 def test_claim_with_roles() -> None:
     """The claim can have dots in its name or be nested, and can be a single text."""
-    assert values_in({"https://a.example/roles": "admin"}, "https://a.example/roles") == ["admin"]
-    assert values_in({"realm_access": {"roles": ["a", "b"]}}, "realm_access.roles") == ["a", "b"]
-    assert values_in({"roles": "admin"}, "roles.more") == []
+    assert claim_values({"https://a.example/roles": "admin"}, "https://a.example/roles") == ["admin"]
+    assert claim_values({"realm_access": {"roles": ["a", "b"]}}, "realm_access.roles") == ["a", "b"]
+    assert claim_values({"roles": "admin"}, "roles.more") == []

@@ -9,7 +9,7 @@ from support.ports import free_port
 from support.serving import serving
 from support.timeouts import TIMEOUT
 from tidings.client.http import open_session
-from tidings.gateway.front.diagnosis.buffering import PROBE_PATH, look_at_stream
+from tidings.gateway.front.diagnosis.buffering import PROBE_PATH, stream_buffering_check
 
 
 async def test_stream_behind_a_proxy_that_buffers(gateway_app):
@@ -17,14 +17,14 @@ async def test_stream_behind_a_proxy_that_buffers(gateway_app):
     async with serving(gateway_app, free_port()) as url, open_session() as session:
 
         async def passes():
-            return [one.severity for one in await look_at_stream(session, url).examine()] == ["ok"]
+            return [one.severity for one in await stream_buffering_check(session, url).examine()] == ["ok"]
 
         await eventually(passes)
         async with httpx.AsyncClient(timeout=TIMEOUT) as client:
             whole = await client.get(url + PROBE_PATH)
         assert whole.headers["x-accel-buffering"] == "no"
         async with answering(http(200, whole.text)) as proxy:
-            (found,) = await look_at_stream(session, proxy.url).examine()
+            (found,) = await stream_buffering_check(session, proxy.url).examine()
     assert (found.severity, "proxy_buffering off" in found.remedy) == ("warning", True)
     assert b"authorization" not in proxy.requests[0].lower()
 
@@ -33,5 +33,5 @@ async def test_stream_behind_a_proxy_that_buffers(gateway_app):
 async def test_buffering_is_unknown_without_the_stream(response):
     """A public address that does not lead to the stream says nothing about buffering."""
     async with answering(response) as proxy, open_session() as session:
-        (found,) = await look_at_stream(session, proxy.url).examine()
+        (found,) = await stream_buffering_check(session, proxy.url).examine()
     assert found.severity == "unknown"

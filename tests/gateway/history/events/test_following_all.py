@@ -19,8 +19,8 @@ from support.serving import service_process, serving
 from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Status
 from tidings.gateway.app import open_app
-from tidings.gateway.history.app import event_streams
-from tidings.gateway.history.events.feed import BUFFER, Feed
+from tidings.gateway.history.app import event_stream_jobs
+from tidings.gateway.history.events.feed import BUFFER, EventFeed
 from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.history.events.streams import follow_all
 from tidings.gateway.settings import GatewaySettings
@@ -157,7 +157,9 @@ async def test_slow_reader(settings: GatewaySettings, workers: Workers, person: 
         open_schema(settings.database_url, "gateway") as database,
         Jobs(
             "gateway",
-            event_streams(feed := Feed(store := EventStore(database), most=1), settings.database_url),
+            event_stream_jobs(
+                feed := EventFeed(store := EventStore(database), max_streams=1), settings.database_url
+            ),
         ).running(),
     ):
         with feed.subscribed(lambda found: found.user_id == person and found.attempt == count) as end:

@@ -21,10 +21,10 @@ from tidings.contracts.callbacks import CallbackAttempt
 from tidings.contracts.messages import CallbackOrder
 from tidings.contracts.queues import CALLBACKS_QUEUE, topology
 from tidings.gateway.app import open_app
+from tidings.gateway.notifications.callbacks.adaptive_limiter import INITIAL_LIMIT, SMALLEST_SAMPLE
 from tidings.gateway.notifications.callbacks.lease_store import AttemptOutcome, Lease, LeaseStore
-from tidings.gateway.notifications.callbacks.pace import FEWEST, SMALLEST_SAMPLE
 from tidings.gateway.notifications.callbacks.rules import policy_of
-from tidings.gateway.notifications.callbacks.sender import Posted
+from tidings.gateway.notifications.callbacks.sender import PostResult
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
 from tidings.kit.ids import new_id, now
@@ -40,8 +40,8 @@ async def test_gateways_share_callbacks(own_gateway: OwnGateway, caller: Caller,
         await caller.wait_for(endpoint, pending=40)
         for app in (own_gateway.app, other):
             await app.state.jobs.run("callbacks")
-        await hook.wait_for(FEWEST)
-        assert len(hook.got) == FEWEST
+        await hook.wait_for(INITIAL_LIMIT)
+        assert len(hook.got) == INITIAL_LIMIT
         hook.opened.set()
         await caller.wait_for(endpoint, delivered=40)
     assert len(hook.ids) == len(set(hook.ids)) == 40
@@ -65,7 +65,7 @@ async def test_gateway_killed_while_posting(
             caller = Caller(http, broker, new_body)
             await caller.add(hook)
             await caller.sent(20)
-            await hook.wait_for(FEWEST)
+            await hook.wait_for(INITIAL_LIMIT)
         await process.end(signal.SIGKILL)
     hook.opened.set()
     async with open_app(settings), watching(settings.database_url) as database:
@@ -73,8 +73,8 @@ async def test_gateway_killed_while_posting(
             "update callback_endpoints "
             "set leased_until = leased_until - interval '10 s', rest_until = rest_until - interval '10 s'"
         )
-        await hook.wait_for(FEWEST + 20)
-    assert len(set(hook.ids[FEWEST:])) == 20
+        await hook.wait_for(INITIAL_LIMIT + 20)
+    assert len(set(hook.ids[INITIAL_LIMIT:])) == 20
 
 
 @pytest.mark.parametrize(("shutdown_seconds", "delivered"), [(PATIENCE, 2), (0, 0)])
@@ -125,7 +125,11 @@ async def test_queued_event_of_earlier_release_is_posted(
 async def test_plans_from_a_small_table_use_the_right_indexes(open_own_gateway: OpenOwnGateway) -> None:
     """Plans that are made before the first `analyze`, or after an early one, also suit a large backlog."""
     outcome = AttemptOutcome(
-        new_id(), 1, Posted(CallbackAttempt(at=now(), milliseconds=1), taken=True), None, overtaken=False
+        new_id(),
+        1,
+        PostResult(CallbackAttempt(at=now(), milliseconds=1), accepted=True),
+        None,
+        overtaken=False,
     )
     async with open_own_gateway() as own_gateway, watching(own_gateway.settings.database_url) as database:
         store = LeaseStore(database, policy_of(own_gateway.settings))
@@ -178,11 +182,11 @@ async def test_idle_endpoint_keeps_its_limit(own_gateway: OwnGateway, caller: Ca
 
     hook.close()
     await caller.sent(SMALLEST_SAMPLE)
-    await hook.wait_for(FEWEST)
+    await hook.wait_for(INITIAL_LIMIT)
     hook.opened.set()
     await caller.wait_for(endpoint, delivered=SMALLEST_SAMPLE)
     await eventually(is_released)
     hook.close()
-    await caller.sent(FEWEST + 1)
-    await hook.wait_for(SMALLEST_SAMPLE + FEWEST + 1)
+    await caller.sent(INITIAL_LIMIT + 1)
+    await hook.wait_for(SMALLEST_SAMPLE + INITIAL_LIMIT + 1)
     hook.opened.set()

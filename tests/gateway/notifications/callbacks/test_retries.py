@@ -8,7 +8,7 @@ from aiohttp import web
 
 from gateway.notifications.callbacks.conftest import Caller, Hooks, OpenOwnGateway
 from support.polling import eventually
-from tidings.gateway.notifications.callbacks.pace import FEWEST
+from tidings.gateway.notifications.callbacks.adaptive_limiter import INITIAL_LIMIT
 from tidings.gateway.notifications.callbacks.rules import policy_of
 from tidings.gateway.settings import GatewaySettings
 
@@ -95,7 +95,7 @@ async def test_slow_endpoint_delays_no_others(caller: Caller, hooks: Hooks) -> N
     await caller.add(quick)
     await caller.sent(40)
     await quick.wait_for(40)
-    assert len(slow.got) <= FEWEST
+    assert len(slow.got) <= INITIAL_LIMIT
     slow.opened.set()
     await slow.wait_for(40)
     assert len(set(slow.ids)) == 40

@@ -16,7 +16,7 @@ from support.servers import PATIENCE, ValkeyNode, open_schema
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.queues import FAILED_QUEUE, STATUS_QUEUE, topology
 from tidings.contracts.worker_reports import HeldMessages, worker_reports_key
-from tidings.gateway.front.diagnosis.lost import look_for_lost_messages
+from tidings.gateway.front.diagnosis.lost import lost_messages_check
 from tidings.gateway.notifications.dispatch.losses import QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import OverdueStore
 from tidings.kit.broker import open_broker
@@ -102,7 +102,7 @@ async def installation(open_gateway, settings, admin, request):
     ):
         await broker.depth(QUEUE)  # creates its table
         reports = ReportExchange(redis, worker_reports_key(Channel.EMAIL), HeldMessages, seconds=3600)
-        check = look_for_lost_messages(OverdueStore(database), QueueInspector(broker, node.url))
+        check = lost_messages_check(OverdueStore(database), QueueInspector(broker, node.url))
         yield Installation(gateway, admin, broker, reports, check)
 
 

@@ -13,9 +13,9 @@ from support.servers import open_schema
 from support.world import World
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import topology, work_queue
-from tidings.gateway.notifications.app import dispatching
+from tidings.gateway.notifications.app import dispatch_jobs
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
-from tidings.gateway.notifications.dispatch.marks import MANY, QueuedMarks
+from tidings.gateway.notifications.dispatch.marks import MANY, QueuedStatusWriter
 from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.broker import open_broker
@@ -41,9 +41,9 @@ async def test_old_backlog_needs_a_lease(settings: GatewaySettings, world: World
         taking(world.broker_url, QUEUE) as taken,
     ):
         dispatcher = NotificationDispatcher(DispatchStore(database), broker, bundled=False, window_size=0)
-        dispatcher.hand_over(published(old, seconds=1))
-        dispatcher.hand_over(published(new, seconds=60))
-        await Jobs("gateway", dispatching(dispatcher)).run(f"publish.{QUEUE}")
+        dispatcher.enqueue(published(old, seconds=1))
+        dispatcher.enqueue(published(new, seconds=60))
+        await Jobs("gateway", dispatch_jobs(dispatcher)).run(f"publish.{QUEUE}")
         await eventually(lambda: str(new) in taken.ids)
         assert str(old) not in taken.ids
 
@@ -68,7 +68,7 @@ async def test_late_confirms_are_marked_first(
         return bool(await admin.fetchval(query, ids))
 
     async with open_schema(settings.database_url, "gateway", pool_size=2) as database:
-        marks = QueuedMarks(DispatchStore(database))
+        marks = QueuedStatusWriter(DispatchStore(database))
         marks.add([published(one, seconds=60) for one in others], at=now())
         marks.add([published(late, seconds=1)], at=now())
         await marks.write_due()

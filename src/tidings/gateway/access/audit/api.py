@@ -25,7 +25,7 @@ LoggingService = Literal["gateway", "users", "templates", "inbox"]
 Log = Literal[LoggingService, "all"]
 
 
-class AuditLogs:
+class AuditLogReader:
     """Reads the gateway's log from its database, and the others over HTTP.
 
     Ids of entries are in the order of time, whoever wrote them, so that one cursor leads through all logs.
@@ -48,9 +48,9 @@ class AuditLogs:
             Unavailable: the service whose log was requested is not responding.
         """
         if log != "all":
-            return await self._page(log, wanted, cursor=cursor, limit=limit)
+            return await self._read_page(log, wanted, cursor=cursor, limit=limit)
         logs = [one for one in get_args(LoggingService) if one == "gateway" or one in self._others]
-        read = self._part if partial else self._page
+        read = self._read_page_if_available if partial else self._read_page
         pages = await asyncio.gather(*(read(one, wanted, cursor=cursor, limit=limit) for one in logs))
         found = sorted((entry for page in pages for entry in page.entries), key=lambda entry: entry.id)[::-1]
         more = len(found) > limit or any(page.next_cursor for page in pages)
@@ -60,18 +60,18 @@ class AuditLogs:
             unavailable=[name for page in pages for name in page.unavailable],
         )
 
-    async def _part(
+    async def _read_page_if_available(
         self, service: LoggingService, wanted: AuditFilter, *, cursor: str | None, limit: int
     ) -> AuditEntries:
         """The page of one log for a partial list of all logs."""
         try:
-            return await self._page(service, wanted, cursor=cursor, limit=limit)
+            return await self._read_page(service, wanted, cursor=cursor, limit=limit)
         except Unavailable:
             if service == "gateway":
                 raise
             return AuditEntries(entries=[], unavailable=[service])
 
-    async def _page(
+    async def _read_page(
         self, service: LoggingService, wanted: AuditFilter, *, cursor: str | None, limit: int
     ) -> AuditEntries:
         before = position_of(cursor)
@@ -113,7 +113,7 @@ routes = Routes("/v1/audit-log", guards=[requires("audit-log:read")], tags=["aud
 )
 async def list_audit_entries(
     *,
-    audit_logs: NamedDependency[AuditLogs],
+    audit_logs: NamedDependency[AuditLogReader],
     key_store: NamedDependency[KeyStore],
     people_store: NamedDependency[PeopleStore],
     service: Service = "gateway",
@@ -136,5 +136,5 @@ async def list_audit_entries(
     page = await audit_logs.page(service, wanted, partial=partial, cursor=cursor, limit=limit)
     texts = {text for entry in page.entries for text in (entry.actor, entry.subject)}
     keys = await key_store.names(filter(None, map(uuid_of, texts)))
-    people = await people_store.renamed({entry.actor for entry in page.entries})
+    people = await people_store.read_changed_names({entry.actor for entry in page.entries})
     return msgspec.structs.replace(page, names=people | keys)

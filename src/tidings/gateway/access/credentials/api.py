@@ -10,8 +10,8 @@ from litestar.params import FromPath, JSONBody, QueryParameter
 
 from tidings.contracts.keys import ApiKey, ApiKeys, IssuedApiKey, KeyCheck, KeyOwner, KeyRotation, NewApiKey
 from tidings.contracts.scopes import Scope
-from tidings.gateway.access.credentials.management import KeyManagement, issued
-from tidings.gateway.access.credentials.sessions.checks import SessionChecks
+from tidings.gateway.access.credentials.management import ApiKeyManager, with_secret
+from tidings.gateway.access.credentials.sessions.checks import SessionManager
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.upgrades import IntakeGate
 from tidings.kit.errors import NotFound
@@ -41,10 +41,10 @@ EXAMPLE = ApiKey(
     created_by="Ada",
     creator_active=True,
 )
-ISSUED = issued(EXAMPLE, "tdg_live_Jx3k and 39 characters more")
+ISSUED = with_secret(EXAMPLE, "tdg_live_Jx3k and 39 characters more")
 
 Store = NamedDependency[KeyStore]
-Management = NamedDependency[KeyManagement]
+Management = NamedDependency[ApiKeyManager]
 Force = Annotated[bool, QueryParameter(description="Revoke the key even if no other key can create keys")]
 
 
@@ -162,7 +162,7 @@ internal_routes = Routes(
 
 
 @internal_routes.post(status_code=200, opt=READS_ONLY)
-async def check_key(data: JSONBody[KeyCheck], session_checks: NamedDependency[SessionChecks]) -> KeyOwner:
+async def check_key(data: JSONBody[KeyCheck], session_checks: NamedDependency[SessionManager]) -> KeyOwner:
     """For our own services: whose key a caller showed them."""
     principal = await session_checks.check(data.key)
     if principal is None:

@@ -8,21 +8,21 @@ import aiohttp
 
 from tidings.client.http import ServiceHttp
 from tidings.client.internal.users import UsersClient
-from tidings.gateway.access.credentials.management import KeyManagement
+from tidings.gateway.access.credentials.management import ApiKeyManager
 from tidings.gateway.access.credentials.recipient_tokens import (
     RECIPIENT_AUDIENCE,
-    RecipientChecks,
-    TokenRecipients,
+    RecipientClaimsBuilder,
+    RecipientTokenVerifier,
 )
-from tidings.gateway.access.credentials.secrets import SecretSeal, secret_of
-from tidings.gateway.access.credentials.sessions.checks import SessionChecks
-from tidings.gateway.access.credentials.sessions.openid import IdTokens
+from tidings.gateway.access.credentials.secrets import DigestSealer, hash_secret
+from tidings.gateway.access.credentials.sessions.checks import SessionManager
+from tidings.gateway.access.credentials.sessions.openid import IdTokenVerifier
 from tidings.gateway.access.credentials.sessions.people import PeopleStore
 from tidings.gateway.access.credentials.sessions.store import SessionStore
 from tidings.gateway.access.credentials.signing_keys import SigningKeys, SigningStore
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.credentials.token_api import TokenExchange
-from tidings.gateway.access.credentials.verification import KeyChecks, LivingTokens
+from tidings.gateway.access.credentials.verification import ApiKeyVerifier, TokenVerifier
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.http.service import Check
@@ -36,49 +36,51 @@ from tidings.kit.security.openid import OpenIdProvider
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CredentialParts(Parts):
     authenticator: Authenticator
-    check_first_keys: Check
+    check_bootstrap_keys: Check
 
 
 async def build_credentials(connections: Connections) -> CredentialParts:
     """Register the first keys from the environment, and put the checks together."""
     settings, database, tokens = connections.settings, connections.database, connections.tokens
     store = KeyStore(database)
-    api_keys = KeyChecks(store)
+    api_keys = ApiKeyVerifier(store)
     for key in (settings.bootstrap_api_key, settings.bootstrap_test_api_key):
         if key is not None:
-            await store.add_first(new_id(), secret_of(key))
-    secrets = SecretSeal(settings.service_secrets)
+            await store.add_bootstrap_key(new_id(), hash_secret(key))
+    secrets = DigestSealer(settings.service_secrets)
     signing_keys = SigningKeys(SigningStore(database), settings.service_secrets)
     session_store, lifetime = SessionStore(database), timedelta(hours=settings.session_hours)
     people = PeopleStore(database)
-    sessions = SessionChecks(session_store, people, store, api_keys, lifetime=lifetime)
+    sessions = SessionManager(session_store, people, store, api_keys, lifetime=lifetime)
     trusted = KeyRing(signing_keys.trusted)
-    access_tokens = LivingTokens(AccessTokens(trusted), api_keys, secrets)
+    access_tokens = TokenVerifier(AccessTokens(trusted), api_keys, secrets)
     users = UsersClient(ServiceHttp(connections.session, settings.users_url, partial(tokens.sign, "users")))
     store_uses = api_keys.store_uses
     return CredentialParts(
         authenticator=Authenticator(tokens, sessions.check, access_tokens.check),
-        check_first_keys=api_keys.refuse_first_keys_in_use,
+        check_bootstrap_keys=api_keys.check_bootstrap_keys,
         jobs=[Job("key_uses", store_uses, every=60, flush=store_uses, waits="key_uses_not_stored")],
         provides=[
-            RecipientChecks(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
+            RecipientTokenVerifier(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
             sessions,
-            _id_tokens(settings, connections.session),
+            _build_id_token_verifier(settings, connections.session),
             session_store,
             people,
             store,
-            KeyManagement(store, api_keys, users),
-            TokenExchange(signing_keys, secrets, TokenRecipients(users)),
+            ApiKeyManager(store, api_keys, users),
+            TokenExchange(signing_keys, secrets, RecipientClaimsBuilder(users)),
             signing_keys,
             settings,
         ],
     )
 
 
-def _id_tokens(settings: GatewaySettings, session: aiohttp.ClientSession) -> IdTokens | None:
+def _build_id_token_verifier(
+    settings: GatewaySettings, session: aiohttp.ClientSession
+) -> IdTokenVerifier | None:
     if settings.openid_issuer is None or settings.openid_client_id is None:
         return None
-    return IdTokens(
+    return IdTokenVerifier(
         OpenIdProvider(session, settings.openid_issuer),
         settings.openid_client_id,
         roles_claim=settings.openid_roles_claim,

@@ -9,20 +9,20 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.keys import ApiKey, IssuedApiKey, KeyRotation, NewApiKey
 from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
-from tidings.gateway.access.credentials.secrets import PREFIX_CHARS, new_key, secret_of
+from tidings.gateway.access.credentials.secrets import PREFIX_CHARS, hash_secret, new_key
 from tidings.gateway.access.credentials.store import API_KEY, KeyStore
-from tidings.gateway.access.credentials.verification import KeyChecks
-from tidings.gateway.access.outages import needing
+from tidings.gateway.access.credentials.verification import ApiKeyVerifier
+from tidings.gateway.access.outages import requiring_service
 from tidings.kit.errors import Conflict, Forbidden, invalid_field
 from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
 
 
-class KeyManagement:
+class ApiKeyManager:
     """Changes API keys. A caller cannot create a key with more scopes or a later expiry than their own."""
 
-    def __init__(self, store: KeyStore, api_keys: KeyChecks, users: UsersClient) -> None:
+    def __init__(self, store: KeyStore, api_keys: ApiKeyVerifier, users: UsersClient) -> None:
         self._store = store
         self._api_keys = api_keys
         self._users = users
@@ -37,12 +37,12 @@ class KeyManagement:
                 use the sender of its category.
             Unavailable: the user service, which knows senders and categories, is not responding.
         """
-        scopes = _wanted_scopes(wanted, caller)
+        scopes = _resolve_scopes(wanted, caller)
         if wanted.expires_at is not None and wanted.expires_at <= now():
             raise invalid_field("$.expires_at", "This time has passed")
         ends_at = wanted.expires_at or caller.ends_at
         senders = list(dict.fromkeys(wanted.senders or caller.senders))
-        _refuse_more(caller, scopes, ends_at, senders, test=wanted.mode == "test")
+        _check_no_escalation(caller, scopes, ends_at, senders, test=wanted.mode == "test")
         await self._check_senders(wanted.senders or [])
         if wanted.smtp_category is not None:
             await self._check_category(wanted.smtp_category, senders)
@@ -55,7 +55,7 @@ class KeyManagement:
             role=wanted.role,
             mode=wanted.mode,
             created_at=now(),
-            created_by=await self._name_of(caller),
+            created_by=await self._read_caller_name(caller),
             creator_active=True,
             expires_at=ends_at,
             senders=senders or None,
@@ -63,8 +63,8 @@ class KeyManagement:
             smtp_priority=wanted.smtp_priority,
             smtp_confidential=wanted.smtp_confidential,
         )
-        await self._store.add(key, secret_of(secret), actor=caller.owner)
-        return issued(key, secret)
+        await self._store.add(key, hash_secret(secret), actor=caller.owner)
+        return with_secret(key, secret)
 
     async def rotate(self, key_id: UUID, rotation: KeyRotation, caller: Principal) -> IssuedApiKey:
         """Replace the secret of a key. The old secret remains valid for a while.
@@ -75,17 +75,19 @@ class KeyManagement:
             Conflict: the key was revoked or has expired.
         """
         key = await self.find(key_id)
-        _refuse_more(caller, key.scopes, key.expires_at, key.senders or [], test=key.mode == "test")
+        _check_no_escalation(caller, key.scopes, key.expires_at, key.senders or [], test=key.mode == "test")
         secret = new_key(key.mode)
         until = now() + timedelta(seconds=rotation.overlap_seconds)
-        rotated = await self._store.replace_secret(key_id, secret_of(secret), until=until, actor=caller.owner)
+        rotated = await self._store.replace_secret(
+            key_id, hash_secret(secret), until=until, actor=caller.owner
+        )
         if rotated is None:
             raise Conflict(
                 "This key was revoked or has expired. Create another one with POST /v1/api-keys",
                 code="ended_api_key",
             )
-        self._api_keys.forget()
-        return issued(rotated, secret)
+        self._api_keys.clear_cache()
+        return with_secret(rotated, secret)
 
     async def revoke(self, key_id: UUID, caller: Principal, *, force: bool) -> None:
         """Revoke a key permanently.
@@ -98,7 +100,7 @@ class KeyManagement:
         if caller.sandbox and (await self.find(key_id)).mode == "live":
             raise Forbidden("A test key cannot revoke a live key", code="cannot_grant")
         await self._store.revoke(key_id, actor=caller.owner, even_last=force)
-        self._api_keys.forget()
+        self._api_keys.clear_cache()
 
     async def read(self, key_id: UUID, caller: Principal) -> ApiKey:
         """A key, even if it was revoked or has expired.
@@ -129,14 +131,14 @@ class KeyManagement:
 
     async def _check_senders(self, senders: Sequence[str]) -> None:
         for number, sender in enumerate(senders):
-            with needing("users", to="look up the senders", retry_after=1):
+            with requiring_service("users", to="look up the senders", retry_after=1):
                 known = sender == DEFAULT_SENDER or await self._users.sender(sender) is not None
             if not known:
                 message = f"There is no sender {sender}. Add it with PUT /v1/senders/{sender}"
                 raise invalid_field(f"$.senders[{number}]", message, code="unknown_sender")
 
     async def _check_category(self, category_id: str, senders: Sequence[str]) -> None:
-        with needing("users", to="look up the category", retry_after=1):
+        with requiring_service("users", to="look up the category", retry_after=1):
             category = await self._users.category(category_id)
         if category is None:
             message = f"There is no category {category_id}. Add it with PUT /v1/categories/{category_id}"
@@ -148,13 +150,13 @@ class KeyManagement:
             )
             raise Forbidden(message, code="sender_not_allowed")
 
-    async def _name_of(self, caller: Principal) -> str:
+    async def _read_caller_name(self, caller: Principal) -> str:
         with suppress(ValueError):  # people have names, not ids
             return (await self._store.names([UUID(caller.owner)])).get(caller.owner, caller.owner)
         return caller.owner
 
 
-def refuse_missing(caller: Principal, scopes: Iterable[str]) -> None:
+def check_grantable_scopes(caller: Principal, scopes: Iterable[str]) -> None:
     """Check that the caller has all the scopes that they want to grant.
 
     Raises:
@@ -168,10 +170,10 @@ def refuse_missing(caller: Principal, scopes: Iterable[str]) -> None:
         )
 
 
-def _refuse_more(
+def _check_no_escalation(
     caller: Principal, scopes: Iterable[str], ends_at: datetime | None, senders: Sequence[str], *, test: bool
 ) -> None:
-    refuse_missing(caller, scopes)
+    check_grantable_scopes(caller, scopes)
     if caller.senders and not (senders and set(senders) <= set(caller.senders)):
         raise Forbidden(
             "The key can only use senders that you can use yourself: " + ", ".join(caller.senders),
@@ -187,7 +189,7 @@ def _refuse_more(
         raise Forbidden("A test key can only create and rotate test keys", code="cannot_grant")
 
 
-def _wanted_scopes(wanted: NewApiKey, caller: Principal) -> list[str]:
+def _resolve_scopes(wanted: NewApiKey, caller: Principal) -> list[str]:
     if wanted.role is not None and wanted.scopes is None:
         # A caller who lacks one of these scopes can still grant the role, without that scope.
         return sorted(ROLE_SCOPES[wanted.role] - {one for one in ONLY_FOR_NEW_KEYS if not caller.may(one)})
@@ -196,6 +198,6 @@ def _wanted_scopes(wanted: NewApiKey, caller: Principal) -> list[str]:
     raise invalid_field("$.scopes" if wanted.role else "$", "Give either `scopes` or a `role`")
 
 
-def issued(key: ApiKey, secret: str) -> IssuedApiKey:
+def with_secret(key: ApiKey, secret: str) -> IssuedApiKey:
     """A key with its secret, which is only shown once."""
     return IssuedApiKey(key=secret, **{name: getattr(key, name) for name in ApiKey.__struct_fields__})

@@ -20,10 +20,10 @@ from tidings.contracts.keys import NewAccessToken, TokenRecipient
 from tidings.contracts.recipients import FoundRecipient, Recipient, WantedRecipient
 from tidings.contracts.scopes import Scope
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.access.credentials.management import refuse_missing
-from tidings.gateway.access.credentials.secrets import ANY_PREFIX, SECRET_CLAIM, SecretSeal
-from tidings.gateway.access.credentials.verification import KeyChecks
-from tidings.gateway.access.outages import needing
+from tidings.gateway.access.credentials.management import check_grantable_scopes
+from tidings.gateway.access.credentials.secrets import ANY_PREFIX, SECRET_CLAIM, DigestSealer
+from tidings.gateway.access.credentials.verification import ApiKeyVerifier
+from tidings.gateway.access.outages import requiring_service
 from tidings.kit.errors import FieldFault, Unauthenticated, invalid_field, invalid_fields
 from tidings.kit.ids import uuid_of
 from tidings.kit.security.access_tokens import AccessTokens
@@ -38,7 +38,7 @@ _PLACEHOLDER_CLAIM: Final = "placeholder"
 """The `external_id`, if the user was only stored for tokens. It may still pass to a user with an address."""
 
 
-class TokenRecipients:
+class RecipientClaimsBuilder:
     """Finds the user for whom a token is issued."""
 
     def __init__(self, users: UsersClient) -> None:
@@ -59,9 +59,9 @@ class TokenRecipients:
         # Reading a message can cancel its fallback, so the right to read is not enough.
         needed = [Scope.NOTIFICATIONS_READ, Scope.NOTIFICATIONS_WRITE]
         needed += [Scope.USERS_WRITE] if wanted.preferences else []
-        refuse_missing(caller, needed)
+        check_grantable_scopes(caller, needed)
         given = recipient if isinstance(recipient, TokenRecipient) else TokenRecipient(external_id=recipient)
-        given, found = await self._find(given, caller)
+        given, found = await self._find_recipient(given, caller)
         return {
             "aud": RECIPIENT_AUDIENCE,
             "sub": str(found.user_id),
@@ -70,7 +70,9 @@ class TokenRecipients:
             **({_PLACEHOLDER_CLAIM: given.external_id} if found.placeholder else {}),
         }
 
-    async def _find(self, given: TokenRecipient, caller: Principal) -> tuple[TokenRecipient, FoundRecipient]:
+    async def _find_recipient(
+        self, given: TokenRecipient, caller: Principal
+    ) -> tuple[TokenRecipient, FoundRecipient]:
         """The user, and `given` with an own id moved from `user_id` to `external_id`."""
         names = (given.external_id, given.email, given.phone, given.user_id)
         if sum(one is not None for one in names) != 1:
@@ -78,9 +80,9 @@ class TokenRecipients:
             raise invalid_field("$.recipient", message)
         if given.external_id is not None and not given.external_id.strip():
             raise invalid_field("$.recipient", "The id is blank. Give the id of the user who is signed in")
-        with needing("users", to="look up the recipient"):
+        with requiring_service("users", to="look up the recipient"):
             if given.user_id is not None:
-                stored = await self._find_stored(given.user_id)
+                stored = await self._find_stored_user(given.user_id)
                 if stored.user_id == uuid_of(given.user_id):
                     return given, stored
                 given = TokenRecipient(external_id=given.user_id)
@@ -94,7 +96,7 @@ class TokenRecipients:
             raise invalid_fields([FieldFault(field=field, message=message) for field, message in faults])
         return given, found
 
-    async def _find_stored(self, name: str) -> FoundRecipient:
+    async def _find_stored_user(self, name: str) -> FoundRecipient:
         """The user with this `id`, otherwise the one with this `external_id`."""
         user_id = (await self._users.participants(ParticipantQuery(actor=name))).actor_id
         if user_id is None:
@@ -102,7 +104,7 @@ class TokenRecipients:
         return FoundRecipient(user_id=user_id)
 
 
-def warnings_about(wanted: NewAccessToken, claims: Mapping[str, Any]) -> list[RequestWarning]:
+def recipient_warnings(wanted: NewAccessToken, claims: Mapping[str, Any]) -> list[RequestWarning]:
     """A warning if an address was given as a new `external_id`.
 
     It stays an id: people who can choose their id must not open the inbox of any address.
@@ -119,12 +121,12 @@ def warnings_about(wanted: NewAccessToken, claims: Mapping[str, Any]) -> list[Re
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
-class RecipientChecks:
+class RecipientTokenVerifier:
     """Checks the tokens of recipients, and that the API key behind each is still valid."""
 
     tokens: AccessTokens
-    api_keys: KeyChecks
-    secrets: SecretSeal
+    api_keys: ApiKeyVerifier
+    secrets: DigestSealer
     users: UsersClient
 
     async def check(self, header: str | None) -> Principal:
@@ -147,13 +149,13 @@ class RecipientChecks:
                 code="invalid_token",
             )
         claims = await self.tokens.claims(token)
-        key = await self.api_keys.behind_token(self._digest_in(claims), claims[_KEY_CLAIM])
+        key = await self.api_keys.find_for_token(self._unseal_key_digest(claims), claims[_KEY_CLAIM])
         if key is None:
             raise Unauthenticated(
                 "The API key behind this token was revoked or rotated, or has expired", code="invalid_token"
             )
         return Principal(
-            owner=str(await self._user_in(claims)),
+            owner=str(await self._resolve_user_id(claims)),
             kind="recipient",
             scopes=frozenset(str(claims["scope"]).split()),
             sandbox=claims.get("sandbox") is True,
@@ -161,16 +163,16 @@ class RecipientChecks:
             senders=key.senders,
         )
 
-    async def permission(self, header: str | None) -> Callable[[], Awaitable[bool]]:
+    async def build_key_check(self, header: str | None) -> Callable[[], Awaitable[bool]]:
         """A function that checks the API key behind a valid token again, at little cost.
 
         Raises:
             Unauthenticated, Unavailable: as for `check`.
         """
         claims = await self.tokens.claims((header or "").partition(" ")[2])
-        return partial(self._is_key_valid, self._digest_in(claims), claims)
+        return partial(self._is_key_valid, self._unseal_key_digest(claims), claims)
 
-    async def _user_in(self, claims: Mapping[str, Any]) -> UUID:
+    async def _resolve_user_id(self, claims: Mapping[str, Any]) -> UUID:
         """The user of a token. The token of a placeholder follows its `external_id`."""
         user_id = None
         if _PLACEHOLDER_CLAIM in claims:
@@ -181,8 +183,8 @@ class RecipientChecks:
                 user_id = (await self.users.recipients.token_holder(wanted)).user_id
         return user_id or UUID(claims["sub"])
 
-    def _digest_in(self, claims: Mapping[str, Any]) -> bytes | None:
-        return self.secrets.open(claims["jti"], claims.get(SECRET_CLAIM, ""))
+    def _unseal_key_digest(self, claims: Mapping[str, Any]) -> bytes | None:
+        return self.secrets.unseal(claims["jti"], claims.get(SECRET_CLAIM, ""))
 
     async def _is_key_valid(self, digest: bytes | None, claims: Mapping[str, Any]) -> bool:
-        return await self.api_keys.behind_token(digest, claims[_KEY_CLAIM]) is not None
+        return await self.api_keys.find_for_token(digest, claims[_KEY_CLAIM]) is not None

@@ -21,7 +21,7 @@ PURPOSE = "tidings secrets behind access tokens"
 
 
 @dataclass(frozen=True, slots=True)
-class Secret:
+class HashedSecret:
     """The stored parts of a secret."""
 
     prefix: str
@@ -34,8 +34,8 @@ def new_key(mode: Mode) -> str:
     return f"tdg_{mode}_{secrets.token_urlsafe(32)}"
 
 
-def secret_of(key: str) -> Secret:
-    return Secret(key[:PREFIX_CHARS], digest_of(key), sandbox=key.startswith(TEST_PREFIX))
+def hash_secret(key: str) -> HashedSecret:
+    return HashedSecret(key[:PREFIX_CHARS], digest_of(key), sandbox=key.startswith(TEST_PREFIX))
 
 
 def digest_of(key: str) -> bytes:
@@ -43,7 +43,7 @@ def digest_of(key: str) -> bytes:
     return sha256(key.encode()).digest()
 
 
-class SecretSeal:
+class DigestSealer:
     """Seals the digest of a secret for an access token, whose payload others can read.
 
     With the bare digest, they could guess a first key that a person has made up.
@@ -52,11 +52,11 @@ class SecretSeal:
     def __init__(self, secrets: Sequence[str]) -> None:
         self._secrets = secrets
 
-    def close(self, token_id: str, digest: bytes) -> str:
+    def seal(self, token_id: str, digest: bytes) -> str:
         """The sealed digest for the token with this id."""
         return urlsafe_b64encode(seal(self._secrets[0], token_id, digest, purpose=PURPOSE)).decode("ascii")
 
-    def open(self, token_id: str, sealed: str) -> bytes | None:
+    def unseal(self, token_id: str, sealed: str) -> bytes | None:
         """The digest; None if there is none, or if it was sealed with another service secret."""
         try:
             return unseal(self._secrets, token_id, decode_base64url(sealed), purpose=PURPOSE)

@@ -29,7 +29,7 @@ class StoredKey:
 class SigningStore(SqlStore):
     """SQL for the key in use, and for earlier keys while tokens signed with them may be valid."""
 
-    async def in_use(self) -> StoredKey | None:
+    async def find_active(self) -> StoredKey | None:
         """The key that signs; None before the first one is created."""
         row = await self._database.fetchrow(f"{_READ} where retired_at is null")
         return None if row is None else StoredKey(**row)
@@ -70,9 +70,9 @@ _DROP = "delete from signing_keys where retired_at < $1"
 
 
 ROTATED_AFTER = timedelta(days=30)
-REMEMBERED_SECONDS = 60
+CACHE_SECONDS = 60
 """How long a gateway may still sign with a key that another gateway has retired."""
-TRUSTED_AFTER = timedelta(seconds=MAX_TOKEN_SECONDS + LEEWAY_SECONDS + 2 * REMEMBERED_SECONDS)
+TRUSTED_AFTER = timedelta(seconds=MAX_TOKEN_SECONDS + LEEWAY_SECONDS + 2 * CACHE_SECONDS)
 GATEWAY = "gateway"
 
 log = structlog.get_logger(__name__)
@@ -92,53 +92,55 @@ class SigningKeys:
     def __init__(self, store: SigningStore, secrets: Sequence[str]) -> None:
         self._store = store
         self._secrets = secrets
-        self._remembered: TTLCache[None, SigningKey] = TTLCache(1, REMEMBERED_SECONDS)
+        self._cache: TTLCache[None, SigningKey] = TTLCache(1, CACHE_SECONDS)
 
     async def current(self) -> SigningKey:
         """The key to sign with. If it is 30 days old or cannot be decrypted, a new one replaces it first."""
-        key = self._remembered.get(None)
+        key = self._cache.get(None)
         if key is None:
-            stored = await self._store.in_use()
-            key = self._remembered[None] = self._usable(stored) or await self._replace(stored, GATEWAY)
+            stored = await self._store.find_active()
+            key = self._cache[None] = self._decrypt_if_usable(stored) or await self._replace_key(
+                stored, GATEWAY
+            )
         return key
 
     async def rotate(self, actor: str) -> VerificationKey:
         """Use a new key from now on. Tokens signed with the old one stay valid until they expire."""
-        key = await self._replace(await self._store.in_use(), actor)
-        self._remembered[None] = key
-        return _published(key.id, key.private_key.public_key())
+        key = await self._replace_key(await self._store.find_active(), actor)
+        self._cache[None] = key
+        return _to_jwk(key.id, key.private_key.public_key())
 
     async def published(self) -> VerificationKeys:
         """The public parts of all keys whose tokens may still be valid, for other systems."""
         keys = await self.trusted()
-        return VerificationKeys(keys=[_published(key_id, key) for key_id, key in keys.items()])
+        return VerificationKeys(keys=[_to_jwk(key_id, key) for key_id, key in keys.items()])
 
     async def trusted(self) -> Mapping[str, Ed25519PublicKey]:
         """The public parts of all keys whose tokens may still be valid, by id."""
         stored = await self._store.trusted(retired_after=now() - TRUSTED_AFTER)
         return {key.id: Ed25519PublicKey.from_public_bytes(key.public_key) for key in stored}
 
-    def _usable(self, stored: StoredKey | None) -> SigningKey | None:
+    def _decrypt_if_usable(self, stored: StoredKey | None) -> SigningKey | None:
         if stored is None or stored.created_at <= now() - ROTATED_AFTER:
             return None
         try:
-            return self._opened(stored)
+            return self._decrypt_key(stored)
         except Unsealable as error:
             log.warning("signing_key_unreadable", key_id=stored.id, error=str(error))
             return None
 
-    async def _replace(self, old: StoredKey | None, actor: str) -> SigningKey:
+    async def _replace_key(self, old: StoredKey | None, actor: str) -> SigningKey:
         key, key_id = Ed25519PrivateKey.generate(), str(new_id())
         sealed = seal(self._secrets[0], key_id, key.private_bytes_raw())
         new = StoredKey(key_id, key.public_key().public_bytes_raw(), sealed, now())
         if not await self._store.replace(old, new, actor=actor, keep=TRUSTED_AFTER):
-            new = await self._store.in_use() or new
-        return self._opened(new)
+            new = await self._store.find_active() or new
+        return self._decrypt_key(new)
 
-    def _opened(self, stored: StoredKey) -> SigningKey:
+    def _decrypt_key(self, stored: StoredKey) -> SigningKey:
         private = unseal(self._secrets, stored.id, stored.sealed_private_key)
         return SigningKey(stored.id, Ed25519PrivateKey.from_private_bytes(private))
 
 
-def _published(key_id: str, key: Ed25519PublicKey) -> VerificationKey:
+def _to_jwk(key_id: str, key: Ed25519PublicKey) -> VerificationKey:
     return VerificationKey(kid=key_id, x=key_as_text(key))

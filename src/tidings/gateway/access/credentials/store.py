@@ -10,7 +10,7 @@ import msgspec
 
 from tidings.contracts.keys import ApiKey
 from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
-from tidings.gateway.access.credentials.secrets import Secret
+from tidings.gateway.access.credentials.secrets import HashedSecret
 from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict
 from tidings.kit.http.resources import Resource
@@ -22,7 +22,7 @@ API_KEY = Resource("API key", code="unknown_api_key")
 
 
 @dataclass(frozen=True, slots=True)
-class Holder:
+class ApiKeyRecord:
     """The owner and the expiry of a key. For a replaced secret, the expiry is the end of its overlap."""
 
     id: UUID
@@ -35,29 +35,29 @@ class Holder:
 class KeyStore(SqlStore):
     """API keys. They are checked by digest and managed by id."""
 
-    async def holders(self, digests: Sequence[bytes]) -> list[Holder | None]:
+    async def find_by_digests(self, digests: Sequence[bytes]) -> list[ApiKeyRecord | None]:
         """The key for each digest; None if it is unknown, revoked or expired."""
-        rows = await self._database.fetch(_HOLDERS, list(digests), now())
-        found = {row["digest"]: _holder(row) for row in rows}
+        rows = await self._database.fetch(_FIND_BY_DIGESTS, list(digests), now())
+        found = {row["digest"]: _record_from_row(row) for row in rows}
         return [found.get(digest) for digest in digests]
 
-    async def holders_by_id(self, ids: Sequence[UUID]) -> list[Holder | None]:
+    async def find_by_ids(self, ids: Sequence[UUID]) -> list[ApiKeyRecord | None]:
         """The key for each id; None if it is unknown, revoked or expired."""
-        rows = await self._database.fetch(_HOLDERS_BY_ID, list(ids), now())
-        found = {row["id"]: _holder(row) for row in rows}
+        rows = await self._database.fetch(_FIND_BY_IDS, list(ids), now())
+        found = {row["id"]: _record_from_row(row) for row in rows}
         return [found.get(key_id) for key_id in ids]
 
     async def note_uses(self, uses: Mapping[UUID, datetime]) -> None:
         """Store when keys were last used, unless a later time is stored."""
         await self._database.execute(_NOTE_USES, list(uses), list(uses.values()))
 
-    async def add_first(self, key_id: UUID, secret: Secret) -> None:
+    async def add_bootstrap_key(self, key_id: UUID, secret: HashedSecret) -> None:
         """Store a key with all scopes, unless its secret belongs or belonged to a key."""
         await self._database.execute(
-            _INSERT_FIRST, key_id, secret.prefix, secret.digest, [Scope.EVERYTHING], secret.sandbox, now()
+            _INSERT_BOOTSTRAP, key_id, secret.prefix, secret.digest, [Scope.EVERYTHING], secret.sandbox, now()
         )
 
-    async def add(self, key: ApiKey, secret: Secret, *, actor: str) -> None:
+    async def add(self, key: ApiKey, secret: HashedSecret, *, actor: str) -> None:
         """Store a new key."""
         scopes = sorted(ONLY_FOR_NEW_KEYS.intersection(key.scopes)) if key.role else key.scopes
         async with self._database.transaction() as connection:
@@ -75,34 +75,34 @@ class KeyStore(SqlStore):
     async def key(self, key_id: UUID) -> ApiKey | None:
         """A key, even if it was revoked or has expired."""
         row = await self._database.fetchrow(_READ_ONE, key_id)
-        return None if row is None else _key(row)
+        return None if row is None else _key_from_row(row)
 
     async def names(self, ids: Iterable[UUID]) -> dict[str, str]:
         """The names of API keys by id, including revoked keys."""
         rows = await self._database.fetch("select id, name from api_keys where id = any($1)", list(ids))
         return {str(row["id"]): row["name"] for row in rows}
 
-    async def naming_sender(self, sender_id: str) -> list[str]:
+    async def list_keys_with_sender(self, sender_id: str) -> list[str]:
         """The names of the valid keys that are limited to this sender and others."""
-        rows = await self._database.fetch(_NAMING_SENDER, sender_id, now())
+        rows = await self._database.fetch(_WITH_SENDER, sender_id, now())
         return [row["name"] for row in rows]
 
-    async def naming_category(self, category_id: str) -> list[str]:
+    async def list_keys_with_category(self, category_id: str) -> list[str]:
         """The names of the valid keys whose emails over SMTP have this category by default."""
-        rows = await self._database.fetch(_NAMING_CATEGORY, category_id, now())
+        rows = await self._database.fetch(_WITH_CATEGORY, category_id, now())
         return [row["name"] for row in rows]
 
-    async def first_key_in_use(self) -> bool:
+    async def is_bootstrap_key_in_use(self) -> bool:
         """Whether a live key from the environment is over a week old and was used within a day."""
-        return bool(await self._database.fetchval(_FIRST_IN_USE))
+        return bool(await self._database.fetchval(_BOOTSTRAP_IN_USE))
 
     async def page(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[ApiKey]:
         """Keys, newest first, starting after `before`."""
         rows = await self._database.fetch(_PAGE, before, limit, only_tests)
-        return [_key(row) for row in rows]
+        return [_key_from_row(row) for row in rows]
 
     async def replace_secret(
-        self, key_id: UUID, secret: Secret, *, until: datetime, actor: str
+        self, key_id: UUID, secret: HashedSecret, *, until: datetime, actor: str
     ) -> ApiKey | None:
         """Replace the secret of a key. Earlier secrets stay valid until `until`, or until their own end.
 
@@ -118,7 +118,7 @@ class KeyStore(SqlStore):
             row = await connection.fetchrow(_READ_ONE, key_id)
             detail = {"prefix": secret.prefix, "old_secret_until": until}
             await record(connection, actor, "api_key.rotated", str(key_id), detail)
-        return None if row is None else _key(row)
+        return None if row is None else _key_from_row(row)
 
     async def revoke(self, key_id: UUID, *, actor: str, even_last: bool) -> None:
         """Revoke a key, unless it is the last one that can create keys. Revoking it twice is not an error."""
@@ -126,7 +126,7 @@ class KeyStore(SqlStore):
             # Two callers that revoke the last two keys at the same time must not both see another key.
             await connection.execute("lock table api_keys in share row exclusive mode")
             row = API_KEY.found(await connection.fetchrow(_READ_ONE, key_id), key_id)
-            if not even_last and await _is_last(connection, _key(row)):
+            if not even_last and await _is_last_managing_key(connection, _key_from_row(row)):
                 message = "No other live key can create keys. Create one first, or add ?force=true"
                 raise Conflict(message, code="last_api_key")
             revoked = await connection.fetchval(_REVOKE, key_id, now())
@@ -134,19 +134,19 @@ class KeyStore(SqlStore):
                 await record(connection, actor, "api_key.revoked", str(key_id), {"name": row["name"]})
 
 
-async def _is_last(connection: Connection, key: ApiKey) -> bool:
+async def _is_last_managing_key(connection: Connection, key: ApiKey) -> bool:
     if key.revoked_at is not None or key.mode == "test" or not _MANAGING & set(key.scopes):
         return False
     others = await connection.fetchval(_OTHER_MANAGERS, key.id, list(_MANAGING), _MANAGING_ROLES, now())
     return int(others) == 0
 
 
-def _holder(row: asyncpg.Record) -> Holder:
+def _record_from_row(row: asyncpg.Record) -> ApiKeyRecord:
     scopes, senders = frozenset(scopes_of(row)), tuple(row["senders"])
-    return Holder(row["id"], scopes, row["sandbox"], row["ends_at"], senders)
+    return ApiKeyRecord(row["id"], scopes, row["sandbox"], row["ends_at"], senders)
 
 
-def _key(row: asyncpg.Record) -> ApiKey:
+def _key_from_row(row: asyncpg.Record) -> ApiKey:
     mode = "test" if row["sandbox"] else "live"
     fields = {**row, "scopes": scopes_of(row), "mode": mode, "senders": row["senders"] or None}
     return msgspec.convert(fields, ApiKey)
@@ -163,7 +163,7 @@ _MANAGING_ROLES = [role for role, scopes in ROLE_SCOPES.items() if scopes & _MAN
 
 # A lookup by digest needs no comparison in constant time. Its duration may reveal a part of a digest, but
 # it is impossible to find a secret with that digest.
-_HOLDERS = """
+_FIND_BY_DIGESTS = """
 select shown.digest, k.id, k.scopes, k.role, k.sandbox, k.senders,
     least(k.expires_at, shown.valid_until) as ends_at
 from (
@@ -174,7 +174,7 @@ from (
 join api_keys k on k.id = shown.key_id
 where k.revoked_at is null and (k.expires_at is null or k.expires_at > $2)
 """
-_HOLDERS_BY_ID = """
+_FIND_BY_IDS = """
 select id, scopes, role, sandbox, senders, expires_at as ends_at from api_keys
 where id = any($1) and revoked_at is null and (expires_at is null or expires_at > $2)
 """
@@ -183,21 +183,21 @@ update api_keys set last_used_at = used.at
 from unnest($1::uuid[], $2::timestamptz[]) as used (id, at)
 where api_keys.id = used.id and (last_used_at is null or last_used_at < used.at)
 """
-_INSERT_FIRST = """
+_INSERT_BOOTSTRAP = """
 insert into api_keys (id, name, prefix, digest, scopes, sandbox, created_at)
 select $1, 'bootstrap', $2, $3, $4, $5, $6
 where not exists (select from replaced_secrets where digest = $3)
 on conflict (digest) do nothing
 """
-_NAMING_SENDER = """
+_WITH_SENDER = """
 select distinct name from api_keys
 where $1 = any(senders) and revoked_at is null and (expires_at is null or expires_at > $2) order by name
 """
-_NAMING_CATEGORY = """
+_WITH_CATEGORY = """
 select distinct name from api_keys
 where smtp_category = $1 and revoked_at is null and (expires_at is null or expires_at > $2) order by name
 """
-_FIRST_IN_USE = """
+_BOOTSTRAP_IN_USE = """
 select exists (
     select from api_keys where name = 'bootstrap' and not sandbox and revoked_at is null
         and created_at < now() - interval '7 days' and last_used_at > now() - interval '1 day'

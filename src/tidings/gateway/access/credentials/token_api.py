@@ -11,9 +11,9 @@ from msgspec import UNSET, UnsetType, structs
 from tidings.contracts.inboxes import NewInboxToken
 from tidings.contracts.keys import AccessToken, NewAccessToken, VerificationKey, VerificationKeys
 from tidings.contracts.scopes import Scope
-from tidings.gateway.access.credentials.management import refuse_missing
-from tidings.gateway.access.credentials.recipient_tokens import TokenRecipients, warnings_about
-from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, SecretSeal, digest_of
+from tidings.gateway.access.credentials.management import check_grantable_scopes
+from tidings.gateway.access.credentials.recipient_tokens import RecipientClaimsBuilder, recipient_warnings
+from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, DigestSealer, digest_of
 from tidings.gateway.access.credentials.signing_keys import SigningKeys
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import Forbidden, invalid_field
@@ -34,12 +34,14 @@ from tidings.kit.security.auth import (
 class TokenExchange:
     """Issues access tokens for API keys, and tokens of recipients."""
 
-    def __init__(self, signing_keys: SigningKeys, secrets: SecretSeal, recipients: TokenRecipients) -> None:
+    def __init__(
+        self, signing_keys: SigningKeys, secrets: DigestSealer, recipients: RecipientClaimsBuilder
+    ) -> None:
         self._signing_keys = signing_keys
         self._secrets = secrets
         self._recipients = recipients
 
-    async def exchange(self, wanted: NewAccessToken, caller: Principal, shown: str) -> AccessToken:
+    async def exchange(self, wanted: NewAccessToken, caller: Principal, api_key: str) -> AccessToken:
         """Issue a token for the caller's key. It expires no later than the secret that was used.
 
         Raises:
@@ -56,7 +58,7 @@ class TokenExchange:
         elif wanted.preferences:
             raise invalid_field("$.preferences", "Only the token of a `recipient` opens preferences")
         else:
-            refuse_missing(caller, wanted.scopes or ())
+            check_grantable_scopes(caller, wanted.scopes or ())
             scope = " ".join(sorted(set(wanted.scopes or caller.scopes)))
             claims = {"aud": AUDIENCE, "sub": caller.owner, "scope": scope, "senders": caller.senders}
         key = await self._signing_keys.current()
@@ -71,7 +73,7 @@ class TokenExchange:
             "iat": moment,
             "exp": ends,
             "jti": token_id,
-            SECRET_CLAIM: self._secrets.close(token_id, digest_of(shown)),
+            SECRET_CLAIM: self._secrets.seal(token_id, digest_of(api_key)),
         }
         token = jwt.encode(
             claims, key.private_key, algorithm=ALGORITHM, headers={"kid": key.id, "typ": ACCESS_TOKEN}
@@ -80,7 +82,7 @@ class TokenExchange:
             access_token=token,
             expires_in=int((ends - moment).total_seconds()),
             scope=claims["scope"],
-            warnings=warnings_about(wanted, claims) or UNSET,
+            warnings=recipient_warnings(wanted, claims) or UNSET,
         )
 
 
@@ -124,7 +126,7 @@ async def issue_access_token(
     The token cannot be renewed. For the inbox of a user, use `POST /v1/tokens/inbox`: here, a request that
     lacks its `recipient` gets all permissions of the API key.
     """
-    return await _issue(data, request, token_exchange)
+    return await _issue_token(data, request, token_exchange)
 
 
 @routes.post(
@@ -149,10 +151,10 @@ async def issue_inbox_token(
     `users:write`.
     """
     upgrade_gate.require("`/v1/tokens/inbox`")
-    return await _issue(NewAccessToken(**structs.asdict(data)), request, token_exchange)
+    return await _issue_token(NewAccessToken(**structs.asdict(data)), request, token_exchange)
 
 
-async def _issue(
+async def _issue_token(
     wanted: NewAccessToken, request: AuthenticatedRequest, token_exchange: TokenExchange
 ) -> Response[AccessToken]:
     token = await token_exchange.exchange(wanted, request.user, credential_in(request))

@@ -8,20 +8,20 @@ import msgspec
 import structlog
 from cachetools import TTLCache
 
-from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, SESSION_PREFIX, SecretSeal, digest_of
-from tidings.gateway.access.credentials.store import Holder, KeyStore
+from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, SESSION_PREFIX, DigestSealer, digest_of
+from tidings.gateway.access.credentials.store import ApiKeyRecord, KeyStore
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Unauthenticated, Unavailable
 from tidings.kit.ids import now
 from tidings.kit.security.access_tokens import AccessTokens, principal_of
 from tidings.kit.security.auth import KeyCheck, Principal
 
-REMEMBERED_SECONDS = 10
+CACHE_SECONDS = 10
 
 log = structlog.get_logger(__name__)
 
 
-class KeyChecks:
+class ApiKeyVerifier:
     """Checks API keys. A key is cached for 10 s, so a revoked key may work that long.
 
     Concurrent checks share one query, so that a burst does not use up all database connections.
@@ -29,10 +29,10 @@ class KeyChecks:
 
     def __init__(self, store: KeyStore) -> None:
         self._store = store
-        self._by_digest: TTLCache[bytes, Holder] = TTLCache(10_000, REMEMBERED_SECONDS)
-        self._by_id: TTLCache[UUID, Holder] = TTLCache(10_000, REMEMBERED_SECONDS)
-        self._digests: Batcher[bytes, Holder | None] = Batcher(store.holders)
-        self._ids: Batcher[UUID, Holder | None] = Batcher(store.holders_by_id)
+        self._by_digest: TTLCache[bytes, ApiKeyRecord] = TTLCache(10_000, CACHE_SECONDS)
+        self._by_id: TTLCache[UUID, ApiKeyRecord] = TTLCache(10_000, CACHE_SECONDS)
+        self._digests: Batcher[bytes, ApiKeyRecord | None] = Batcher(store.find_by_digests)
+        self._ids: Batcher[UUID, ApiKeyRecord | None] = Batcher(store.find_by_ids)
         self._uses: dict[UUID, datetime] = {}
 
     async def check(self, credential: str, *, check_session: KeyCheck) -> Principal | None:
@@ -43,11 +43,11 @@ class KeyChecks:
         """
         if credential.startswith(SESSION_PREFIX):
             return await check_session(credential)
-        return await self.caller_with(digest_of(credential), "api_key")
+        return await self.find_caller(digest_of(credential), "api_key")
 
-    async def caller_with(self, digest: bytes, kind: Literal["api_key", "session"]) -> Principal | None:
+    async def find_caller(self, digest: bytes, kind: Literal["api_key", "session"]) -> Principal | None:
         """The caller who shows the key with this secret, or a session of it."""
-        key = await self.holder_of_secret(digest)
+        key = await self.find_by_digest(digest)
         if key is None:
             return None
         return Principal(
@@ -59,35 +59,35 @@ class KeyChecks:
             senders=key.senders,
         )
 
-    async def holder_of_secret(self, digest: bytes) -> Holder | None:
+    async def find_by_digest(self, digest: bytes) -> ApiKeyRecord | None:
         """The key with this secret; None if the secret is unknown or replaced, or the key has ended."""
-        holder = self._by_digest.get(digest)
-        if holder is None and (holder := await self._digests.submit(digest)):
-            self._by_digest[digest] = holder
-        return holder and self._used(holder)
+        record = self._by_digest.get(digest)
+        if record is None and (record := await self._digests.submit(digest)):
+            self._by_digest[digest] = record
+        return record and self._record_use_if_valid(record)
 
-    async def holder(self, key_id: UUID) -> Holder | None:
+    async def find_by_id(self, key_id: UUID) -> ApiKeyRecord | None:
         """The key with this id; None if it is unknown, revoked or expired."""
-        holder = self._by_id.get(key_id)
-        if holder is None and (holder := await self._ids.submit(key_id)):
-            self._by_id[key_id] = holder
-        return holder and self._used(holder)
+        record = self._by_id.get(key_id)
+        if record is None and (record := await self._ids.submit(key_id)):
+            self._by_id[key_id] = record
+        return record and self._record_use_if_valid(record)
 
-    async def behind_token(self, digest: bytes | None, key_id: str) -> Holder | None:
+    async def find_for_token(self, digest: bytes | None, key_id: str) -> ApiKeyRecord | None:
         """The key behind a token: by the digest of its secret, or without one by its id."""
         # Tokens of builds before 1.0 may not say which secret they were made with. Others may be sealed
         # with a service secret that was replaced.
-        return await (self.holder(UUID(key_id)) if digest is None else self.holder_of_secret(digest))
+        return await (self.find_by_id(UUID(key_id)) if digest is None else self.find_by_digest(digest))
 
-    async def refuse_first_keys_in_use(self) -> None:
+    async def check_bootstrap_keys(self) -> None:
         """Raise if callers still use a key from the environment a week after it was made."""
-        if await self._store.first_key_in_use():
+        if await self._store.is_bootstrap_key_in_use():
             raise ValueError(
                 "the first API key, which may do everything, is still in use. Give each caller a key of its "
                 "own, with a role, and revoke this one"
             )
 
-    def forget(self) -> None:
+    def clear_cache(self) -> None:
         """Clear the cache, so that a change through this gateway applies here immediately."""
         self._by_digest.clear()
         self._by_id.clear()
@@ -103,18 +103,18 @@ class KeyChecks:
             log.warning("key_uses_not_stored", keys=len(uses))
             self._uses = uses | self._uses
 
-    def _used(self, holder: Holder) -> Holder | None:
+    def _record_use_if_valid(self, record: ApiKeyRecord) -> ApiKeyRecord | None:
         moment = now()
-        if holder.ends_at is not None and holder.ends_at <= moment:
+        if record.ends_at is not None and record.ends_at <= moment:
             return None
-        self._uses[holder.id] = moment
-        return holder
+        self._uses[record.id] = moment
+        return record
 
 
-class LivingTokens:
+class TokenVerifier:
     """Checks access tokens, and that the API key and the secret behind each are still valid."""
 
-    def __init__(self, tokens: AccessTokens, api_keys: KeyChecks, secrets: SecretSeal) -> None:
+    def __init__(self, tokens: AccessTokens, api_keys: ApiKeyVerifier, secrets: DigestSealer) -> None:
         self._tokens = tokens
         self._api_keys = api_keys
         self._secrets = secrets
@@ -128,12 +128,12 @@ class LivingTokens:
             Unavailable: the database is not responding.
         """
         claims = await self._tokens.claims(token)
-        digest = self._secrets.open(claims["jti"], claims.get(SECRET_CLAIM, ""))
-        holder = await self._api_keys.behind_token(digest, claims["sub"])
-        if holder is None:
+        digest = self._secrets.unseal(claims["jti"], claims.get(SECRET_CLAIM, ""))
+        record = await self._api_keys.find_for_token(digest, claims["sub"])
+        if record is None:
             raise Unauthenticated(
                 "The API key behind this access token was revoked or rotated, or has expired",
                 code="invalid_token",
             )
         # Tokens of builds before 1.0 can lack the senders.
-        return msgspec.structs.replace(principal_of(claims), senders=holder.senders)
+        return msgspec.structs.replace(principal_of(claims), senders=record.senders)

@@ -9,15 +9,15 @@ from litestar.enums import ScopeType
 from litestar.types import ASGIApp, Message, Receive, Scope, Send
 from prometheus_client import Counter
 
-from tidings.gateway.access.idempotency.responses import Draft, ResponseEncryption
-from tidings.gateway.access.idempotency.rules import fingerprint_of_write, may_see
+from tidings.gateway.access.idempotency.responses import ResponseBuffer, ResponseEncryption
+from tidings.gateway.access.idempotency.rules import fingerprint_of_write, may_see_response
 from tidings.gateway.access.idempotency.store import EarlierResponse, ResponseStore, WriteClaim
 from tidings.kit.errors import Conflict, Forbidden, Unavailable, Unprocessable
 from tidings.kit.http.callers import connection_end
 from tidings.kit.http.collaborators import collaborator
 from tidings.kit.security.auth import Principal
 
-HAS_KEYS_OF_ITS_OWN = "has_keys_of_its_own"
+OWN_IDEMPOTENCY = "has_keys_of_its_own"
 """Option of routes that have their own idempotency."""
 WRITES = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 MAX_KEY_LENGTH = 255
@@ -50,9 +50,9 @@ class IdempotencyMiddleware:
             Unavailable: the database is not responding; nothing was changed.
         """
         scope, caller = request.scope, request.scope.get("user")
-        if caller is None or not _has_key(scope) or request.route_handler.opt.get(HAS_KEYS_OF_ITS_OWN):
+        if caller is None or not _has_key(scope) or request.route_handler.opt.get(OWN_IDEMPOTENCY):
             return None
-        key, body = read_key(request.headers["idempotency-key"]), await _body(request)
+        key, body = read_key(request.headers["idempotency-key"]), await _read_body(request)
         fingerprint = fingerprint_of_write(request.method, scope["raw_path"], scope["query_string"], body)
         found = await self._store.claim(caller.owner, key, fingerprint)
         if isinstance(found, WriteClaim):
@@ -60,9 +60,9 @@ class IdempotencyMiddleware:
             self._held.add(found)
             connection_end.set(None)  # finish without the caller, or repeats would get half a response
             return None
-        return self._answer_again(caller, key, fingerprint, found)
+        return self._replay_response(caller, key, fingerprint, found)
 
-    async def keep_response(self, app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
+    async def run_and_store_response(self, app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
         """Run `app`, and hold back its response to a claimed request until the response is stored."""
         try:
             await app(scope, receive, self._storing_send(scope, send))
@@ -77,7 +77,7 @@ class IdempotencyMiddleware:
         if self._held:
             await self._store.renew(tuple(self._held))
 
-    def _answer_again(
+    def _replay_response(
         self, caller: Principal, key: str, fingerprint: bytes, earlier: EarlierResponse
     ) -> Response[bytes]:
         if earlier.fingerprint != fingerprint:
@@ -96,15 +96,15 @@ class IdempotencyMiddleware:
                 code="idempotency_in_progress",
                 headers={"Retry-After": "1"},
             )
-        answer = self._seal.open(caller.owner, key, earlier.sealed)
-        if answer is None or answer.body is None:
-            why = "was too long to store" if answer else "was encrypted with another service secret"
+        response = self._seal.unseal(caller.owner, key, earlier.sealed)
+        if response is None or response.body is None:
+            why = "was too long to store" if response else "was encrypted with another service secret"
             raise Conflict(
                 f"The request with the key {key!r} succeeded before, but its response {why}. Read what the "
                 "request created",
                 code="answer_not_kept",
             )
-        if not may_see(caller, answer.caller, holds_secret=answer.holds_secret):
+        if not may_see_response(caller, response.caller, holds_secret=response.holds_secret):
             raise Forbidden(
                 f"The request with the key {key!r} succeeded before, with another kind of "
                 "credential or one with more permissions. Only such a credential can get the "
@@ -112,32 +112,32 @@ class IdempotencyMiddleware:
                 code="response_withheld",
             )
         REPLAYED.inc()
-        return answer.again()
+        return response.as_replay()
 
     def _storing_send(self, scope: Scope, send: Send) -> Send:
-        draft: Draft | None = None
+        buffer: ResponseBuffer | None = None
         passing = False
 
-        async def keep_first(message: Message) -> None:
-            nonlocal draft, passing
+        async def store_then_send(message: Message) -> None:
+            nonlocal buffer, passing
             claim: WriteClaim | None = scope["state"].get(_CLAIM)
             if passing or claim is None:
                 await send(message)
             elif message["type"] == "http.response.start":
-                draft = Draft(message)
-            elif message["type"] == "http.response.body" and draft is not None and draft.add(message):
+                buffer = ResponseBuffer(message)
+            elif message["type"] == "http.response.body" and buffer is not None and buffer.add(message):
                 passing = True
-                await self._settle(claim, draft, scope["user"])
-                await send(draft.start)
-                for part in draft.parts:
+                await self._store_or_release(claim, buffer, scope["user"])
+                await send(buffer.start)
+                for part in buffer.parts:
                     await send(part)
 
-        return keep_first
+        return store_then_send
 
-    async def _settle(self, claim: WriteClaim, draft: Draft, caller: Principal) -> None:
+    async def _store_or_release(self, claim: WriteClaim, buffer: ResponseBuffer, caller: Principal) -> None:
         try:
-            if draft.start["status"] < HTTPStatus.BAD_REQUEST:
-                sealed = self._seal.close(claim.owner, claim.key, draft.kept(caller))
+            if buffer.start["status"] < HTTPStatus.BAD_REQUEST:
+                sealed = self._seal.seal(claim.owner, claim.key, buffer.to_stored(caller))
                 if not await self._store.keep(claim, sealed):
                     log.warning("answer_not_kept", error="Its lease ended and another request took its key")
             else:
@@ -148,12 +148,12 @@ class IdempotencyMiddleware:
             log.warning("answer_not_kept", error=error.detail)
 
 
-def keep_responses(app: ASGIApp) -> ASGIApp:
+def store_responses(app: ASGIApp) -> ASGIApp:
     """Middleware that stores the responses to requests with an idempotency key."""
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
         if _has_key(scope):
-            await collaborator(scope, IdempotencyMiddleware).keep_response(app, scope, receive, send)
+            await collaborator(scope, IdempotencyMiddleware).run_and_store_response(app, scope, receive, send)
         else:
             await app(scope, receive, send)
 
@@ -187,9 +187,9 @@ def read_key(header: str) -> str:
     return key
 
 
-async def _body(request: Request[Any, Any, Any]) -> bytes:
-    most = request.route_handler.resolve_request_max_body_size()
-    if (most is None or most > MAX_BODY_BYTES) and _may_be_long(request):
+async def _read_body(request: Request[Any, Any, Any]) -> bytes:
+    max_size = request.route_handler.resolve_request_max_body_size()
+    if (max_size is None or max_size > MAX_BODY_BYTES) and _may_exceed_size_limit(request):
         raise Unprocessable(
             "With an Idempotency-Key, the request needs a Content-Length of at most "
             f"{MAX_BODY_BYTES:,} bytes (2 MiB). Send this request without the header. An import "
@@ -199,6 +199,6 @@ async def _body(request: Request[Any, Any, Any]) -> bytes:
     return await request.body()
 
 
-def _may_be_long(request: Request[Any, Any, Any]) -> bool:
+def _may_exceed_size_limit(request: Request[Any, Any, Any]) -> bool:
     length = request.content_length
     return "transfer-encoding" in request.headers or (length is not None and length > MAX_BODY_BYTES)

@@ -33,7 +33,7 @@ class StoredResponse(msgspec.Struct, frozen=True, array_like=True):
         """Whether the response contains a secret. Such responses are never cached by clients."""
         return "no-store" in self.headers.get("cache-control", "")
 
-    def again(self) -> Response[bytes]:
+    def as_replay(self) -> Response[bytes]:
         """The response for a repeated request, marked as a replay."""
         headers = {name: value for name, value in self.headers.items() if name != "content-type"}
         return Response(
@@ -45,7 +45,7 @@ class StoredResponse(msgspec.Struct, frozen=True, array_like=True):
 
 
 @dataclass(slots=True)
-class Draft:
+class ResponseBuffer:
     """A response that is being sent."""
 
     start: HTTPResponseStartEvent
@@ -58,7 +58,7 @@ class Draft:
         self.size += len(part["body"])
         return not part.get("more_body", False) or self.size > MAX_BODY_BYTES
 
-    def kept(self, caller: Principal) -> StoredResponse:
+    def to_stored(self, caller: Principal) -> StoredResponse:
         headers = {name.decode("latin-1").lower(): value for name, value in self.start["headers"]}
         return StoredResponse(
             self.start["status"],
@@ -74,11 +74,11 @@ class ResponseEncryption:
     def __init__(self, secrets: Sequence[str]) -> None:
         self._secrets = secrets
 
-    def close(self, owner: str, key: str, answer: StoredResponse) -> bytes:
+    def seal(self, owner: str, key: str, response: StoredResponse) -> bytes:
         """The sealed response for the table."""
-        return seal(self._secrets[0], f"{owner} {key}", msgspec.msgpack.encode(answer), purpose=PURPOSE)
+        return seal(self._secrets[0], f"{owner} {key}", msgspec.msgpack.encode(response), purpose=PURPOSE)
 
-    def open(self, owner: str, key: str, sealed: bytes) -> StoredResponse | None:
+    def unseal(self, owner: str, key: str, sealed: bytes) -> StoredResponse | None:
         """The response; None if it was sealed with another service secret."""
         try:
             content = unseal(self._secrets, f"{owner} {key}", sealed, purpose=PURPOSE)

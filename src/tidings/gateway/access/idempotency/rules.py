@@ -17,7 +17,7 @@ class FirstCaller(msgspec.Struct, frozen=True, array_like=True):
     ends_at: datetime | None
 
 
-def may_see(caller: Principal, first: FirstCaller | None, *, holds_secret: bool) -> bool:
+def may_see_response(caller: Principal, first: FirstCaller | None, *, holds_secret: bool) -> bool:
     """Whether a stored response may be returned to `caller`.
 
     It takes a credential of the same kind with at least the same permissions. A response that contains a new
@@ -42,10 +42,10 @@ def fingerprint_of_write(method: str, path: bytes, query: bytes, body: bytes) ->
     identical. `path` and `query` are as they were sent.
     """
     # In a MessagePack array, each part has its length. So different requests cannot result in the same bytes.
-    return sha256(msgspec.msgpack.encode((method, path, query, *_meaning(body)))).digest()
+    return sha256(msgspec.msgpack.encode((method, path, query, *_canonical_body(body)))).digest()
 
 
-def _meaning(body: bytes) -> tuple[bool, bytes]:
+def _canonical_body(body: bytes) -> tuple[bool, bytes]:
     try:
         return True, msgspec.json.encode(decode_json(body), order="deterministic")
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):

@@ -7,7 +7,7 @@ from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
 
 from tidings.contracts.limits import Limits, LimitState
-from tidings.gateway.access.limits.counters import Standing
+from tidings.gateway.access.limits.counters import RateLimitStatus
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.access.limits.rules import Limit
 from tidings.gateway.access.limits.usage import CallerLimits
@@ -42,20 +42,20 @@ async def read_limits(
 ) -> Limits:
     """Returns your credential's limits and what is left of them. This request counts too."""
     usage = usage_of(request)
-    await usage.look()
+    await usage.read_limits()
     every = (*limits.policies.request, *limits.policies.notification)
     return Limits(
-        enforced=bool(usage.standings),
-        limits=[_state(limit, usage.standings.get(limit.name)) for limit in every],
+        enforced=bool(usage.statuses),
+        limits=[_to_limit_state(limit, usage.statuses.get(limit.name)) for limit in every],
     )
 
 
-def _state(limit: Limit, standing: Standing | None) -> LimitState:
+def _to_limit_state(limit: Limit, status: RateLimitStatus | None) -> LimitState:
     return LimitState(
         name=limit.name,
         per=limit.per,
         quota=limit.quota,
         window=limit.window,
-        remaining=standing.left if standing else None,
-        resets_in=standing.seconds if standing else None,
+        remaining=status.left if status else None,
+        resets_in=status.seconds if status else None,
     )

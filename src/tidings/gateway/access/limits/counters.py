@@ -15,9 +15,9 @@ from tidings.kit.concurrency.breaker import CallBreaker
 from tidings.kit.redis.hash_slots import check_writes, tagged
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
-REST_SECONDS = 1.0
+COOLDOWN_SECONDS = 1.0
 """How long Redis is skipped after a timeout. It is also how often that is logged."""
-AT_ONCE = 100
+COUNT_BATCH_SIZE = 100
 """Number of requests in one round trip. The script then blocks Redis for about a millisecond."""
 PREFIX = "gateway:limits:"
 
@@ -44,7 +44,7 @@ class Charge(msgspec.Struct, frozen=True):
     alone: bool = False
 
 
-class Standing(msgspec.Struct, frozen=True):
+class RateLimitStatus(msgspec.Struct, frozen=True):
     """The remainder of a limit. It grows after `seconds`; after a rejection, enough for that charge."""
 
     limit: Limit
@@ -55,27 +55,29 @@ class Standing(msgspec.Struct, frozen=True):
 class LimitVerdict(msgspec.Struct, frozen=True):
     """The state of each limit after a charge, in the same order; `refused` is the limit that was exceeded."""
 
-    standings: tuple[Standing, ...]
-    refused: Standing | None
+    statuses: tuple[RateLimitStatus, ...]
+    refused: RateLimitStatus | None
 
 
-class Counters:
+class RateLimitCounters:
     """Counts charges against limits.
 
-    If Redis fails or takes longer than `patience` seconds, nothing is refused. The failure is counted and
+    If Redis fails or takes longer than `timeout` seconds, nothing is refused. The failure is counted and
     logged, and Redis is skipped for a second, so that no other request waits.
     """
 
-    def __init__(self, redis: Redis, *, patience: float) -> None:
+    def __init__(self, redis: Redis, *, timeout: float) -> None:
         self._redis = redis
         self._script = redis.register_script(_COUNT)
         self._prefix = tagged(redis, PREFIX)  # one slot, because a request counts for all its limits or none
-        self._patience = patience
+        self._timeout = timeout
         # Open after the first failure, so that requests that waited for a failed call do not wait for
         # another.
-        self._breaker = CallBreaker(failures=1, seconds=REST_SECONDS)
-        self._batches: Batcher[Sequence[Charge], LimitVerdict | None] = Batcher(self._count, max_size=AT_ONCE)
-        self._behind: set[asyncio.Task[LimitVerdict | None]] = set()
+        self._breaker = CallBreaker(failures=1, seconds=COOLDOWN_SECONDS)
+        self._batches: Batcher[Sequence[Charge], LimitVerdict | None] = Batcher(
+            self._count_batch, max_size=COUNT_BATCH_SIZE
+        )
+        self._background_tasks: set[asyncio.Task[LimitVerdict | None]] = set()
 
     def count(self, charges: Sequence[Charge]) -> asyncio.Future[LimitVerdict | None]:
         """Count the charges of a request, at least one; None if Redis is not responding."""
@@ -84,8 +86,8 @@ class Counters:
     def count_later(self, charges: Sequence[Charge]) -> None:
         """Count charges in the background."""
         task = asyncio.create_task(self._batches.submit(charges))
-        self._behind.add(task)
-        task.add_done_callback(self._behind.discard)
+        self._background_tasks.add(task)
+        task.add_done_callback(self._background_tasks.discard)
 
     async def ping(self) -> None:
         """Check that Redis accepts writes."""
@@ -93,29 +95,29 @@ class Counters:
 
     async def finish(self) -> None:
         """Wait until all charges in the background are counted."""
-        if self._behind:
-            await asyncio.wait(self._behind)
+        if self._background_tasks:
+            await asyncio.wait(self._background_tasks)
 
-    async def _count(self, batch: list[Sequence[Charge]]) -> Sequence[LimitVerdict | None]:
+    async def _count_batch(self, batch: list[Sequence[Charge]]) -> Sequence[LimitVerdict | None]:
         if not self._breaker.admits():
             UNCHECKED.inc(len(batch))
             return [None] * len(batch)
         keys: dict[str, int] = {}
-        asked = [_wire(charges, keys) for charges in batch]
+        encoded = [_encode_charges(charges, keys) for charges in batch]
         try:
-            reply = await self._within_patience(
-                self._script(keys=[self._prefix + key for key in keys], args=[msgspec.json.encode(asked)])
+            reply = await self._await_with_timeout(
+                self._script(keys=[self._prefix + key for key in keys], args=[msgspec.json.encode(encoded)])
             )
         except UNREACHABLE as error:
             self._breaker.failed()
             UNCHECKED.inc(len(batch))
-            log.warning("limits_unchecked", seconds_without=REST_SECONDS, error=redis_reason(error))
+            log.warning("limits_unchecked", seconds_without=COOLDOWN_SECONDS, error=redis_reason(error))
             return [None] * len(batch)
         self._breaker.succeeded()
-        answers = msgspec.json.decode(reply, type=list[list[int]])
-        return [_verdict(charges, answer) for charges, answer in zip(batch, answers, strict=True)]
+        results = msgspec.json.decode(reply, type=list[list[int]])
+        return [_decode_verdict(charges, result) for charges, result in zip(batch, results, strict=True)]
 
-    async def _within_patience(self, call: Awaitable[bytes]) -> bytes:
+    async def _await_with_timeout(self, call: Awaitable[bytes]) -> bytes:
         """Wait for half of the patience, because a request may also have to wait for an earlier call.
 
         Raises:
@@ -125,20 +127,20 @@ class Counters:
         # In two steps: if this process was blocked, the first one may time out although the response has
         # arrived.
         for _ in range(2):
-            await asyncio.wait([task], timeout=self._patience / 4)
+            await asyncio.wait([task], timeout=self._timeout / 4)
             if task.done():
                 return task.result()
-        task.add_done_callback(_forget)
+        task.add_done_callback(_discard_exception)
         task.cancel()
-        raise TimeoutError(f"no answer within {self._patience / 2:g} s")
+        raise TimeoutError(f"no answer within {self._timeout / 2:g} s")
 
 
-def _forget(task: asyncio.Future[bytes]) -> None:
+def _discard_exception(task: asyncio.Future[bytes]) -> None:
     if not task.cancelled():
         task.exception()
 
 
-def _wire(charges: Sequence[Charge], keys: dict[str, int]) -> list[tuple[int, ...]]:
+def _encode_charges(charges: Sequence[Charge], keys: dict[str, int]) -> list[tuple[int, ...]]:
     """The charges as the script reads them. `keys` collects their counters, each with its number."""
     return [
         (
@@ -153,10 +155,10 @@ def _wire(charges: Sequence[Charge], keys: dict[str, int]) -> list[tuple[int, ..
     ]
 
 
-def _verdict(charges: Sequence[Charge], answer: list[int]) -> LimitVerdict:
-    refused = answer[0]
-    standings = tuple(map(Standing, map(_limit_of, charges), answer[1::2], answer[2::2]))
-    return LimitVerdict(standings, standings[refused - 1] if refused else None)
+def _decode_verdict(charges: Sequence[Charge], result: list[int]) -> LimitVerdict:
+    refused = result[0]
+    statuses = tuple(map(RateLimitStatus, map(_limit_of, charges), result[1::2], result[2::2]))
+    return LimitVerdict(statuses, statuses[refused - 1] if refused else None)
 
 
 # A sliding window from two counters: the current one, and the part of the previous one that is still in the

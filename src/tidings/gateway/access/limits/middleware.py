@@ -8,7 +8,7 @@ from litestar import Request
 from litestar.connection import ASGIConnection
 from litestar.types import ASGIApp, Message, Receive, Scope, Send
 
-from tidings.gateway.access.limits.counters import Counters
+from tidings.gateway.access.limits.counters import RateLimitCounters
 from tidings.gateway.access.limits.rules import policies_of
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
 from tidings.gateway.settings import GatewaySettings
@@ -27,7 +27,7 @@ async def open_limits(settings: GatewaySettings) -> AsyncIterator[CallerLimits]:
         yield CallerLimits(None, policies)
         return
     async with open_redis(settings.cache_url) as redis:
-        counters = Counters(redis, patience=settings.limit_patience)
+        counters = RateLimitCounters(redis, timeout=settings.limit_patience)
         try:
             yield CallerLimits(counters, policies)
         finally:
@@ -54,15 +54,15 @@ def usage_of(connection: ASGIConnection[Any, Any, Any, Any]) -> RateLimitUsage:
     return usage
 
 
-def tell_what_is_left(app: ASGIApp) -> ASGIApp:
+def add_rate_limit_headers(app: ASGIApp) -> ASGIApp:
     """Middleware that adds the rest of each counted limit to the response headers."""
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
         async def send_with_limits(message: Message) -> None:
             # By now, the request may have been charged.
             if message["type"] == "http.response.start" and (usage := scope["state"].get("usage")):
-                await usage.settle()
-                message["headers"] = [*message["headers"], *headers_of(usage)]
+                await usage.ensure_request_counted()
+                message["headers"] = [*message["headers"], *rate_limit_headers(usage)]
             await send(message)
 
         await app(scope, receive, send_with_limits)
@@ -70,11 +70,11 @@ def tell_what_is_left(app: ASGIApp) -> ASGIApp:
     return middleware
 
 
-def headers_of(usage: RateLimitUsage) -> list[tuple[bytes, bytes]]:
+def rate_limit_headers(usage: RateLimitUsage) -> list[tuple[bytes, bytes]]:
     """The headers for all limits that were counted."""
-    standings = usage.standings.values()
-    if not standings:
+    statuses = usage.statuses.values()
+    if not statuses:
         return []
-    policies = ", ".join([one.limit.policy for one in standings])
-    left = ", ".join([f'"{one.limit.name}";r={one.left};t={one.seconds}' for one in standings])
+    policies = ", ".join([one.limit.policy for one in statuses])
+    left = ", ".join([f'"{one.limit.name}";r={one.left};t={one.seconds}' for one in statuses])
     return [(b"ratelimit-policy", policies.encode()), (b"ratelimit", left.encode())]

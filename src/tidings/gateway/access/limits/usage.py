@@ -10,7 +10,13 @@ from msgspec.structs import replace
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Channel
-from tidings.gateway.access.limits.counters import AT_ONCE, Charge, Counters, LimitVerdict, Standing
+from tidings.gateway.access.limits.counters import (
+    COUNT_BATCH_SIZE,
+    Charge,
+    LimitVerdict,
+    RateLimitCounters,
+    RateLimitStatus,
+)
 from tidings.gateway.access.limits.rules import Policies
 from tidings.kit.errors import ContentTooLarge, TooManyRequests
 from tidings.kit.http.service import Check
@@ -23,7 +29,7 @@ REFUSED = Counter("tidings_limits_refused_total", "Requests rejected because a l
 class CallerLimits:
     """The limits of all callers. Without Redis there are no `counters`, and nothing is limited."""
 
-    counters: Counters | None
+    counters: RateLimitCounters | None
     policies: Policies
 
     @property
@@ -36,14 +42,14 @@ class CallerLimits:
 class RateLimitUsage:
     """Charges a request, and each notification in it, to the caller's limits.
 
-    If `request_counted` is set, only notifications are left to count. `standings` maps the names of limits to
+    If `request_counted` is set, only notifications are left to count. `statuses` maps the names of limits to
     their state at the last check. Requests from Tidings' own services are not limited.
     """
 
     limits: CallerLimits
     caller: Principal
     request_counted: bool = False
-    standings: dict[str, Standing] = field(default_factory=dict)
+    statuses: dict[str, RateLimitStatus] = field(default_factory=dict)
 
     async def count_request(self) -> None:
         """Count the request, unless it was counted before.
@@ -51,31 +57,31 @@ class RateLimitUsage:
         Raises:
             TooManyRequests: a limit is used up.
         """
-        await self._count(self._for_request())
+        await self._count_charges(self._request_charges())
 
-    async def settle(self) -> None:
+    async def ensure_request_counted(self) -> None:
         """Count the request if it was rejected before it was counted, because it could not be read."""
         if not self.request_counted:
             with suppress(TooManyRequests):  # the response says what is wrong with it
                 await self.count_request()
 
-    async def look(self) -> None:
+    async def read_limits(self) -> None:
         """Count the request, and read the caller's other limits."""
-        await self._count([*self._for_request(), *self._for_key(0)])
+        await self._count_charges([*self._request_charges(), *self._key_charges(0)])
 
-    async def look_for(self, user_id: str, channels: Sequence[Channel]) -> Standing | None:
+    async def find_exhausted_limit(self, user_id: str, channels: Sequence[Channel]) -> RateLimitStatus | None:
         """The limit that would reject notifications to a user on these channels. Only the request is counted.
 
         Raises:
             TooManyRequests: a limit on requests is used up.
         """
-        requests = self._for_request()
-        charges = self._for_notifications(user_id, channels)
-        verdict = await self._count([*requests, *(replace(charge, amount=0) for charge in charges)])
+        requests = self._request_charges()
+        charges = self._notification_charges(user_id, channels)
+        verdict = await self._count_charges([*requests, *(replace(charge, amount=0) for charge in charges)])
         if verdict is None:  # nothing is limited at the moment
             return None
-        standings = zip(charges, verdict.standings[len(requests) :], strict=True)
-        return next((standing for charge, standing in standings if standing.left < charge.amount), None)
+        statuses = zip(charges, verdict.statuses[len(requests) :], strict=True)
+        return next((status for charge, status in statuses if status.left < charge.amount), None)
 
     async def count_notifications(self, user_id: str, channels: Sequence[Channel]) -> "CountedNotifications":
         """Count the request and a notification on each channel to one user: all of them, or none.
@@ -96,38 +102,38 @@ class RateLimitUsage:
             ContentTooLarge: `event_too_large`: they are more than a limit of the API key ever permits.
             TooManyRequests: a limit of the API key is used up, or those of all users are.
         """
-        of_key = self._for_key(len(user_ids) * len(channels))
+        of_key = self._key_charges(len(user_ids) * len(channels))
         for charge in of_key if self.counters else ():
             if charge.amount > charge.limit.quota:
-                raise _too_large(charge)
+                raise _event_too_large_error(charge)
         await self.count_request()
         event = CountedEvent(self, channels)
-        verdict = await self._count([replace(one, amount=0) for one in of_key] if dry_run else of_key)
-        for charge, standing in zip(of_key, verdict.standings, strict=True) if verdict and dry_run else ():
-            if standing.left < charge.amount:
-                raise _refusal(standing)
+        verdict = await self._count_charges([replace(one, amount=0) for one in of_key] if dry_run else of_key)
+        for charge, status in zip(of_key, verdict.statuses, strict=True) if verdict and dry_run else ():
+            if status.left < charge.amount:
+                raise _rate_limited_error(status)
         event.for_key = verdict is not None and not dry_run
-        for user_id, own in (await self.count_each(user_ids, channels, 0 if dry_run else 1)).items():
-            used_up = next((one for one in own.standings if one.left < 1), None) if dry_run else own.refused
+        for user_id, own in (await self.count_per_user(user_ids, channels, 0 if dry_run else 1)).items():
+            used_up = next((one for one in own.statuses if one.left < 1), None) if dry_run else own.refused
             if used_up:
                 event.limited[user_id] = used_up
             elif not dry_run:
                 event.for_users.add(user_id)
         await event.refund(event.limited)
         if len(event.limited) == len(user_ids):
-            raise _refusal(event.limited[user_ids[0]])
+            raise _rate_limited_error(event.limited[user_ids[0]])
         return event
 
-    async def count_each(
+    async def count_per_user(
         self, user_ids: Sequence[str], channels: Sequence[Channel], amount: int
     ) -> dict[str, LimitVerdict]:
         """Charge the limits of each user separately. Other requests get a turn after each round trip."""
         verdicts: dict[str, LimitVerdict] = {}
-        for start in range(0, len(user_ids), AT_ONCE):
+        for start in range(0, len(user_ids), COUNT_BATCH_SIZE):
             counts = {
                 user_id: count
-                for user_id in user_ids[start : start + AT_ONCE]
-                if (count := self._start(self._for_user(user_id, channels, amount)))
+                for user_id in user_ids[start : start + COUNT_BATCH_SIZE]
+                if (count := self._submit_charges(self._user_charges(user_id, channels, amount)))
             }
             found = await gather(*counts.values())
             verdicts |= {user_id: one for user_id, one in zip(counts, found, strict=True) if one}
@@ -136,10 +142,10 @@ class RateLimitUsage:
     def refund_key(self, count: int) -> None:
         """Refund notifications to the limits of the API key, in the background."""
         if count:
-            CountedNotifications(self.counters, self._for_key(count)).refund()
+            CountedNotifications(self.counters, self._key_charges(count)).refund()
 
     @property
-    def counters(self) -> Counters | None:
+    def counters(self) -> RateLimitCounters | None:
         """The counters, unless the caller is not limited."""
         return None if self.caller.kind == "service" else self.limits.counters
 
@@ -148,13 +154,15 @@ class RateLimitUsage:
 
         Without a user, only the request is counted.
         """
-        notifications = [] if user_id is None else self._for_notifications(user_id, channels)
-        return RunningCount(self, notifications, self._start([*self._for_request(), *notifications]))
+        notifications = [] if user_id is None else self._notification_charges(user_id, channels)
+        return RunningCount(
+            self, notifications, self._submit_charges([*self._request_charges(), *notifications])
+        )
 
-    async def _count(self, charges: Sequence[Charge]) -> LimitVerdict | None:
-        return await self.finish(self._start(charges))
+    async def _count_charges(self, charges: Sequence[Charge]) -> LimitVerdict | None:
+        return await self.finish(self._submit_charges(charges))
 
-    def _start(self, charges: Sequence[Charge]) -> Future[LimitVerdict | None] | None:
+    def _submit_charges(self, charges: Sequence[Charge]) -> Future[LimitVerdict | None] | None:
         self.request_counted = True
         counters = self.counters
         return counters.count(charges) if counters and charges else None
@@ -167,19 +175,19 @@ class RateLimitUsage:
         """
         verdict = None if count is None else await count
         if verdict:
-            self.standings |= {standing.limit.name: standing for standing in verdict.standings}
+            self.statuses |= {status.limit.name: status for status in verdict.statuses}
             if verdict.refused:
-                raise _refusal(verdict.refused)
+                raise _rate_limited_error(verdict.refused)
         return verdict
 
-    def _for_request(self) -> list[Charge]:
+    def _request_charges(self) -> list[Charge]:
         if self.request_counted:
             return []
         policies = self.limits.policies
         limits = policies.own if self.caller.kind == "recipient" else policies.request
         return [Charge(limit, self.caller.owner, 1, alone=True) for limit in limits]
 
-    def _for_notifications(self, user_id: str, channels: Sequence[Channel]) -> list[Charge]:
+    def _notification_charges(self, user_id: str, channels: Sequence[Channel]) -> list[Charge]:
         owner, charges = self.caller.owner, []
         for limit in self.limits.policies.notification:
             if limit.per == "key":
@@ -188,12 +196,12 @@ class RateLimitUsage:
                 charges += [Charge(limit, f"{owner}:{channel}:{user_id}", 1) for channel in channels]
         return charges
 
-    def _for_key(self, count: int) -> list[Charge]:
+    def _key_charges(self, count: int) -> list[Charge]:
         limits = self.limits.policies.notification
         return [Charge(limit, self.caller.owner, count) for limit in limits if limit.per == "key"]
 
-    def _for_user(self, user_id: str, channels: Sequence[Channel], amount: int) -> list[Charge]:
-        charges = self._for_notifications(user_id, channels)
+    def _user_charges(self, user_id: str, channels: Sequence[Channel], amount: int) -> list[Charge]:
+        charges = self._notification_charges(user_id, channels)
         return [Charge(one.limit, one.key, amount) for one in charges if one.limit.per != "key"]
 
 
@@ -205,12 +213,12 @@ class CountedEvent:
     channels: Sequence[Channel]
     for_key: bool = False
     for_users: set[str] = field(default_factory=set)
-    limited: dict[str, Standing] = field(default_factory=dict)
+    limited: dict[str, RateLimitStatus] = field(default_factory=dict)
 
     async def refund(self, user_ids: Collection[str]) -> None:
         """Refund the notifications to these users."""
         self.usage.refund_key(len(user_ids) * len(self.channels) if self.for_key else 0)
-        await self.usage.count_each([one for one in user_ids if one in self.for_users], self.channels, -1)
+        await self.usage.count_per_user([one for one in user_ids if one in self.for_users], self.channels, -1)
 
 
 class RunningCount(msgspec.Struct, frozen=True):
@@ -233,7 +241,7 @@ class RunningCount(msgspec.Struct, frozen=True):
 class CountedNotifications(msgspec.Struct, frozen=True):
     """Notifications that were counted."""
 
-    counters: Counters | None
+    counters: RateLimitCounters | None
     charges: Sequence[Charge]
 
     def refund(self) -> None:
@@ -242,7 +250,7 @@ class CountedNotifications(msgspec.Struct, frozen=True):
             self.counters.count_later([replace(charge, amount=-charge.amount) for charge in self.charges])
 
 
-def _too_large(charge: Charge) -> ContentTooLarge:
+def _event_too_large_error(charge: Charge) -> ContentTooLarge:
     limit = charge.limit
     error = ContentTooLarge(
         f"The request would create {charge.amount:,} notifications, but the limit `{limit.name}` is "
@@ -253,7 +261,7 @@ def _too_large(charge: Charge) -> ContentTooLarge:
     return error
 
 
-def _refusal(refused: Standing) -> TooManyRequests:
+def _rate_limited_error(refused: RateLimitStatus) -> TooManyRequests:
     limit = refused.limit
     REFUSED.labels(limit.name).inc()
     seconds = max(1, refused.seconds)

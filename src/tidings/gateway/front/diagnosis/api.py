@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 from litestar.di import NamedDependency
 
-from tidings.gateway.front.diagnosis.collector import Diagnoses
+from tidings.gateway.front.diagnosis.collector import DiagnosisCollector
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity, Subject
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
@@ -27,7 +27,7 @@ routes = Routes("/v1/diagnosis", guards=[requires("metrics:read")], tags=["diagn
 
 
 @routes.get(summary="Find problems in this installation", operation_class=example_of(answer=_EXAMPLE))
-async def read_diagnosis(diagnoses: NamedDependency[Diagnoses]) -> Diagnosis:
+async def read_diagnosis(diagnoses: NamedDependency[DiagnosisCollector]) -> Diagnosis:
     """Each service checks its settings, backing services and providers, which takes up to seven seconds.
 
     The result is kept for ten seconds, so a page can ask as often as it likes.

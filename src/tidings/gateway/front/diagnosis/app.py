@@ -6,12 +6,12 @@ from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import topology
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
-from tidings.gateway.front.diagnosis.broadcasts import look_at_broadcasts
-from tidings.gateway.front.diagnosis.buffering import look_at_stream
-from tidings.gateway.front.diagnosis.callbacks import look_at_outbox_callbacks
-from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, Diagnoses
-from tidings.gateway.front.diagnosis.lost import look_for_lost_messages
-from tidings.gateway.front.diagnosis.stored_settings import look_at_digests, look_at_senders
+from tidings.gateway.front.diagnosis.broadcasts import broadcasts_check
+from tidings.gateway.front.diagnosis.buffering import stream_buffering_check
+from tidings.gateway.front.diagnosis.callbacks import outbox_callbacks_check
+from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, DiagnosisCollector
+from tidings.gateway.front.diagnosis.lost import lost_messages_check
+from tidings.gateway.front.diagnosis.stored_settings import digest_templates_check, sender_domains_check
 from tidings.gateway.notifications.dispatch.losses import QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import OverdueStore
 from tidings.gateway.parts import Connections
@@ -25,7 +25,7 @@ from tidings.kit.http.service import Check
 SERVICES = ("users", "templates", *Channel)
 
 
-def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagnoses:
+def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, Check]) -> DiagnosisCollector:
     """Put together the checks of the gateway and the requests to the other services."""
     settings, database, broker = connections.settings, connections.database, connections.broker
     session, services = connections.session, connections.services(SERVICE_TIMEOUT)
@@ -34,12 +34,12 @@ def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagno
     own = [
         look_at_settings(concerns),
         *look_at_database(database, settings.database_url, schema="gateway", production=production),
-        look_at_broadcasts(database),
-        look_at_outbox_callbacks(database),
-        look_at_digests(services["users"], TemplatesClient(services["templates"])),
+        broadcasts_check(database),
+        outbox_callbacks_check(database),
+        digest_templates_check(services["users"], TemplatesClient(services["templates"])),
         look_at_broker(broker),
         look_at_queues(broker, queues),
-        look_for_lost_messages(OverdueStore(database), QueueInspector(broker, settings.cache_url)),
+        lost_messages_check(OverdueStore(database), QueueInspector(broker, settings.cache_url)),
     ]
     if settings.rabbitmq_api_url is not None:
         # Imported here, because RabbitMQ's client takes megabytes that other installations do not need.
@@ -55,10 +55,10 @@ def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagno
         own.append(look_at_dead_messages(settings.broker_url))
         own.append(look_for_broker_pooler(settings.broker_url))
     if "email" in services:
-        own.append(look_at_senders(services["users"], services["email"]))
+        own.append(sender_domains_check(services["users"], services["email"]))
     if INBOX in services and settings.public_url:
-        own.append(look_at_stream(session, settings.public_url))
+        own.append(stream_buffering_check(session, settings.public_url))
     known = {**services, **connections.front_ends(SERVICE_TIMEOUT)}
     names = (*SERVICES, *settings.front_end_urls)
     others = {name: known.get(name) for name in names if name not in settings.absent_channels}
-    return Diagnoses(Examination("gateway", own), others, settings.cache_url)
+    return DiagnosisCollector(Examination("gateway", own), others, settings.cache_url)

@@ -13,16 +13,16 @@ from tidings.kit.postgres.database import Database
 NEWEST: Final = 20
 
 
-def look_at_broadcasts(database: Database) -> DiagnosticCheck:
+def broadcasts_check(database: Database) -> DiagnosticCheck:
     """The check for broadcasts that were not paused by request."""
 
     async def examine() -> Iterable[Finding]:
-        return [_paused(*row) for row in await database.fetch(_PAUSED, BY_REQUEST, NEWEST)]
+        return [_paused_finding(*row) for row in await database.fetch(_PAUSED, BY_REQUEST, NEWEST)]
 
     return DiagnosticCheck(Subject(Area.DATABASE, "broadcasts"), examine)
 
 
-def _paused(broadcast_id: UUID, name: str | None, because: str) -> Finding:
+def _paused_finding(broadcast_id: UUID, name: str | None, because: str) -> Finding:
     # Commands of earlier releases could not read a new area.
     return Subject(Area.SERVICES, f"{PAUSED_SUBJECT}{broadcast_id}").warning(
         f"{f'“{name}”' if name else 'It'} was paused automatically. {because}",

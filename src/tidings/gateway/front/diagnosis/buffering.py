@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import aiohttp
 from litestar.response import Stream
 
-from tidings.gateway.front.inbox.browsers import PATH
+from tidings.gateway.front.inbox.cors import PATH
 from tidings.gateway.front.inbox.streams import EVENT_STREAM, HEADERS
 from tidings.kit.diagnosis.check_runner import CHECK_TIMEOUT, DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
@@ -37,16 +37,16 @@ routes = Routes(include_in_schema=False)
 @routes.get(PROBE_PATH)
 async def send_probe() -> Stream:
     """Two comments with a pause between them, and with the headers of the real stream."""
-    return Stream(_parts(), media_type=EVENT_STREAM, headers=HEADERS)
+    return Stream(_probe_chunks(), media_type=EVENT_STREAM, headers=HEADERS)
 
 
-async def _parts() -> AsyncGenerator[bytes, None]:
+async def _probe_chunks() -> AsyncGenerator[bytes, None]:
     yield _FIRST
     await asyncio.sleep(PAUSE_SECONDS)
     yield _LAST
 
 
-def look_at_stream(session: aiohttp.ClientSession, public_url: str) -> DiagnosticCheck:
+def stream_buffering_check(session: aiohttp.ClientSession, public_url: str) -> DiagnosticCheck:
     """The check of the proxies at `public_url`. Reserved example domains are never called."""
 
     async def examine() -> Iterable[Finding]:
@@ -57,9 +57,13 @@ def look_at_stream(session: aiohttp.ClientSession, public_url: str) -> Diagnosti
             async with session.get(url, timeout=_TIMEOUT, allow_redirects=False) as response:
                 received = await response.content.readany() if response.status == HTTPStatus.OK else b""
         except (aiohttp.ClientError, TimeoutError) as error:
-            return [_unchecked(f"the gateway cannot reach TIDINGS_PUBLIC_URL ({type(error).__name__})")]
+            return [
+                _unchecked_finding(f"the gateway cannot reach TIDINGS_PUBLIC_URL ({type(error).__name__})")
+            ]
         if not received.startswith(_FIRST):
-            return [_unchecked(f"TIDINGS_PUBLIC_URL did not return the stream (HTTP {response.status})")]
+            return [
+                _unchecked_finding(f"TIDINGS_PUBLIC_URL did not return the stream (HTTP {response.status})")
+            ]
         if _LAST not in received:
             return [_SUBJECT.ok("Events pass through TIDINGS_PUBLIC_URL without delay")]
         message = "A proxy at TIDINGS_PUBLIC_URL buffers the stream, so the bell shows new notifications late"
@@ -69,6 +73,6 @@ def look_at_stream(session: aiohttp.ClientSession, public_url: str) -> Diagnosti
     return DiagnosticCheck(_SUBJECT, examine)
 
 
-def _unchecked(reason: str) -> Finding:
+def _unchecked_finding(reason: str) -> Finding:
     remedy = f"Run `curl -N` on {PROBE_PATH} at your public address. Its first line must appear immediately"
     return _SUBJECT.unknown(f"Buffering was not checked, because {reason}", remedy)

@@ -12,16 +12,19 @@ _DETAIL: Final = "An outbox relay sends with the API key “{}”, which has no 
 _REMEDY: Final = "If you expect them, set TIDINGS_OUTBOX_API_KEY to the key that has added the endpoint"
 
 
-def look_at_outbox_callbacks(database: Database) -> DiagnosticCheck:
+def outbox_callbacks_check(database: Database) -> DiagnosticCheck:
     """The check only warns for a day after the set-up, because the endpoint may be another application's."""
 
     async def examine() -> Iterable[Finding]:
-        return [_SUBJECT.warning(_DETAIL.format(name), _REMEDY) for (name,) in await database.fetch(_UNHEARD)]
+        return [
+            _SUBJECT.warning(_DETAIL.format(name), _REMEDY)
+            for (name,) in await database.fetch(_KEYS_WITHOUT_ENDPOINT)
+        ]
 
     return DiagnosticCheck(Subject(Area.DATABASE, "callbacks"), examine)
 
 
-_UNHEARD = """
+_KEYS_WITHOUT_ENDPOINT = """
 select name from api_keys relay
 where revoked_at is null and id::text not in (select owner from callback_endpoints) and exists (
     select from callback_endpoints endpoint join api_keys other on other.id::text = endpoint.owner

@@ -42,14 +42,14 @@ _FRONT_ENDS = {
 
 
 @dataclass(frozen=True, slots=True)
-class _Answer:
+class _ServiceFindings:
     """The findings of one process of a service. `process` is its name, if it stores reports."""
 
     findings: Sequence[Finding]
     process: str | None = None
 
 
-class Diagnoses:
+class DiagnosisCollector:
     """The findings of the gateway and of all other services. Their processes store reports in Redis.
 
     `own` are the gateway's checks.
@@ -61,36 +61,38 @@ class Diagnoses:
         self.own = own
         self._others = others
         self._cache_url = cache_url
-        self._looking = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self.last: Diagnosis | None = None
         """The last diagnosis, however old it is."""
-        self._old_at = 0.0
+        self._expires_at = 0.0
 
     async def newest(self) -> Diagnosis:
         """A diagnosis that is at most `KEPT_SECONDS` old. Concurrent callers share one."""
-        async with self._looking:
-            if self.last is None or monotonic() >= self._old_at:
-                self.last = await self._look()
-                self._old_at = monotonic() + KEPT_SECONDS
+        async with self._lock:
+            if self.last is None or monotonic() >= self._expires_at:
+                self.last = await self._run_diagnosis()
+                self._expires_at = monotonic() + KEPT_SECONDS
             return self.last
 
-    async def _look(self) -> Diagnosis:
-        reports, outdated = await self._reports()
+    async def _run_diagnosis(self) -> Diagnosis:
+        reports, outdated = await self._read_process_reports()
         own, others = await asyncio.gather(
             self.own.findings(),
-            asyncio.gather(*(_ask(name, service, reports or ()) for name, service in self._others.items())),
+            asyncio.gather(
+                *(_collect_findings(name, service, reports or ()) for name, service in self._others.items())
+            ),
         )
-        answered = {"gateway": self.own.process}
-        answered |= {name: answer.process for name, answer in zip(self._others, others, strict=True)}
-        every = [*own, *(one for answer in others for one in answer.findings)]
+        responded = {"gateway": self.own.process}
+        responded |= {name: response.process for name, response in zip(self._others, others, strict=True)}
+        every = [*own, *(one for response in others for one in response.findings)]
         if reports is None:
-            every.append(_only_one_of_each(configured=self._cache_url is not None))
+            every.append(_missing_reports_finding(configured=self._cache_url is not None))
         else:
-            every.extend(judge_processes(reports, answered, many_databases={"outbox"}))
+            every.extend(judge_processes(reports, responded, many_databases={"outbox"}))
         findings = merged([*every, *judge_outdated(outdated)])
         return Diagnosis(severity=worst(findings), checked_at=now(), findings=findings)
 
-    async def _reports(self) -> tuple[list[ProcessReport] | None, list[str]]:
+    async def _read_process_reports(self) -> tuple[list[ProcessReport] | None, list[str]]:
         """The reports, or None without Redis, and the names of the processes that are too old."""
         if self._cache_url is None:
             return None, []
@@ -102,59 +104,63 @@ class Diagnoses:
             return None, []
 
 
-async def _ask(name: str, service: ServiceHttp | None, reports: Iterable[ProcessReport]) -> _Answer:
+async def _collect_findings(
+    name: str, service: ServiceHttp | None, reports: Iterable[ProcessReport]
+) -> _ServiceFindings:
     """The findings of a service. If its `name` contains an address, their subjects get it, too."""
     kind, at, address = name.partition(" at ")
     # A report does not say which of several addresses its process has.
-    answer = await _ask_service(kind, service, () if at else reports)
-    findings = [replace(one, subject=one.subject + at + address) for one in answer.findings]
-    return _Answer(findings, answer.process)
+    response = await _diagnose_service(kind, service, () if at else reports)
+    findings = [replace(one, subject=one.subject + at + address) for one in response.findings]
+    return _ServiceFindings(findings, response.process)
 
 
-async def _ask_service(name: str, service: ServiceHttp | None, reports: Iterable[ProcessReport]) -> _Answer:
+async def _diagnose_service(
+    name: str, service: ServiceHttp | None, reports: Iterable[ProcessReport]
+) -> _ServiceFindings:
     subject = Subject(Area.SERVICES, name)
     variable = _FRONT_ENDS.get(name, f"TIDINGS_{name}_URL".upper())
     if service is None:
-        return _Answer(
+        return _ServiceFindings(
             [subject.unknown("The gateway does not know its address", f"Set {variable}, if you use it")]
         )
     if name in _FRONT_ENDS:
         try:
-            return _Answer(await _ask_front_end(subject, variable, service))
+            return _ServiceFindings(await _diagnose_front_end(subject, variable, service))
         except (RemoteUnavailable, RemoteProblem):
-            return _Answer([_silent(subject, variable, reports)])
+            return _ServiceFindings([_unresponsive_finding(subject, variable, reports)])
     try:
-        answer = await service.call("GET", "/diagnosis")
-        found = answer.read(list[Finding])
+        response = await service.call("GET", "/diagnosis")
+        found = response.read(list[Finding])
     except RemoteUnavailable:
-        return _Answer([_silent(subject, variable, reports)])
+        return _ServiceFindings([_unresponsive_finding(subject, variable, reports)])
     except RemoteProblem as refused:
         remedy = "Give all services the same TIDINGS_SERVICE_SECRET, and the same release"
         if refused.problem.status == HTTPStatus.NOT_FOUND:  # the first format has no diagnosis
             remedy = f"Check {variable}. If it is right, the service is outdated. {STOP_OUTDATED}"
-        return _Answer([subject.error(f"It rejects the gateway: {refused.code}", remedy)])
-    return _Answer([subject.ok("It responds"), *found], answer.headers.get(PROCESS))
+        return _ServiceFindings([subject.error(f"It rejects the gateway: {refused.code}", remedy)])
+    return _ServiceFindings([subject.ok("It responds"), *found], response.headers.get(PROCESS))
 
 
-async def _ask_front_end(subject: Subject, variable: str, service: ServiceHttp) -> Sequence[Finding]:
+async def _diagnose_front_end(subject: Subject, variable: str, service: ServiceHttp) -> Sequence[Finding]:
     """The findings of a service that only shows its health."""
     health = (await service.call("GET", "/health/ready")).read(Health)
     if health.service != subject.name:
         return [subject.error(f"Its address leads to the {health.service} service", f"Correct {variable}")]
     own = subject.ok("It responds")
     if subject.name == "outbox":  # its own findings tell a rejected API key from a gateway that is down
-        return [own, *await _findings_of(service)]
+        return [own, *await _fetch_findings(service)]
     if (gateway := health.checks.get("gateway")) and gateway.status != "pass":
         remedy = "Check its TIDINGS_GATEWAY_URL, and whether a firewall blocks it"
         own = subject.error(f"It cannot reach the gateway: {gateway.detail}", remedy)
-    return [own, *await _findings_of(service)] if "certificate" in health.checks else [own]
+    return [own, *await _fetch_findings(service)] if "certificate" in health.checks else [own]
 
 
-async def _findings_of(service: ServiceHttp) -> list[Finding]:
+async def _fetch_findings(service: ServiceHttp) -> list[Finding]:
     return (await service.call("GET", "/health/findings")).read(list[Finding])
 
 
-def _silent(subject: Subject, variable: str, reports: Iterable[ProcessReport]) -> Finding:
+def _unresponsive_finding(subject: Subject, variable: str, reports: Iterable[ProcessReport]) -> Finding:
     """The reason why a service may not be responding, from the reports of its processes."""
     running = [one for one in reports if one.service == subject.name and one.failed_start is None]
     if running:
@@ -174,7 +180,7 @@ def _silent(subject: Subject, variable: str, reports: Iterable[ProcessReport]) -
     return subject.error("It is not responding", remedy)
 
 
-def _only_one_of_each(*, configured: bool) -> Finding:
+def _missing_reports_finding(*, configured: bool) -> Finding:
     subject = Subject(Area.SERVICES, "processes")
     message = "The doctor saw only one process of each service"
     if configured:
@@ -199,15 +205,15 @@ class FindingsGauge:
     A diagnosis takes longer than a scrape can wait. So a scrape shows the last one, and asks for the next.
     """
 
-    def __init__(self, diagnoses: Diagnoses) -> None:
+    def __init__(self, diagnoses: DiagnosisCollector) -> None:
         self._diagnoses = diagnoses
         self.scraped = Wakeup()
-        self.reading = GaugeReading(self._read, FINDINGS.clear)
+        self.reading = GaugeReading(self._update_gauge, FINDINGS.clear)
 
     async def diagnose(self) -> None:
         await self._diagnoses.newest()
 
-    async def _read(self) -> None:
+    async def _update_gauge(self) -> None:
         self.scraped.wake()
         FINDINGS.clear()
         for one in self._diagnoses.last.findings if self._diagnoses.last else ():

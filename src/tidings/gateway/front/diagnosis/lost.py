@@ -21,7 +21,7 @@ _MANUAL: Final = (
 )
 
 
-def look_for_lost_messages(store: OverdueStore, inspector: QueueInspector) -> DiagnosticCheck:
+def lost_messages_check(store: OverdueStore, inspector: QueueInspector) -> DiagnosticCheck:
     """The check that compares waiting notifications with the queues."""
 
     async def examine() -> Iterable[Finding]:

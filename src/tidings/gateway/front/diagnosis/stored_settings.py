@@ -18,7 +18,7 @@ from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.mail.addresses import ascii_domain
 
 
-def look_at_digests(users: ServiceHttp, templates: TemplatesClient) -> DiagnosticCheck:
+def digest_templates_check(users: ServiceHttp, templates: TemplatesClient) -> DiagnosticCheck:
     """The check for all categories with a digest."""
 
     async def examine() -> Iterable[Finding]:
@@ -28,13 +28,18 @@ def look_at_digests(users: ServiceHttp, templates: TemplatesClient) -> Diagnosti
             found = await asyncio.gather(*map(templates.newest, named.values()))
         except (RemoteProblem, RemoteUnavailable):
             return []  # the findings about the services say why
-        findings = (_finding(*ids, template) for ids, template in zip(named.items(), found, strict=True))
+        findings = (
+            _digest_template_finding(*ids, template)
+            for ids, template in zip(named.items(), found, strict=True)
+        )
         return [finding for finding in findings if finding]
 
     return DiagnosticCheck(Subject(Area.SETTINGS, "digests"), examine)
 
 
-def _finding(category_id: str, template_id: str, template: CompiledTemplate | None) -> Finding | None:
+def _digest_template_finding(
+    category_id: str, template_id: str, template: CompiledTemplate | None
+) -> Finding | None:
     subject = Subject(Area.SETTINGS, f"category {category_id}")
     if template is None:
         remedy = "Publish the template, or correct `digest.template_id` of the category"
@@ -47,7 +52,7 @@ def _finding(category_id: str, template_id: str, template: CompiledTemplate | No
     return None
 
 
-def look_at_senders(users: ServiceHttp, email: ServiceHttp) -> DiagnosticCheck:
+def sender_domains_check(users: ServiceHttp, email: ServiceHttp) -> DiagnosticCheck:
     """The check for all senders in the user service."""
 
     async def examine() -> Iterable[Finding]:
@@ -57,12 +62,16 @@ def look_at_senders(users: ServiceHttp, email: ServiceHttp) -> DiagnosticCheck:
         except (RemoteProblem, RemoteUnavailable):
             return []  # the findings about the services say why
         by_id = {sender.id: ascii_domain(sender.address.rpartition("@")[2]) for sender in found.senders}
-        return [_waiting(sender, domain) for sender, domain in by_id.items() if domain not in domains]
+        return [
+            _unknown_domain_finding(sender, domain)
+            for sender, domain in by_id.items()
+            if domain not in domains
+        ]
 
     return DiagnosticCheck(Subject(Area.SETTINGS, "senders"), examine)
 
 
-def _waiting(sender_id: str, domain: str) -> Finding:
+def _unknown_domain_finding(sender_id: str, domain: str) -> Finding:
     remedy = f'Add a table [domains."{domain}"] to the providers file of the email service, and restart it'
     return Subject(Area.SETTINGS, f"sender {sender_id}").error(
         f"Emails from this sender wait, because the email service cannot send from {domain}", remedy

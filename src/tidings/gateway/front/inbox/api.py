@@ -19,10 +19,10 @@ from litestar.types import Method
 
 from tidings.contracts.inboxes import InboxPart
 from tidings.contracts.scopes import RECIPIENT_SCOPE, Scope
-from tidings.gateway.access.credentials.recipient_tokens import INBOX, PREFERENCES, RecipientChecks
-from tidings.gateway.front.inbox.browsers import PATH
+from tidings.gateway.access.credentials.recipient_tokens import INBOX, PREFERENCES, RecipientTokenVerifier
+from tidings.gateway.front.inbox.cors import PATH
 from tidings.gateway.front.inbox.feed import CountFeed
-from tidings.gateway.front.inbox.streams import stream_of
+from tidings.gateway.front.inbox.streams import open_count_stream
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.kit.errors import Forbidden, Unprocessable
 from tidings.kit.http.collaborators import collaborator
@@ -45,12 +45,16 @@ Forwarding = NamedDependency[Forwarder]
 Tokens = NamedDependency[ServiceTokens]
 
 
-async def is_recipient(connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler) -> None:
-    recipients = collaborator(connection.scope, RecipientChecks)
+async def require_recipient_token(
+    connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler
+) -> None:
+    recipients = collaborator(connection.scope, RecipientTokenVerifier)
     connection.scope["user"] = await recipients.check(connection.headers.get("authorization"))
 
 
-async def may_change_preferences(connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler) -> None:
+async def require_preferences_scope(
+    connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler
+) -> None:
     if PREFERENCES not in connection.user.scopes:
         message = "This token does not open preferences. Create it with `preferences: true`"
         raise Forbidden(message, code="missing_scope")
@@ -59,7 +63,7 @@ async def may_change_preferences(connection: ASGIConnection[Any, Any, Any, Any],
 @route(
     [PATH, f"{PATH}/{{rest:path}}"],
     http_method=["GET", "POST", "PATCH"],
-    guards=[is_recipient],
+    guards=[require_recipient_token],
     status_code=200,
     include_in_schema=False,
     request_max_body_size=MAX_BODY_BYTES,
@@ -70,14 +74,14 @@ async def forward_inbox(request: AuthenticatedRequest, forwarder: Forwarding, to
     # The inbox service recognises the person by this token.
     caller = request.user
     token = tokens.sign(INBOX, [RECIPIENT_SCOPE], on_behalf_of=caller.owner, sandbox=caller.sandbox)
-    return await forwarder.forward(request, _policy(request, INBOX, path, token))
+    return await forwarder.forward(request, _forwarding_policy(request, INBOX, path, token))
 
 
-@get(f"{PATH}/stream", guards=[is_recipient], include_in_schema=False)
+@get(f"{PATH}/stream", guards=[require_recipient_token], include_in_schema=False)
 async def follow_counts(
     request: AuthenticatedRequest,
     count_feed: NamedDependency[CountFeed],
-    recipients: NamedDependency[RecipientChecks],
+    recipients: NamedDependency[RecipientTokenVerifier],
     topic: FromQuery[str | None] = None,
     category: FromQuery[str | None] = None,
 ) -> Stream:
@@ -88,8 +92,8 @@ async def follow_counts(
     except msgspec.ValidationError as error:
         message = f"The filter is not valid: {error}"
         raise Unprocessable(message, code="invalid_request") from error
-    permission = await recipients.permission(request.headers.get("authorization"))
-    return stream_of(caller, part, count_feed, permission)
+    permission = await recipients.build_key_check(request.headers.get("authorization"))
+    return open_count_stream(caller, part, count_feed, permission)
 
 
 @get("/inbox/{name:str}", include_in_schema=False)
@@ -130,7 +134,7 @@ async def close_inbox(
     return await forwarder.forward(request, policy)
 
 
-def _to_users(
+def _user_service_route(
     part: str, methods: list[Method], query: Callable[[AuthenticatedRequest], str]
 ) -> HTTPRouteHandler:
     """The route to a part of the recipient's own data in the user service."""
@@ -138,7 +142,7 @@ def _to_users(
     @route(
         f"{PATH}/{part}",
         http_method=methods,
-        guards=[is_recipient, may_change_preferences],
+        guards=[require_recipient_token, require_preferences_scope],
         status_code=200,
         include_in_schema=False,
         request_max_body_size=MAX_BODY_BYTES,
@@ -152,12 +156,12 @@ def _to_users(
             "users", scopes, on_behalf_of="recipient", sandbox=caller.sandbox, senders=caller.senders
         )
         path = f"/users/{caller.owner}/{part}{query(request)}"
-        return await forwarder.forward(request, _policy(request, "users", path, token))
+        return await forwarder.forward(request, _forwarding_policy(request, "users", path, token))
 
     return forward_to_users
 
 
-def _by_recipient(request: AuthenticatedRequest) -> str:
+def _preferences_query(request: AuthenticatedRequest) -> str:
     # As in the preference centre, only these changes can end an opt-out.
     return "?by=recipient" if request.method == "PATCH" else ""
 
@@ -165,14 +169,16 @@ def _by_recipient(request: AuthenticatedRequest) -> str:
 INBOX_ROUTES = [
     forward_module,
     follow_counts,
-    _to_users("preferences", ["GET", "PATCH"], _by_recipient),
-    _to_users("choices", ["GET"], query_of),
-    _to_users("mutes", ["GET", "POST"], query_of),
+    _user_service_route("preferences", ["GET", "PATCH"], _preferences_query),
+    _user_service_route("choices", ["GET"], query_of),
+    _user_service_route("mutes", ["GET", "POST"], query_of),
     forward_inbox,
 ]
 
 
-def _policy(request: AuthenticatedRequest, service: str, path: str, token: str) -> ForwardingPolicy:
+def _forwarding_policy(
+    request: AuthenticatedRequest, service: str, path: str, token: str
+) -> ForwardingPolicy:
     headers = {name: request.headers[name] for name in REQUEST_HEADERS if name in request.headers}
     return ForwardingPolicy(
         service=service,

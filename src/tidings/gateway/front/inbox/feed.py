@@ -15,7 +15,7 @@ import msgspec
 from tidings.client.internal.inboxes import InboxesClient
 from tidings.contracts.inboxes import MOST_OWNERS, InboxOwner, InboxPart
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
-from tidings.gateway.front.proxy.forwarding import without_service
+from tidings.gateway.front.proxy.forwarding import missing_service_error
 from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.errors import TooManyRequests
 from tidings.kit.jobs import Wakeup
@@ -82,7 +82,7 @@ class CountFeed:
             TooManyRequests: the person has too many streams.
         """
         if self._inboxes is None:
-            raise without_service(INBOX)
+            raise missing_service_error(INBOX)
         if len(self._streams.get(owner, ())) >= MOST_STREAMS:
             raise TooManyRequests(
                 f"This user already has {MOST_STREAMS} streams open. Share one among all tabs of a browser",
@@ -128,7 +128,7 @@ class CountFeed:
                     self._mark_due(list(self._streams) if changed.all else changed.owners)
             self.follower.wake_in(DOWN_SECONDS)
 
-    async def send_some(self) -> bool:
+    async def send_due_counts(self) -> bool:
         """Send the new counts of some inboxes; returns whether there are more."""
         if self._inboxes is None or not self._due:
             return False

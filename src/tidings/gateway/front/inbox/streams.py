@@ -23,7 +23,7 @@ _HEARTBEAT = b": still here\n\n"
 STREAMS = Gauge("tidings_inbox_streams", "Open streams of inbox counts")
 
 
-def stream_of(caller: Principal, part: InboxPart, feed: CountFeed, permission: Permission) -> Stream:
+def open_count_stream(caller: Principal, part: InboxPart, feed: CountFeed, permission: Permission) -> Stream:
     """Server-sent events with the counts now and after each change, until the token expires.
 
     Raises:
@@ -31,10 +31,10 @@ def stream_of(caller: Principal, part: InboxPart, feed: CountFeed, permission: P
     """
     feed.admit(part.owner)
     left = (caller.ends_at - now()).total_seconds() if caller.ends_at else 0.0
-    return Stream(_events(feed, part, permission, left), media_type=EVENT_STREAM, headers=HEADERS)
+    return Stream(_stream_counts(feed, part, permission, left), media_type=EVENT_STREAM, headers=HEADERS)
 
 
-async def _events(
+async def _stream_counts(
     feed: CountFeed, part: InboxPart, permission: Permission, left: float
 ) -> AsyncGenerator[bytes, None]:
     with feed.subscribed(part, permission) as stream, STREAMS.track_inprogress():

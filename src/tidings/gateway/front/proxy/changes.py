@@ -18,7 +18,7 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import NewSender, SendingDomains
 from tidings.contracts.users import Categories, NewCategory
 from tidings.gateway.access.credentials.store import KeyStore
-from tidings.gateway.access.outages import needing
+from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.sending.broadcasts.listing.deletion_guard import DeletionGuard
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
@@ -33,7 +33,7 @@ MOST_READ_BYTES: Final = {"senders": 64 * 1024, "categories": MAX_BODY_BYTES, "a
 """Limits for the bodies that the gateway reads itself. All other bodies are streamed."""
 
 
-class ForwardedChanges:
+class ForwardedChangeValidator:
     """Rejects unknown domains, unfit digest templates, and deletions of what API keys or broadcasts need."""
 
     def __init__(
@@ -88,7 +88,7 @@ class ForwardedChanges:
                 "The gateway does not know the address of the email service. Set TIDINGS_GATEWAY_EMAIL_URL"
             )
             raise Unavailable(message, code="email_unavailable")
-        with needing("email", to="check the domain", retry_after=1):
+        with requiring_service("email", to="check the domain", retry_after=1):
             known = (await self._email.read(SendingDomains, "/sending-domains")).domains
         if domain not in known:
             message = (
@@ -110,20 +110,20 @@ class ForwardedChanges:
 
     async def _refuse_used_sender(self, sender_id: str) -> None:
         """If only categories use the sender, the user service rejects the request."""
-        names = await self._api_keys.naming_sender(sender_id)
+        names = await self._api_keys.list_keys_with_sender(sender_id)
         if not names:
             return
         message = (
             f"These API keys are limited to the sender {sender_id}: {', '.join(names)}. Revoke them first"
         )
-        if categories := await self._categories_from(sender_id):
+        if categories := await self._categories_with_sender(sender_id):
             message += (
                 f". Emails of these categories also come from the sender: {', '.join(categories)}. "
                 "Give the categories another sender"
             )
         raise Conflict(message, code="sender_in_use")
 
-    async def _categories_from(self, sender_id: str) -> list[str]:
+    async def _categories_with_sender(self, sender_id: str) -> list[str]:
         try:
             found = await self._users.read(Categories, "/categories", params={"limit": "200"})
         except (RemoteUnavailable, RemoteProblem):
@@ -131,7 +131,7 @@ class ForwardedChanges:
         return [category.id for category in found.categories if category.sender == sender_id]
 
     async def _refuse_used_category(self, category_id: str) -> None:
-        names = await self._api_keys.naming_category(category_id)
+        names = await self._api_keys.list_keys_with_category(category_id)
         if names:
             message = (
                 f"Emails over SMTP with these API keys have the category {category_id}: {', '.join(names)}. "

@@ -47,7 +47,7 @@ class UserExports:
     inboxes: InboxesClient | None
 
     async def complete(
-        self, request: Request[Principal, None, State], answer: ASGIResponse, planner: SchedulePlanner
+        self, request: Request[Principal, None, State], response: ASGIResponse, planner: SchedulePlanner
     ) -> ASGIResponse:
         """Add the gateway's data and the inbox to the response, if the caller may read them.
 
@@ -55,39 +55,43 @@ class UserExports:
         page.
         """
         is_export = request.method == "GET" and _EXPORT.fullmatch(request.scope["path"])
-        if not is_export or answer.status_code != HTTPStatus.OK or not request.user.may("notifications:read"):
-            return answer
-        export = msgspec.json.decode(answer.body, type=_Fields)
+        if (
+            not is_export
+            or response.status_code != HTTPStatus.OK
+            or not request.user.may("notifications:read")
+        ):
+            return response
+        export = msgspec.json.decode(response.body, type=_Fields)
         if "exported_at" not in export:  # the user whose external id is "export"
-            return answer
+            return response
         return ASGIStreamingResponse(
-            iterator=await self._completed(export, planner, only_tests=request.user.sandbox),
+            iterator=await self._build_export(export, planner, only_tests=request.user.sandbox),
             media_type="application/json",
             headers={"Cache-Control": "no-store"},
         )
 
-    async def _completed(
+    async def _build_export(
         self, export: _Fields, planner: SchedulePlanner, *, only_tests: bool
     ) -> AsyncIterator[bytes]:
         user_id = msgspec.json.decode(export["user"], type=_User).id
-        pages = _pages(SearchStore(self.database), str(user_id), only_tests=only_tests)
+        pages = _read_notification_pages(SearchStore(self.database), str(user_id), only_tests=only_tests)
         first = await anext(pages)  # a database that is down is a 503, and not half an export
         schedules = await ScheduleStore(self.database).of_user(user_id, only_tests=only_tests)
         paired = None
         if "paired" in export:
             others = msgspec.json.decode(export.pop("paired"), type=list[_Fields])
-            paired = [await self._completed(one, planner, only_tests=only_tests) for one in others]
+            paired = [await self._build_export(one, planner, only_tests=only_tests) for one in others]
         parts: dict[str, object] = {
             **export,
             "schedules": [await planner.without_secrets(one) for one in schedules],
             "broadcasts": await _waiting_broadcasts(self.database, user_id, only_tests=only_tests),
         }
         if self.inboxes is not None:
-            parts["inbox_messages"] = await _messages(self.inboxes, user_id, only_tests=only_tests)
-        return _extended(self.database, parts, paired, first, pages)
+            parts["inbox_messages"] = await _read_inbox_messages(self.inboxes, user_id, only_tests=only_tests)
+        return _stream_export_json(self.database, parts, paired, first, pages)
 
 
-async def _messages(inboxes: InboxesClient, user_id: UUID, *, only_tests: bool) -> list[InboxItem]:
+async def _read_inbox_messages(inboxes: InboxesClient, user_id: UUID, *, only_tests: bool) -> list[InboxItem]:
     """All messages to a user, then those of test keys."""
     owners = [InboxOwner(user_id=user_id, sandbox=test) for test in (False, True) if test or not only_tests]
     try:
@@ -96,7 +100,7 @@ async def _messages(inboxes: InboxesClient, user_id: UUID, *, only_tests: bool) 
         raise Unavailable(f"Cannot export the inbox: {error}", code="channel_unavailable") from error
 
 
-async def _pages(
+async def _read_notification_pages(
     search_store: SearchStore, user_id: str, *, only_tests: bool
 ) -> AsyncIterator[list[Notification]]:
     """Pages of notifications, newest first; at least one page."""
@@ -111,7 +115,7 @@ async def _pages(
         before = page[-1].id
 
 
-async def _extended(
+async def _stream_export_json(
     database: Database,
     parts: dict[str, object],
     paired: Sequence[AsyncIterator[bytes]] | None,
@@ -122,8 +126,8 @@ async def _extended(
     yield msgspec.json.encode(parts)[:-1]
     if paired is not None:
         yield b',"paired":['
-        for place, other in enumerate(paired):
-            if place:
+        for index, other in enumerate(paired):
+            if index:
                 yield b","
             async for chunk in other:
                 yield chunk
@@ -137,7 +141,7 @@ async def _extended(
     yield b'],"contents":['
     separator = b""
     for start in range(0, len(ids), CONTENTS_AT_ONCE):
-        if contents := await _contents_of(database, ids[start : start + CONTENTS_AT_ONCE]):
+        if contents := await _read_contents(database, ids[start : start + CONTENTS_AT_ONCE]):
             yield separator + msgspec.json.encode(contents)[1:-1]
             separator = b","
     yield b"]}"
@@ -151,7 +155,7 @@ async def _waiting_broadcasts(
     return [msgspec.convert(dict(row), WaitingBroadcast) for row in rows]
 
 
-async def _contents_of(database: Database, ids: Sequence[UUID]) -> list[ExportedContent]:
+async def _read_contents(database: Database, ids: Sequence[UUID]) -> list[ExportedContent]:
     """The variables and the content that notifications came with, newest first, with dots for secrets."""
     rows = await database.fetch(_MESSAGES, *span_of(ids))
     return [

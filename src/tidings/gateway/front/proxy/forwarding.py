@@ -58,7 +58,7 @@ class Forwarder:
             TooSlow, HTTPException: the caller's body does not arrive, or is too large.
         """
         if policy.service not in self.urls:
-            raise without_service(policy.service)
+            raise missing_service_error(policy.service)
         has_body = request.method in WITH_BODY
         headers = CIMultiDict(policy.headers)
         headers.update(trace_headers())
@@ -76,7 +76,7 @@ class Forwarder:
                 timeout=policy.timeout,
                 allow_redirects=False,
             )
-            return await _passed_on(response, request.scope["path"], policy.response_headers)
+            return await _relay_response(response, request.scope["path"], policy.response_headers)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             if upload.fault is not None:
                 raise upload.fault from None
@@ -84,7 +84,7 @@ class Forwarder:
             raise Unavailable(message, code=f"{policy.service}_unavailable") from error
 
 
-def without_service(name: str) -> Unavailable:
+def missing_service_error(name: str) -> Unavailable:
     """The error for a request that needs a service that this installation does not run."""
     variable = f"TIDINGS_GATEWAY_{name.upper()}_URL"
     message = f"The gateway does not know the address of the {name} service. Set {variable}"
@@ -119,20 +119,22 @@ class _Upload:
             raise
 
 
-async def _passed_on(
+async def _relay_response(
     response: aiohttp.ClientResponse, path: str, response_headers: Collection[str]
 ) -> ASGIResponse:
     headers = {name: response.headers[name] for name in response_headers if name in response.headers}
     # An import has no length: it responds while it is still being sent.
     if response.content_length is None and response.status not in WITHOUT_BODY:
-        return DuplexResponse(iterator=_chunks(response), status_code=response.status, headers=headers)
+        return DuplexResponse(
+            iterator=_stream_response_body(response), status_code=response.status, headers=headers
+        )
     body = await response.read()
     if headers.get("content-type") == PROBLEM_JSON:
-        body = _as_seen_from(path, body)
+        body = _rewrite_problem_path(path, body)
     return ASGIResponse(body=body, status_code=response.status, headers=headers)
 
 
-def _as_seen_from(path: str, body: bytes) -> bytes:
+def _rewrite_problem_path(path: str, body: bytes) -> bytes:
     """A problem document with the path that the caller requested instead of the service's own."""
     try:
         problem = msgspec.json.decode(body, type=Problem)
@@ -141,7 +143,7 @@ def _as_seen_from(path: str, body: bytes) -> bytes:
     return msgspec.json.encode(msgspec.structs.replace(problem, instance=path))
 
 
-async def _chunks(response: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
+async def _stream_response_body(response: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
     async with response:
         with suppress(TooSlow):  # leaving closes our connection, so the service stops too
             while chunk := await until_caller_leaves(response.content.readany()):

@@ -42,7 +42,7 @@ _UNAVAILABLE = b"This page is not available just now. Please try again in a few 
 log = structlog.get_logger(__name__)
 
 
-def public_page(page: str) -> HTTPRouteHandler:
+def public_page_route(page: str) -> HTTPRouteHandler:
     @route(
         f"/{page}/{{token:str}}",
         http_method=["GET", "POST"],
@@ -82,4 +82,4 @@ def public_page(page: str) -> HTTPRouteHandler:
     return show
 
 
-PUBLIC_PAGES = [public_page("unsubscribe"), public_page("preferences")]
+PUBLIC_PAGES = [public_page_route("unsubscribe"), public_page_route("preferences")]

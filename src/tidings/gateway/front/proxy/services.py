@@ -12,12 +12,12 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.response.base import ASGIResponse
 
 from tidings.gateway.front.proxy.categories import TemplateCategories
-from tidings.gateway.front.proxy.changes import MOST_READ_BYTES, ForwardedChanges
+from tidings.gateway.front.proxy.changes import MOST_READ_BYTES, ForwardedChangeValidator
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.gateway.front.proxy.withdrawals import cancel_fallback, cancel_for_removed
 from tidings.gateway.history.search.store import SearchStore
-from tidings.gateway.history.search.user_ids import UserIds
+from tidings.gateway.history.search.user_ids import UserIdResolver
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.removals.worker import RemovalCanceller
 from tidings.gateway.sending.schedules.planner import SchedulePlanner
@@ -50,7 +50,7 @@ _NEW_FOR_OWN_IDS = re.compile(r"/v1/users/(?:external/[^/]+|([^/]+)(?:/export|/c
 """The paths in which release 0.1 does not find a user by an own id."""
 
 
-async def _lacks_own_id(path: str, status: int, user_ids: UserIds) -> bool:
+async def _is_external_id_unsupported(path: str, status: int, user_ids: UserIdResolver) -> bool:
     """Whether an error only means that an earlier user service knows no own ids in this path."""
     asked = _NEW_FOR_OWN_IDS.fullmatch(path)
     if asked is None or asked[1] is None:
@@ -60,7 +60,7 @@ async def _lacks_own_id(path: str, status: int, user_ids: UserIds) -> bool:
     return user_id is not None and user_id != in_one_form(name)
 
 
-async def _with_our_id(path: str, user_ids: UserIds) -> str:
+async def _resolve_inbox_path(path: str, user_ids: UserIdResolver) -> str:
     """The percent-encoded path of an inbox with the user's `id`. Other paths, and unknown users, stay."""
     asked = _INBOX_OF_USER.fullmatch(path)
     user_id = asked and await user_ids.find(unquote(asked[1]))
@@ -77,10 +77,10 @@ def service_of(path: str) -> str | None:
 
 def forwarding_routes() -> list[HTTPRouteHandler]:
     """A route for each name below `/v1` that belongs to another service."""
-    return [_route(name) for names in FORWARDED.values() for name in names]
+    return [_forwarding_route(name) for names in FORWARDED.values() for name in names]
 
 
-def _route(name: str) -> HTTPRouteHandler:
+def _forwarding_route(name: str) -> HTTPRouteHandler:
 
     @route(
         [f"/v1/{name}", f"/v1/{name}/{{rest:path}}"],
@@ -97,9 +97,9 @@ def _route(name: str) -> HTTPRouteHandler:
         forwarder: NamedDependency[Forwarder],
         tokens: NamedDependency[ServiceTokens],
         search_store: NamedDependency[SearchStore],
-        forwarded_changes: NamedDependency[ForwardedChanges],
+        forwarded_changes: NamedDependency[ForwardedChangeValidator],
         user_exports: NamedDependency[UserExports],
-        user_ids: NamedDependency[UserIds],
+        user_ids: NamedDependency[UserIdResolver],
         planner: NamedDependency[SchedulePlanner],
         canceller: NamedDependency[Canceller],
         removals: NamedDependency[RemovalCanceller],
@@ -110,10 +110,10 @@ def _route(name: str) -> HTTPRouteHandler:
         if upgrade_gate.is_closed and request.query_params.get("include_paired", "").lower() in {"true", "1"}:
             upgrade_gate.require("`include_paired`")  # it would be ignored, even in an erasure
         await forwarded_changes.check(name, request)
-        path = await _with_our_id(request.scope["raw_path"].decode("ascii"), user_ids)
-        call = forwarder.forward(request, _policy(request, path.removeprefix("/v1"), tokens))
+        path = await _resolve_inbox_path(request.scope["raw_path"].decode("ascii"), user_ids)
+        call = forwarder.forward(request, _forwarding_policy(request, path.removeprefix("/v1"), tokens))
         response = await (until_caller_leaves(call) if _IMPORT.fullmatch(path) else call)
-        if upgrade_gate.is_closed and await _lacks_own_id(path, response.status_code, user_ids):
+        if upgrade_gate.is_closed and await _is_external_id_unsupported(path, response.status_code, user_ids):
             upgrade_gate.require("own ids in this path")
         if request.method == "DELETE":
             await cancel_fallback(unquote(path), response.status_code, request.user, search_store, canceller)
@@ -124,7 +124,9 @@ def _route(name: str) -> HTTPRouteHandler:
     return hand_on
 
 
-def _policy(request: Request[Principal, None, State], path: str, tokens: ServiceTokens) -> ForwardingPolicy:
+def _forwarding_policy(
+    request: Request[Principal, None, State], path: str, tokens: ServiceTokens
+) -> ForwardingPolicy:
     """The policy for a request. The service gets a token with the caller's owner and scopes."""
     caller = request.user
     service, scopes = service_of(path) or "", sorted(caller.scopes)
@@ -145,12 +147,12 @@ async def _refuse_too_large(request: Request[Principal, None, State]) -> None:
     # If the length is unknown, the service counts the bytes itself, because it may respond before the limit.
     announced = request.headers.get("content-length", "")
     if announced.isdigit() and int(announced) > MAX_BODY_BYTES:
-        await _let_finish(request)
+        await _drain_body(request)
         message = f"The body is larger than {MAX_BODY_BYTES // 1024**2} MiB. Split it into several requests"
         raise ContentTooLarge(message, code="body_too_large")
 
 
-async def _let_finish(request: Request[Principal, None, State]) -> None:
+async def _drain_body(request: Request[Principal, None, State]) -> None:
     """Read the rest of the body, up to a limit.
 
     Many clients read the response only after they have sent everything.

@@ -32,11 +32,11 @@ TIMEOUT = aiohttp.ClientTimeout(total=5)
 CONNECTIONS = 20
 MAX_BODY_BYTES = 5 * 1024 * 1024
 FAILURES = 5
-REST_SECONDS = 2.0
+COOLDOWN_SECONDS = 2.0
 RESPONSE_HEADERS = ("content-type", "retry-after")
 
 # Headers that belong to a single connection (RFC 9110, section 7.6.1), or that the gateway sets itself.
-_OWN_TO_A_HOP = frozenset(
+_HOP_BY_HOP = frozenset(
     {
         "connection",
         "content-length",
@@ -61,7 +61,7 @@ class WebhookForwarder:
 
     def __init__(self, session: aiohttp.ClientSession, urls: Mapping[str, str]) -> None:
         self._forwarder = Forwarder(session, urls)
-        self._breakers = {name: CallBreaker(failures=FAILURES, seconds=REST_SECONDS) for name in urls}
+        self._breakers = {name: CallBreaker(failures=FAILURES, seconds=COOLDOWN_SECONDS) for name in urls}
 
     async def forward(self, channel: str, provider: str, request: Request[Any, Any, Any]) -> ASGIResponse:
         """The response of the channel's service.
@@ -76,19 +76,19 @@ class WebhookForwarder:
         policy = ForwardingPolicy(
             service=channel,
             path=f"/webhooks/{quote(provider, safe='')}{query_of(request)}",
-            headers=_headers(request.scope["headers"]),
+            headers=_end_to_end_headers(request.scope["headers"]),
             response_headers=RESPONSE_HEADERS,
             timeout=TIMEOUT,
         )
         await request.body()  # slow providers do not count against the service's time limit
         if not breaker.admits():
-            raise _unavailable(channel)
+            raise _unavailable_error(channel)
         try:
             response = await self._forwarder.forward(request, policy)
         except Unavailable as error:
             breaker.failed()
             log.warning("webhook_not_handed_on", provider=provider, error=repr(error.__cause__))
-            raise _unavailable(channel) from error
+            raise _unavailable_error(channel) from error
         # Any response shows that the service works: one provider's problem must not stop the others.
         breaker.succeeded()
         return response
@@ -129,11 +129,11 @@ async def take_email_webhook(
     return await webhooks.forward(Channel.EMAIL, provider, request)
 
 
-def _headers(raw: Iterable[tuple[bytes, bytes]]) -> CIMultiDict[str]:
+def _end_to_end_headers(raw: Iterable[tuple[bytes, bytes]]) -> CIMultiDict[str]:
     pairs = ((name.decode("latin-1"), value.decode("utf-8", "surrogateescape")) for name, value in raw)
-    return CIMultiDict(pair for pair in pairs if pair[0] not in _OWN_TO_A_HOP)
+    return CIMultiDict(pair for pair in pairs if pair[0] not in _HOP_BY_HOP)
 
 
-def _unavailable(channel: str) -> Unavailable:
+def _unavailable_error(channel: str) -> Unavailable:
     message = f"The {channel} service is not responding. Send the webhook again"
     return Unavailable(message, code=f"{channel}_unavailable", retry_after=5)

@@ -13,8 +13,8 @@ from litestar.response.base import ASGIResponse
 
 from tidings.contracts.codes import Status
 from tidings.contracts.followers import ChangedFollowers
-from tidings.gateway.access.credentials.reach import reached
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
+from tidings.gateway.access.credentials.visibility import if_visible_to
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.removals.worker import RemovalCanceller
@@ -56,11 +56,11 @@ async def cancel_fallback(
     Raises:
         Unavailable: PostgreSQL or Redis is not responding, so the fallback may still be sent.
     """
-    ids = _ids_in(path)
+    ids = _parse_inbox_item_path(path)
     if ids is None or status not in {HTTPStatus.NO_CONTENT, HTTPStatus.NOT_FOUND}:
         return
     user_id, notification_id = ids
-    first = reached(caller, await search_store.notification(notification_id))
+    first = if_visible_to(caller, await search_store.notification(notification_id))
     if first is None or first.fallback_id is None or first.channel != INBOX:
         return
     has_arrived = first.status in {Status.SENT, Status.DELIVERED} and first.user_id == str(user_id)
@@ -69,7 +69,7 @@ async def cancel_fallback(
             await canceller.cancel(first.fallback_id, REASON, caller)
 
 
-def _ids_in(path: str) -> tuple[UUID, UUID] | None:
+def _parse_inbox_item_path(path: str) -> tuple[UUID, UUID] | None:
     match path.strip("/").split("/"):
         case ["v1", "users", user_id, part, item_id] if part == INBOX:
             with suppress(ValueError):

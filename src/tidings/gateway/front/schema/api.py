@@ -15,7 +15,7 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.response import Redirect
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
-from tidings.gateway.front.proxy.forwarding import without_service
+from tidings.gateway.front.proxy.forwarding import missing_service_error
 from tidings.gateway.front.schema.documents import SERVICES, Document, forwarded_part, whole_api
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.api_page.page import page_of
@@ -50,7 +50,7 @@ class ServicePages:
     def __init__(self, services: Mapping[str, ServiceHttp], own: Callable[[], Document]) -> None:
         self._services = services
         self._own = own
-        self._kept: TTLCache[str, ApiPage] = TTLCache(len(services), KEPT_SECONDS)
+        self._cache: TTLCache[str, ApiPage] = TTLCache(len(services), KEPT_SECONDS)
         self._parts: dict[str, Document] = {}
         self._whole: ApiPage | None = None
 
@@ -61,27 +61,27 @@ class ServicePages:
             Unavailable: the service is not responding, or has no address.
         """
         if service not in self._services:
-            raise without_service(service)
-        kept = self._kept.get(service)
-        if kept is None:
-            part = forwarded_part(service, await self._description(service))
-            kept = self._kept[service] = ApiPage(service, part)
+            raise missing_service_error(service)
+        cached = self._cache.get(service)
+        if cached is None:
+            part = forwarded_part(service, await self._fetch_description(service))
+            cached = self._cache[service] = ApiPage(service, part)
             self._parts[service], self._whole = part, None
-        return kept
+        return cached
 
     async def whole(self) -> ApiPage:
         """The description of the whole API. For a service that is down, it has the last known part."""
-        await asyncio.gather(*map(self._refresh, SERVICES))
+        await asyncio.gather(*map(self._try_refresh_page, SERVICES))
         if self._whole is None:
             parts = {service: self._parts[service] for service in SERVICES if service in self._parts}
             self._whole = ApiPage(SCHEMA_PATH.removeprefix("/"), whole_api(self._own(), parts))
         return self._whole
 
-    async def _refresh(self, service: str) -> None:
+    async def _try_refresh_page(self, service: str) -> None:
         with suppress(Unavailable):
             await self.page(service)
 
-    async def _description(self, service: str) -> Document:
+    async def _fetch_description(self, service: str) -> Document:
         try:
             return await self._services[service].read(dict[str, Any], SCHEMA_PATH + JSON_PATH)
         except (RemoteUnavailable, RemoteProblem) as error:
@@ -93,7 +93,7 @@ class ServicePages:
 
 def service_page_routes() -> list[HTTPRouteHandler]:
     """A page and its JSON for the whole API and for each service behind the gateway."""
-    return [show_api, *(route for service in (None, *SERVICES) for route in _routes(service))]
+    return [show_api, *(route for service in (None, *SERVICES) for route in _schema_routes(service))]
 
 
 @get("/", include_in_schema=False, status_code=307)
@@ -102,19 +102,19 @@ async def show_api() -> Redirect:
     return Redirect("schema", status_code=307)
 
 
-def _routes(service: str | None) -> list[HTTPRouteHandler]:
+def _schema_routes(service: str | None) -> list[HTTPRouteHandler]:
     path = SCHEMA_PATH if service is None else f"{SCHEMA_PATH}/{service}"
 
-    async def page_in(pages: ServicePages) -> ApiPage:
+    async def load_page(pages: ServicePages) -> ApiPage:
         return await (pages.whole() if service is None else pages.page(service))
 
     @get(path, guards=[from_this_machine], include_in_schema=False, media_type="text/html")
     async def show(service_pages: NamedDependency[ServicePages]) -> Response[bytes]:
-        page = await page_in(service_pages)
+        page = await load_page(service_pages)
         return Response(await asyncio.to_thread(lambda: page.html), headers=HEADERS)
 
     @get(path + JSON_PATH, guards=[from_this_machine], include_in_schema=False, media_type="application/json")
     async def tell(service_pages: NamedDependency[ServicePages]) -> Response[bytes]:
-        return Response((await page_in(service_pages)).json, headers=HEADERS)
+        return Response((await load_page(service_pages)).json, headers=HEADERS)
 
     return [show, tell]

@@ -9,9 +9,9 @@ from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Operation
 
 from tidings.gateway.access.idempotency.middleware import (
-    HAS_KEYS_OF_ITS_OWN,
     MAX_BODY_BYTES,
     MAX_KEY_LENGTH,
+    OWN_IDEMPOTENCY,
     WRITES,
 )
 from tidings.kit.errors import Problem
@@ -49,41 +49,41 @@ _KEY = {
 _OWN_KEY = "request_id"
 
 
-def describe(route: HTTPRouteHandler) -> None:
+def add_shared_description(route: HTTPRouteHandler) -> None:
     """Add the shared responses and headers to a route's description, unless it is open to everyone."""
     if not has_known_parameters(route):
         return
     route.responses = {503: _WITHOUT_DATABASE[503], **with_refusals(route.responses, {429: _OF_ALL[429]})}
     if route.http_methods & WRITES:
-        if not route.opt.get(HAS_KEYS_OF_ITS_OWN):
+        if not route.opt.get(OWN_IDEMPOTENCY):
             route.responses = with_refusals(route.responses, _OF_WRITES)
-        route.operation_class = _describing_its_key(route)
+        route.operation_class = _operation_with_idempotency_key(route)
 
 
-def described_by(service: str, item: Mapping[str, Any]) -> dict[str, Any]:
+def describe_forwarded_path(service: str, item: Mapping[str, Any]) -> dict[str, Any]:
     """A service's description of a forwarded path, with the gateway's own responses and headers."""
     absent = refusals({503: f"`{service}_unavailable`: The {service} service is not responding"})
     added = {429: _OF_ALL[429], 503: with_refusals(_WITHOUT_DATABASE, {503: absent[503]})[503]}
     written = added | _OF_WRITES
     return {
-        method: _with_more(operation, written, _KEY)
+        method: _extend_operation(operation, written, _KEY)
         if method.upper() in WRITES
-        else _with_more(operation, added)
+        else _extend_operation(operation, added)
         for method, operation in item.items()
     }
 
 
-def _with_more(
+def _extend_operation(
     operation: Mapping[str, Any], errors: Mapping[int, ResponseSpec], *parameters: Mapping[str, Any]
 ) -> dict[str, Any]:
     responses = dict(operation["responses"])
     for status, spec in errors.items():
-        responses[str(status)] = _joined(responses.get(str(status)), spec)
+        responses[str(status)] = _merge_error_response(responses.get(str(status)), spec)
     all_parameters = [*operation.get("parameters", []), *parameters]
     return {**operation, "parameters": all_parameters, "responses": responses}
 
 
-def _joined(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, Any]:
+def _merge_error_response(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, Any]:
     """A response as JSON that also lists the codes of `spec`."""
     shown = {
         str(one.summary): {"summary": one.summary, "value": msgspec.to_builtins(one.value)}
@@ -102,21 +102,21 @@ def _joined(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, An
     }
 
 
-def _describing_its_key(route: HTTPRouteHandler) -> type[Operation]:
+def _operation_with_idempotency_key(route: HTTPRouteHandler) -> type[Operation]:
     """The operation class of a write, which also tells clients when they may add an `Idempotency-Key`.
 
     A route with keys of its own declares the header itself, if it reads it.
     """
     base: Any = route.operation_class
 
-    class Keyed(base):  # type: ignore[misc]  # its base is only known at run time
+    class IdempotentOperation(base):  # type: ignore[misc]  # its base is only known at run time
         def to_schema(self) -> dict[str, Any]:
             operation: dict[str, Any] = super().to_schema()
-            if not route.opt.get(HAS_KEYS_OF_ITS_OWN):
-                return _with_more(operation, {}, _KEY)
+            if not route.opt.get(OWN_IDEMPOTENCY):
+                return _extend_operation(operation, {}, _KEY)
             for one in operation.get("parameters", ()):
                 if one["name"] == _KEY["name"] and hasattr(get_type_hints(route.fn)["data"], _OWN_KEY):
                     one["x-overrides"] = _OWN_KEY
             return operation
 
-    return Keyed
+    return IdempotentOperation

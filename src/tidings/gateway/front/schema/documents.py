@@ -7,10 +7,10 @@ from typing import Any
 import msgspec
 
 from tidings.gateway.access.credentials.recipient_tokens import PREFERENCES
-from tidings.gateway.front.inbox.browsers import PATH
+from tidings.gateway.front.inbox.cors import PATH
 from tidings.gateway.front.inbox.streams import EVENT_STREAM
 from tidings.gateway.front.proxy.services import FORWARDED, INBOX, service_of
-from tidings.gateway.front.schema.description import described_by
+from tidings.gateway.front.schema.description import describe_forwarded_path
 from tidings.kit.security.auth import RECIPIENT
 
 Document = dict[str, Any]
@@ -41,7 +41,7 @@ def forwarded_part(service: str, document: Document) -> Document:
         "info": {**document["info"], "description": description},
         "components": _with_recipient_scheme(document["components"]),
         "paths": {
-            f"/v1{path}": _with_recipient_token(f"/v1{path}", described_by(service, item))
+            f"/v1{path}": _with_recipient_token(f"/v1{path}", describe_forwarded_path(service, item))
             for path, item in document["paths"].items()
             if service_of(path) == service
         },
@@ -56,7 +56,7 @@ def whole_api(own: Document, parts: Mapping[str, Document]) -> Document:
     paths, schemas = dict(own["paths"]), own["components"]["schemas"]
     for part in parts.values():
         paths |= part["paths"]
-        schemas = _types_in(part["paths"], part["components"]["schemas"]) | schemas
+        schemas = _referenced_schemas(part["paths"], part["components"]["schemas"]) | schemas
     paths |= _added_paths(paths)
     links = ", ".join(f"[{service}](schema/{service})" for service in ("gateway", *parts))
     description = f"Every public operation. The part of each service also has its own page: {links}."
@@ -77,7 +77,7 @@ def _with_recipient_scheme(components: Document) -> Document:
     return {**components, "securitySchemes": {**components["securitySchemes"], RECIPIENT: scheme}}
 
 
-def _types_in(node: object, schemas: Document) -> Document:
+def _referenced_schemas(node: object, schemas: Document) -> Document:
     """The schemas that `node` refers to, directly or through others."""
     found: Document = {}
     unread = [node]
@@ -99,7 +99,7 @@ def _added_paths(paths: Document) -> dict[str, Any]:
     """The paths that the gateway adds below `/v1/inbox`, derived from the forwarded `paths`."""
     added: dict[str, Any] = {}
     if counts := paths.get(f"{PATH}/counts"):
-        added[f"{PATH}/stream"] = {"get": _stream(counts["get"])}
+        added[f"{PATH}/stream"] = {"get": _describe_count_stream(counts["get"])}
     for part, method, name, summary in _OF_USER:
         path = f"/v1/users/{{user_id}}/{part}"
         if path in paths:
@@ -109,23 +109,23 @@ def _added_paths(paths: Document) -> dict[str, Any]:
                 "description": f"As `{method.upper()} {path}`, for the user of the token.",
                 "tags": ["own inbox"],
                 "security": [{RECIPIENT: [PREFERENCES]}],
-                "parameters": _parameters(paths[path][method], without={"user_id", "by"}),
+                "parameters": _filter_parameters(paths[path][method], without={"user_id", "by"}),
             }
             added.setdefault(f"{PATH}/{part}", {})[method] = paths[path][method] | own
     return added
 
 
-def _stream(counts: Document) -> Document:
+def _describe_count_stream(counts: Document) -> Document:
     errors = {status: one for status, one in counts["responses"].items() if status >= "400"}
     return {
         **counts,
         "operationId": "followCounts",
         "summary": "Watch your counts",
         "description": "Sends the counts immediately and after each change, until the token expires.",
-        "parameters": _parameters(counts, without={"If-None-Match"}),
+        "parameters": _filter_parameters(counts, without={"If-None-Match"}),
         "responses": {"200": _EVENTS, **errors},
     }
 
 
-def _parameters(operation: Document, *, without: set[str]) -> list[Document]:
+def _filter_parameters(operation: Document, *, without: set[str]) -> list[Document]:
     return [one for one in operation["parameters"] if one["name"] not in without]

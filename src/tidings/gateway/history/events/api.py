@@ -13,19 +13,19 @@ from litestar.response import Stream
 from tidings.contracts.events import NotificationStep
 from tidings.contracts.scopes import Scope
 from tidings.contracts.topics import covers
-from tidings.gateway.history.events.feed import Feed, Permission, StreamSlot
+from tidings.gateway.history.events.feed import EventFeed, Permission, StreamSlot
 from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.history.events.streams import (
     follow_all,
     follow_one,
-    life_cursor_of,
-    position_in_feed,
-    served,
+    parse_feed_position,
+    parse_timeline_cursor,
+    serve_stream,
 )
 from tidings.gateway.history.search import examples
 from tidings.gateway.history.search.filters import ChannelName, DigestId, States, Template, TopicName, User
 from tidings.gateway.history.search.store import NOTIFICATION
-from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
+from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIdResolver
 from tidings.kit.errors import Unauthenticated
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
@@ -36,7 +36,7 @@ EVENT_STREAM = "text/event-stream"
 _HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx would collect events
 
 Steps = NamedDependency[EventStore]
-Events = NamedDependency[Feed]
+Events = NamedDependency[EventFeed]
 LastEventId = Annotated[
     str | None,
     HeaderParameter(
@@ -59,7 +59,7 @@ _STEP = (
 )
 
 
-def _shown(stream: str) -> ResponseSpec:
+def _stream_response_spec(stream: str) -> ResponseSpec:
     return ResponseSpec(
         str, description="Server-sent events", media_type=EVENT_STREAM, examples=[Example(value=stream)]
     )
@@ -76,7 +76,7 @@ routes = Routes(
     "/v1/notifications/{notification_id:str}/events",
     media_type=EVENT_STREAM,
     summary="Track one notification",
-    responses={200: _shown(f'id: 57q\n{_STEP}event: settled\ndata: {{"status":"sent"}}\n\n')},
+    responses={200: _stream_response_spec(f'id: 57q\n{_STEP}event: settled\ndata: {{"status":"sent"}}\n\n')},
     errors={404: "`unknown_notification`", 503: "`database_unavailable`"},
 )
 async def follow_notification(
@@ -89,20 +89,22 @@ async def follow_notification(
     follow: Follow = False,
 ) -> Stream:
     """Streams each past and new step as server-sent events, until the notification has finished."""
-    cursor = life_cursor_of(last_event_id)
+    cursor = parse_timeline_cursor(last_event_id)
     known = NOTIFICATION.id_of(notification_id)
-    life = await steps.life(known, after=cursor.number)
-    if life is None or (request.user.sandbox and not life.accepted.sandbox):
+    timeline = await steps.read_timeline(known, after=cursor.number)
+    if timeline is None or (request.user.sandbox and not timeline.accepted.sandbox):
         raise NOTIFICATION.missing(notification_id)
     slot = feed.take_slot(request.user.owner)
-    return _stream(follow_one(steps, feed, known, cursor, _permission_of(request), to_the_end=follow), slot)
+    return _stream_response(
+        follow_one(steps, feed, known, cursor, _build_permission_check(request), to_the_end=follow), slot
+    )
 
 
 @routes.get(
     "/v1/events",
     media_type=EVENT_STREAM,
     summary="Track many notifications",
-    responses={200: _shown(f"id: 80017-0\nevent: open\ndata: {{}}\n\nid: 80022-57\n{_STEP}")},
+    responses={200: _stream_response_spec(f"id: 80017-0\nevent: open\ndata: {{}}\n\nid: 80022-57\n{_STEP}")},
     errors={422: "`invalid_request`", 503: UNAVAILABLE},
 )
 async def follow_notifications(
@@ -111,7 +113,7 @@ async def follow_notifications(
     feed: Events,
     last_event_id: LastEventId = None,
     *,
-    user_ids: NamedDependency[UserIds],
+    user_ids: NamedDependency[UserIdResolver],
     status: States = None,
     channel: ChannelName = None,
     user_id: User = None,
@@ -120,16 +122,16 @@ async def follow_notifications(
     digest_id: DigestId = None,
 ) -> Stream:
     """Streams each new step of the notifications that match all filters, as server-sent events."""
-    position = position_in_feed(last_event_id)
+    position = parse_feed_position(last_event_id)
     asked: dict[str, Any] = {
         "channel": channel,
-        "user_id": user_id and await _followed_user(user_id, user_ids),
+        "user_id": user_id and await _resolve_user_filter(user_id, user_ids),
         "template_id": template_id,
         "digest_id": digest_id,
     }
     given = {name: value for name, value in asked.items() if value is not None}
 
-    def wants(step: NotificationStep) -> bool:
+    def matches_filter(step: NotificationStep) -> bool:
         if (status and step.status not in status) or (request.user.sandbox and not step.sandbox):
             return False
         if topic and not covers(topic, step.topic or ""):
@@ -137,15 +139,17 @@ async def follow_notifications(
         return all(getattr(step, name) == value for name, value in given.items())
 
     slot = feed.take_slot(request.user.owner)
-    return _stream(follow_all(steps, feed, wants, position, _permission_of(request)), slot)
+    return _stream_response(
+        follow_all(steps, feed, matches_filter, position, _build_permission_check(request)), slot
+    )
 
 
-async def _followed_user(name: str, user_ids: UserIds) -> str:
+async def _resolve_user_filter(name: str, user_ids: UserIdResolver) -> str:
     """The `id` that steps contain. An unknown id matches no step."""
     return await user_ids.find_for_filter(name) or in_one_form(name)
 
 
-def _permission_of(request: AuthenticatedRequest) -> Permission:
+def _build_permission_check(request: AuthenticatedRequest) -> Permission:
     """Looks whether the credential that a request shows still allows reading."""
     authenticator: Authenticator = request.app.state.authenticator
     header = request.headers.get("authorization")
@@ -159,8 +163,8 @@ def _permission_of(request: AuthenticatedRequest) -> Permission:
     return permission
 
 
-def _stream(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> Stream:
-    stream = served(chunks, slot)
+def _stream_response(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> Stream:
+    stream = serve_stream(chunks, slot)
     # A caller may leave before the first event, and then nothing of the stream ever runs.
-    weakref.finalize(stream, slot.leave)
+    weakref.finalize(stream, slot.release)
     return Stream(stream, media_type=EVENT_STREAM, headers=_HEADERS)

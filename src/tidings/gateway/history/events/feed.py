@@ -8,7 +8,7 @@ from enum import StrEnum
 from typing import Final
 
 from tidings.contracts.events import NotificationStep
-from tidings.gateway.history.events.store import EventStore, PlacedStep, Position
+from tidings.gateway.history.events.store import EventStore, Position, PositionedEvent
 from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.errors import TooManyRequests
 from tidings.kit.jobs import Wakeup
@@ -17,7 +17,7 @@ CHANNEL: Final = "tidings_events"
 BUFFER: Final = 1_000
 """Number of events that may wait for a slow reader before its stream ends."""
 
-Wants = Callable[[NotificationStep], bool]
+EventFilter = Callable[[NotificationStep], bool]
 Permission = Callable[[], Awaitable[bool]]
 """Checks whether the reader's credential is still valid."""
 
@@ -35,20 +35,20 @@ class StreamEnd(StrEnum):
 class StreamSubscription:
     """The events of one stream, as they arrive."""
 
-    def __init__(self, wants: Wants, permission: Permission | None) -> None:
+    def __init__(self, wants: EventFilter, permission: Permission | None) -> None:
         self._wants = wants
         self._permission = permission
-        self._waiting: asyncio.Queue[PlacedStep] = asyncio.Queue(BUFFER)
+        self._waiting: asyncio.Queue[PositionedEvent] = asyncio.Queue(BUFFER)
         self._woken = asyncio.Event()
         self.end: StreamEnd | None = None
         """Set once no more steps come."""
 
-    def offer(self, placed: PlacedStep) -> None:
+    def offer(self, event: PositionedEvent) -> None:
         """Add an event if the stream wants it. If the reader is too slow, the stream ends."""
-        if self.end is not None or not self._wants(placed.step):
+        if self.end is not None or not self._wants(event.step):
             return
         try:
-            self._waiting.put_nowait(placed)
+            self._waiting.put_nowait(event)
         except asyncio.QueueFull:
             self.finish(StreamEnd.TOO_SLOW)
         self._woken.set()
@@ -63,7 +63,7 @@ class StreamSubscription:
         if self._permission is not None and not await self._permission():
             self.finish(StreamEnd.CREDENTIAL_ENDED)
 
-    async def take(self, *, within: float) -> list[PlacedStep]:
+    async def take(self, *, within: float) -> list[PositionedEvent]:
         """All events since the last call; empty if none arrives within that many seconds."""
         if not await is_set_within(self._woken, within):
             return []
@@ -73,7 +73,7 @@ class StreamSubscription:
 
 
 PAGE: Final = 500
-UNHEARD_SECONDS: Final = 5.0
+POLL_SECONDS: Final = 5.0
 """How often to look for events without a notification from PostgreSQL."""
 UNCERTAIN_SECONDS: Final = 0.02
 """When to look again for events whose order was uncertain: about as long as a transaction takes."""
@@ -88,22 +88,22 @@ class StreamSlot:
         self._taken = True
         open_streams[owner] += 1
 
-    def leave(self) -> None:
+    def release(self) -> None:
         """Remove the stream from the count, because it has ended or never began."""
         if self._taken:
             self._taken = False
             self._open -= Counter([self._owner])
 
 
-class Feed:
+class EventFeed:
     """Reads new events once for all streams of this gateway. Without streams, it reads nothing.
 
-    `most` is the maximum number of open streams of one owner in this process.
+    `max_streams` is the maximum number of open streams of one owner in this process.
     """
 
-    def __init__(self, store: EventStore, *, most: int) -> None:
+    def __init__(self, store: EventStore, *, max_streams: int) -> None:
         self._store = store
-        self._most = most
+        self._max_streams = max_streams
         self._streams: set[StreamSubscription] = set()
         self._open: Counter[str] = Counter()
         self._position: Position | None = None
@@ -121,9 +121,9 @@ class Feed:
         Raises:
             TooManyRequests: the owner has reached the limit of open streams in this process.
         """
-        if self._open[owner] >= self._most:
+        if self._open[owner] >= self._max_streams:
             raise TooManyRequests(
-                f"This API key already has {self._most} event streams open. Close one, or share one between "
+                f"This API key already has {self._max_streams} event streams open. Close one, or share one between "
                 "several readers",
                 code="too_many_streams",
                 limit="event_streams",
@@ -132,7 +132,9 @@ class Feed:
         return StreamSlot(self._open, owner)
 
     @contextmanager
-    def subscribed(self, wants: Wants, permission: Permission | None = None) -> Iterator[StreamSubscription]:
+    def subscribed(
+        self, wants: EventFilter, permission: Permission | None = None
+    ) -> Iterator[StreamSubscription]:
         """Receive matching events that are committed from now on, until the block or `permission` ends."""
         subscription = StreamSubscription(wants, permission)
         if self._stopped:
@@ -144,9 +146,9 @@ class Feed:
         finally:
             self._streams.discard(subscription)
 
-    async def present(self) -> Position:
+    async def current_position(self) -> Position:
         """The current position. A subscription made before this call receives all later events."""
-        present = self._position or await self._store.present()
+        present = self._position or await self._store.current_position()
         if self._position is None:
             self._position = present
             self.wakeup.wake()
@@ -163,16 +165,16 @@ class Feed:
         for stream in tuple(self._streams):
             await stream.check()
 
-    async def hand_out(self) -> bool:
+    async def distribute_events(self) -> bool:
         """Send new steps to the streams; returns whether there may be more."""
         if not self._streams:
             self._position = None  # the next stream starts at the current position
         if self._position is None:
             return False
-        read = await self._store.after(self._position, limit=PAGE)
-        for placed in read.steps:
+        read = await self._store.read_after(self._position, limit=PAGE)
+        for event in read.steps:
             for stream in self._streams:
-                stream.offer(placed)
-            self._position = placed.position
-        self.wakeup.wake_in(UNCERTAIN_SECONDS if read.behind else UNHEARD_SECONDS)
+                stream.offer(event)
+            self._position = event.position
+        self.wakeup.wake_in(UNCERTAIN_SECONDS if read.behind else POLL_SECONDS)
         return len(read.steps) == PAGE

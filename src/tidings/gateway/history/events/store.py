@@ -26,7 +26,7 @@ class Position(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class PlacedStep:
+class PositionedEvent:
     """An event and its position."""
 
     position: Position
@@ -34,10 +34,10 @@ class PlacedStep:
 
 
 @dataclass(frozen=True, slots=True)
-class Reading:
+class EventPage:
     """Events in order. `behind`: there are more, but their order is not certain yet."""
 
-    steps: Sequence[PlacedStep]
+    steps: Sequence[PositionedEvent]
     behind: bool
 
 
@@ -55,16 +55,19 @@ class TimelineSlice:
 class EventStore(SqlStore):
     """Reads events for streams."""
 
-    async def present(self) -> Position:
+    async def current_position(self) -> Position:
         """A position that comes before every event committed from now on."""
         return Position(await self._database.fetchval(_PRESENT), 0)
 
-    async def after(self, position: Position, *, limit: int) -> Reading:
+    async def read_after(self, position: Position, *, limit: int) -> EventPage:
         """The events after a position, oldest first."""
         rows = await self._database.fetch(_AFTER, position.transaction, position.number, limit)
         settled = [row for row in rows if row["settled"]]
-        steps = [PlacedStep(Position(row["transaction"], row["number"]), _step(row)) for row in settled]
-        return Reading(steps, behind=len(settled) < len(rows) or len(rows) == limit)
+        steps = [
+            PositionedEvent(Position(row["transaction"], row["number"]), _step_from_row(row))
+            for row in settled
+        ]
+        return EventPage(steps, behind=len(settled) < len(rows) or len(rows) == limit)
 
     async def leave_out_restored(self, *, limit: int) -> int:
         """Exclude events from streams that came with a backup from another server; returns how many.
@@ -74,7 +77,7 @@ class EventStore(SqlStore):
         """
         return len(await self._database.fetch(_LEAVE_OUT_RESTORED, limit, limit=BATCH_TIMEOUT))
 
-    async def life(self, notification_id: UUID, *, after: int) -> TimelineSlice | None:
+    async def read_timeline(self, notification_id: UUID, *, after: int) -> TimelineSlice | None:
         """A notification with its events after the number `after`; None if the id is unknown."""
         async with (
             self._database.connection() as connection,
@@ -83,11 +86,11 @@ class EventStore(SqlStore):
             row = await connection.fetchrow(_NOTIFICATION, notification_id)
             if row is None:
                 return None
-            rows = await connection.fetch(_LIFE, notification_id, after)
+            rows = await connection.fetch(_TIMELINE, notification_id, after)
         fields = {name: row[name] for name in _NAMED}
         fields["channel"] = Channel(row["channel"])
         accepted = NotificationStep(**fields, status=Status.ACCEPTED, at=row["accepted_at"])
-        steps = [(one["number"], _step({**one, **fields})) for one in rows]
+        steps = [(one["number"], _step_from_row({**one, **fields})) for one in rows]
         return TimelineSlice(Status(row["status"]), accepted, row["send_at"], row["queued_at"], steps)
 
 
@@ -95,7 +98,7 @@ _NAMED = NotificationStep.__struct_fields__[len(TimelineEvent.__struct_fields__)
 _FIELDS = [name for name in NotificationStep.__struct_fields__ if name != "address"]
 
 
-def _step(row: asyncpg.Record | dict[str, Any]) -> NotificationStep:
+def _step_from_row(row: asyncpg.Record | dict[str, Any]) -> NotificationStep:
     return convert({name: row[name] for name in _FIELDS}, NotificationStep)
 
 
@@ -135,7 +138,7 @@ returning 1
 _NOTIFICATION = f"""
 select {_DETAILS}, status, accepted_at, send_at, queued_at from notifications n where id = $1
 """
-_LIFE = f"""
+_TIMELINE = f"""
 select e.number, {_EVENT} from events e
 where e.notification_id = $1 and e.number > $2
 order by e.number

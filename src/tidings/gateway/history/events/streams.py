@@ -12,12 +12,12 @@ import msgspec
 from tidings.contracts.codes import Status
 from tidings.gateway.history.events.feed import (
     PAGE,
-    Feed,
+    EventFeed,
+    EventFilter,
     Permission,
     StreamEnd,
     StreamSlot,
     StreamSubscription,
-    Wants,
 )
 from tidings.gateway.history.events.store import EventStore, Position, TimelineSlice
 from tidings.kit.errors import Malformed, Unavailable
@@ -29,11 +29,11 @@ QUEUED_SECONDS: Final = 1.0
 STREAM_SECONDS: Final = 900.0
 """Length of a stream. The client then connects again, and its credential is checked again."""
 _HEARTBEAT: Final = b": still here\n\n"
-_IN_LIFE = re.compile(r"([0-9]{1,18})(q?)", re.ASCII)
+_IN_TIMELINE = re.compile(r"([0-9]{1,18})(q?)", re.ASCII)
 _IN_FEED = re.compile(r"([0-9]{1,18})-([0-9]{1,18})", re.ASCII)
 
 
-class LifeCursor(msgspec.Struct):
+class TimelineCursor(msgspec.Struct):
     """The reader's position in one notification: the greatest event number, and whether it was queued."""
 
     number: int = -1
@@ -45,19 +45,19 @@ class LifeCursor(msgspec.Struct):
         return f"{max(self.number, 0)}{'q' if self.queued else ''}"
 
 
-def life_cursor_of(last_event_id: str | None) -> LifeCursor:
+def parse_timeline_cursor(last_event_id: str | None) -> TimelineCursor:
     """The position in an event id.
 
     Raises:
         Malformed: this stream has no such event id.
     """
     if last_event_id is None:
-        return LifeCursor()
-    found = _parse(_IN_LIFE, last_event_id)
-    return LifeCursor(int(found[1]), bool(found[2]))
+        return TimelineCursor()
+    found = _match_event_id(_IN_TIMELINE, last_event_id)
+    return TimelineCursor(int(found[1]), bool(found[2]))
 
 
-def position_in_feed(last_event_id: str | None) -> Position | None:
+def parse_feed_position(last_event_id: str | None) -> Position | None:
     """The position in an event id of the feed; None to start now.
 
     Raises:
@@ -65,15 +65,15 @@ def position_in_feed(last_event_id: str | None) -> Position | None:
     """
     if last_event_id is None:
         return None
-    found = _parse(_IN_FEED, last_event_id)
+    found = _match_event_id(_IN_FEED, last_event_id)
     return Position(int(found[1]), int(found[2]))
 
 
 async def follow_one(
     store: EventStore,
-    feed: Feed,
+    feed: EventFeed,
     notification_id: UUID,
-    cursor: LifeCursor,
+    cursor: TimelineCursor,
     permission: Permission | None = None,
     *,
     to_the_end: bool,
@@ -84,58 +84,58 @@ async def follow_one(
     """
     deadline = monotonic() + STREAM_SECONDS
     with feed.subscribed(lambda step: step.notification_id == notification_id, permission) as subscription:
-        await feed.present()
+        await feed.current_position()
         while True:
-            life = await store.life(notification_id, after=cursor.number)
-            if life is None:  # erased meanwhile
+            timeline = await store.read_timeline(notification_id, after=cursor.number)
+            if timeline is None:  # erased meanwhile
                 return
-            for chunk in _news(life, cursor):
+            for chunk in _encode_new_events(timeline, cursor):
                 yield chunk
-            if life.status.settled and not to_the_end:
-                yield _event("settled", {"status": life.status})
+            if timeline.status.settled and not to_the_end:
+                yield _encode_event("settled", {"status": timeline.status})
                 return
-            if not await subscription.take(within=_patience(life)):
+            if not await subscription.take(within=_poll_interval(timeline)):
                 yield _HEARTBEAT
-            if end := _end(subscription, deadline):
-                yield _ended(end)
+            if end := _end_reason(subscription, deadline):
+                yield _encode_end_event(end)
                 return
 
 
 async def follow_all(
     store: EventStore,
-    feed: Feed,
-    wants: Wants,
+    feed: EventFeed,
+    wants: EventFilter,
     position: Position | None,
     permission: Permission | None = None,
 ) -> AsyncGenerator[bytes, None]:
     """Stream the matching events after `position`, or from now on."""
     deadline = monotonic() + STREAM_SECONDS
     with feed.subscribed(wants, permission) as subscription:
-        present = await feed.present()
+        present = await feed.current_position()
         done = position or present
-        yield _event("open", {}, _text(done))
+        yield _encode_event("open", {}, _format_position(done))
         while position is not None:
-            read = await store.after(done, limit=PAGE)
-            for placed in read.steps:
-                done = placed.position
-                if wants(placed.step):
-                    yield _event("step", placed.step, _text(done))
+            read = await store.read_after(done, limit=PAGE)
+            for event in read.steps:
+                done = event.position
+                if wants(event.step):
+                    yield _encode_event("step", event.step, _format_position(done))
             if len(read.steps) < PAGE:
                 break
         while True:
             taken = await subscription.take(within=HEARTBEAT_SECONDS)
-            for placed in taken:
-                if placed.position > done:
-                    done = placed.position
-                    yield _event("step", placed.step, _text(done))
+            for event in taken:
+                if event.position > done:
+                    done = event.position
+                    yield _encode_event("step", event.step, _format_position(done))
             if not taken:
                 yield _HEARTBEAT
-            if end := _end(subscription, deadline):
-                yield _ended(end)
+            if end := _end_reason(subscription, deadline):
+                yield _encode_end_event(end)
                 return
 
 
-async def served(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> AsyncGenerator[bytes, None]:
+async def serve_stream(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> AsyncGenerator[bytes, None]:
     """The response body of a stream.
 
     Its place is released at the end, and a database error ends it with an event.
@@ -145,44 +145,44 @@ async def served(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> Async
             async for chunk in chunks:
                 yield chunk
     except Unavailable:
-        yield _ended(StreamEnd.DATABASE_DOWN)
+        yield _encode_end_event(StreamEnd.DATABASE_DOWN)
     finally:
-        slot.leave()
+        slot.release()
 
 
-def _patience(life: TimelineSlice) -> float:
+def _poll_interval(timeline: TimelineSlice) -> float:
     """Seconds to wait for the next event before checking again."""
-    if life.status is Status.SCHEDULED and life.send_at is not None:
-        return min(HEARTBEAT_SECONDS, max(QUEUED_SECONDS, (life.send_at - now()).total_seconds()))
-    return QUEUED_SECONDS if life.status is Status.ACCEPTED else HEARTBEAT_SECONDS
+    if timeline.status is Status.SCHEDULED and timeline.send_at is not None:
+        return min(HEARTBEAT_SECONDS, max(QUEUED_SECONDS, (timeline.send_at - now()).total_seconds()))
+    return QUEUED_SECONDS if timeline.status is Status.ACCEPTED else HEARTBEAT_SECONDS
 
 
-def _news(life: TimelineSlice, cursor: LifeCursor) -> list[bytes]:
+def _encode_new_events(timeline: TimelineSlice, cursor: TimelineCursor) -> list[bytes]:
     """The events that a reader does not have yet; moves the cursor past them."""
     chunks = []
     if cursor.number < 0:
         cursor.number = 0
-        chunks.append(_event("step", life.accepted, cursor.text))
-        if life.send_at is not None:
+        chunks.append(_encode_event("step", timeline.accepted, cursor.text))
+        if timeline.send_at is not None:
             scheduled = msgspec.structs.replace(
-                life.accepted, status=Status.SCHEDULED, next_attempt_at=life.send_at
+                timeline.accepted, status=Status.SCHEDULED, next_attempt_at=timeline.send_at
             )
-            chunks.append(_event("step", scheduled, cursor.text))
-    if life.queued_at is not None and not cursor.queued:
+            chunks.append(_encode_event("step", scheduled, cursor.text))
+    if timeline.queued_at is not None and not cursor.queued:
         cursor.queued = True
-        queued = msgspec.structs.replace(life.accepted, status=Status.QUEUED, at=life.queued_at)
-        chunks.append(_event("step", queued, cursor.text))
-    for number, step in life.steps:
+        queued = msgspec.structs.replace(timeline.accepted, status=Status.QUEUED, at=timeline.queued_at)
+        chunks.append(_encode_event("step", queued, cursor.text))
+    for number, step in timeline.steps:
         cursor.number = number
-        chunks.append(_event("step", step, cursor.text))
+        chunks.append(_encode_event("step", step, cursor.text))
     return chunks
 
 
-def _end(subscription: StreamSubscription, deadline: float) -> StreamEnd | None:
+def _end_reason(subscription: StreamSubscription, deadline: float) -> StreamEnd | None:
     return subscription.end or (StreamEnd.RENEW if monotonic() >= deadline else None)
 
 
-_WORDS = {
+_END_DETAILS = {
     StreamEnd.TOO_SLOW: "You read events too slowly. Connect again to continue after the last event",
     StreamEnd.SHUTDOWN: "This gateway is stopping. Connect again to continue after the last event",
     StreamEnd.DATABASE_DOWN: "PostgreSQL is not responding. Connect again to continue after the last event",
@@ -191,20 +191,20 @@ _WORDS = {
 }
 
 
-def _ended(end: StreamEnd) -> bytes:
-    return _event("end", {"code": end, "detail": _WORDS[end]})
+def _encode_end_event(end: StreamEnd) -> bytes:
+    return _encode_event("end", {"code": end, "detail": _END_DETAILS[end]})
 
 
-def _event(kind: str, data: object, event_id: str | None = None) -> bytes:
+def _encode_event(kind: str, data: object, event_id: str | None = None) -> bytes:
     id_line = b"" if event_id is None else b"id: %s\n" % event_id.encode()
     return b"%sevent: %s\ndata: %s\n\n" % (id_line, kind.encode(), msgspec.json.encode(data))
 
 
-def _text(position: Position) -> str:
+def _format_position(position: Position) -> str:
     return f"{position.transaction}-{position.number}"
 
 
-def _parse(pattern: re.Pattern[str], last_event_id: str) -> re.Match[str]:
+def _match_event_id(pattern: re.Pattern[str], last_event_id: str) -> re.Match[str]:
     if found := pattern.fullmatch(last_event_id):
         return found
     raise Malformed(

@@ -7,10 +7,10 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.contracts.tracing import NO_CATEGORY
-from tidings.gateway.history.explain.summary import is_skipped, left_out, missed
+from tidings.gateway.history.explain.summary import is_skipped, left_out, unreached_targets
 
 _REPLAY: Final = "then replay its dead letter"
-_BY_ITSELF: Final = "Nothing for now. Tidings retries automatically"
+_AUTOMATIC_RETRY: Final = "Nothing for now. Tidings retries automatically"
 _ALL_LEFT_OUT: Final = (
     "Nothing, unless you expected other recipients. The response to the request names who was left out."
 )
@@ -51,9 +51,9 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
     Reason.CONTENT_REFUSED: f"Change the content that the provider rejects, {_REPLAY}.",
     Reason.CREDENTIAL_REFUSED: "Correct the provider's credentials or the providers file. `tidings doctor` "
     "checks both.",
-    Reason.PROVIDER_THROTTLED: f"{_BY_ITSELF}. If it goes on, send more slowly or ask for a higher limit.",
-    Reason.PROVIDER_UNAVAILABLE: f"{_BY_ITSELF}. `tidings doctor` checks whether the provider responds.",
-    Reason.SERVICE_UNAVAILABLE: f"{_BY_ITSELF}. `tidings doctor` says which service is down.",
+    Reason.PROVIDER_THROTTLED: f"{_AUTOMATIC_RETRY}. If it goes on, send more slowly or ask for a higher limit.",
+    Reason.PROVIDER_UNAVAILABLE: f"{_AUTOMATIC_RETRY}. `tidings doctor` checks whether the provider responds.",
+    Reason.SERVICE_UNAVAILABLE: f"{_AUTOMATIC_RETRY}. `tidings doctor` says which service is down.",
     Reason.OUTCOME_UNKNOWN: "Ask the recipient whether it arrived before you send it again.",
     Reason.ATTEMPTS_EXHAUSTED: f"Solve the problem that the provider reports, {_REPLAY}.",
     Reason.DELIVERY_LIMIT: f"Check the log of the channel's service, {_REPLAY}.",
@@ -69,27 +69,27 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
 
 def advice(found: Notification, outage: Reason | None = None) -> str | None:
     """The advice for its state, or for the `outage` that holds it up; None if there is nothing to do."""
-    text = _for_state(found, outage)
+    text = _advice_for_state(found, outage)
     if text and "$.content" in found.deleted_secrets and ("again" in text or "replay" in text):
         return f"{text} Its content was deleted, so send it from your application with a new `request_id`."
     return text
 
 
-def _for_state(found: Notification, outage: Reason | None) -> str | None:
+def _advice_for_state(found: Notification, outage: Reason | None) -> str | None:
     reason = outage or found.reason
     if found.redacted_at is not None and found.status in {Status.FAILED, Status.DEAD_LETTERED}:
         return "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
-    if misses := missed(found):
-        return _after_a_miss(found, misses[0])
+    if misses := unreached_targets(found):
+        return _partial_delivery_advice(found, misses[0])
     if found.status is Status.SENT and reason is None:
         reports = CHANNELS[found.channel].has_webhooks
         return "Nothing. Some providers report later whether it has arrived." if reports else "Nothing."
-    if outage is None and (own := _of_channel(found, reason)):
+    if outage is None and (own := _channel_advice(found, reason)):
         return f"{own} Then replay its dead letter." if found.settled else own
-    return _usual(found, reason)
+    return _default_advice(found, reason)
 
 
-def _of_channel(found: Notification, reason: Reason | None, target: str | None = None) -> str | None:
+def _channel_advice(found: Notification, reason: Reason | None, target: str | None = None) -> str | None:
     """The channel's own advice. After the last attempt, it is for the error of the attempts before."""
     if reason is Reason.ATTEMPTS_EXHAUSTED:
         retries = [one for one in found.timeline if one.status is Status.RETRYING and one.target == target]
@@ -97,18 +97,18 @@ def _of_channel(found: Notification, reason: Reason | None, target: str | None =
     return CHANNELS[found.channel].advice.get(reason) if reason else None
 
 
-def _after_a_miss(found: Notification, miss: TimelineEvent) -> str:
+def _partial_delivery_advice(found: Notification, miss: TimelineEvent) -> str:
     """The advice if only some of the user's addresses were reached. There is no dead letter then."""
-    own = _of_channel(found, miss.reason, miss.target)
+    own = _channel_advice(found, miss.reason, miss.target)
     if not miss.status.settled:
-        return own or f"{_BY_ITSELF}."
+        return own or f"{_AUTOMATIC_RETRY}."
     if miss.provider is None and CHANNELS[found.channel].single_kind:
         return "If the reader of the copy needs the email, send them a notification of their own."
     remedy = own or "Solve the problem that the provider reports."
     return f"{remedy} If you send the notification again, the others get it twice."
 
 
-def _usual(found: Notification, reason: Reason | None) -> str | None:
+def _default_advice(found: Notification, reason: Reason | None) -> str | None:
     if is_skipped(found):
         return "Nothing. The template chose this channel. The `group_id` finds the user's other channels."
     stops = (one.detail or "" for one in found.timeline if one.status is Status.SUPPRESSED)
@@ -116,7 +116,7 @@ def _usual(found: Notification, reason: Reason | None) -> str | None:
         return f"The category `{name}` does not exist, so opt-outs apply. Correct its name, or add it."
     reason = Reason.EXPIRED if found.status is Status.EXPIRED else reason
     if reason is Reason.OUTCOME_UNKNOWN and not found.settled:
-        return f"{_BY_ITSELF}."
+        return f"{_AUTOMATIC_RETRY}."
     if reason in {Reason.COUNTRY_LIMIT, Reason.NUMBER_LIMIT} and not found.settled:
         return "Nothing for now. It is sent when the limit against fraud allows it."
     usual = _BY_REASON.get(reason) if reason else None

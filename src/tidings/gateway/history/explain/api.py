@@ -7,11 +7,11 @@ from litestar.di import NamedDependency
 from tidings.contracts.codes import Status
 from tidings.contracts.explaining import Explanation
 from tidings.contracts.notifications import Notification
-from tidings.gateway.access.credentials.reach import reached
+from tidings.gateway.access.credentials.visibility import if_visible_to
 from tidings.gateway.history.explain import examples
 from tidings.gateway.history.explain.explanation import explanation, with_digest
 from tidings.gateway.history.explain.outages import OutageFinder
-from tidings.gateway.history.explain.store import Background, ExplanationStore
+from tidings.gateway.history.explain.store import ExplanationFacts, ExplanationStore
 from tidings.gateway.history.explain.summary import IN_TABLE, WaitingConditions, is_due
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
 from tidings.kit.http.resources import IdInPath
@@ -40,13 +40,13 @@ async def explain_notification(
     """Lists every decision about a notification in order. If it is waiting, says for what and until when."""
 
     async def explain(wanted: UUID) -> Explanation | None:
-        found = reached(request.user, await search_store.notification(wanted))
+        found = if_visible_to(request.user, await search_store.notification(wanted))
         # Read second, so that no step of the timeline lacks its trace.
-        background = await explanation_store.background(found.id) if found else None
-        if found is None or background is None:
+        facts = await explanation_store.read_facts(found.id) if found else None
+        if found is None or facts is None:
             return None
         return explanation(
-            found, background, await _conditions(found, background, explanation_store, outage_finder)
+            found, facts, await _find_waiting_conditions(found, facts, explanation_store, outage_finder)
         )
 
     own = NOTIFICATION.found(await explain(NOTIFICATION.id_of(notification_id)), notification_id)
@@ -54,18 +54,18 @@ async def explain_notification(
     return with_digest(own, digest) if digest else own
 
 
-async def _conditions(
+async def _find_waiting_conditions(
     found: Notification,
-    background: Background,
+    facts: ExplanationFacts,
     explanation_store: ExplanationStore,
     outage_finder: OutageFinder,
 ) -> WaitingConditions:
     """The outage or the queue that delays a notification that is due."""
-    if found.settled or not is_due(found, background):
+    if found.settled or not is_due(found, facts):
         return WaitingConditions()
     if found.status in IN_TABLE and (outage := await outage_finder.broker()):
         return WaitingConditions(outage)
     channel = await outage_finder.channel(found.channel, found.priority)
     if channel.outage is not None or found.status not in {*IN_TABLE, Status.QUEUED}:
         return WaitingConditions(channel.outage)
-    return WaitingConditions(ahead=await explanation_store.ahead(found), per_second=channel.per_second)
+    return WaitingConditions(ahead=await explanation_store.count_ahead(found), per_second=channel.per_second)

@@ -11,19 +11,19 @@ from tidings.contracts.explaining import ExplainedStep, Explanation
 from tidings.contracts.messages import Decision
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.history.explain.advice import advice
-from tidings.gateway.history.explain.store import Background
-from tidings.gateway.history.explain.summary import UNHINDERED, WaitingConditions, awaited, summary
+from tidings.gateway.history.explain.store import ExplanationFacts
+from tidings.gateway.history.explain.summary import UNHINDERED, WaitingConditions, describe_wait, summary
 
 INLINE = "there is none: the content came with the request"
 _GOOD = {Status.SENT, Status.DELIVERED}
 
 
 def explanation(
-    found: Notification, background: Background, conditions: WaitingConditions = UNHINDERED
+    found: Notification, facts: ExplanationFacts, conditions: WaitingConditions = UNHINDERED
 ) -> Explanation:
     """Explain the state of a notification with its timeline."""
     outage = conditions.outage
-    waits = awaited(found, background, conditions)
+    waits = describe_wait(found, facts, conditions)
     return Explanation(
         id=found.id,
         status=found.status,
@@ -33,15 +33,15 @@ def explanation(
         advice=advice(found, outage.reason if outage else None),
         waits_for=waits.what if waits else None,
         until=waits.until if waits else None,
-        dead_letter_id=background.dead_letter_id,
+        dead_letter_id=facts.dead_letter_id,
         replay_of=found.replay_of,
-        replays=background.replays,
-        group_id=background.group_id,
-        fallback_of=background.fallback_of,
-        fallback_id=background.fallback_id,
+        replays=facts.replays,
+        group_id=facts.group_id,
+        fallback_of=facts.fallback_of,
+        fallback_id=facts.fallback_id,
         schedule_id=found.schedule_id,
         digest_id=found.digest_id,
-        steps=list(_steps(found, background)),
+        steps=list(_explain_timeline(found, facts)),
     )
 
 
@@ -49,7 +49,7 @@ def with_digest(event: Explanation, digest: Explanation) -> Explanation:
     """The explanation of an event, continued with the outcome of the digest that it went into."""
     outcome = f"The digest {digest.summary.removeprefix('It ')}"
     step = ExplainedStep(
-        step=Step.DIGEST, verdict=_verdict(digest.status), detail=outcome, until=digest.until
+        step=Step.DIGEST, verdict=_verdict_for_status(digest.status), detail=outcome, until=digest.until
     )
     return replace(
         event, summary=f"{event.summary} {outcome}", advice=digest.advice, steps=[*event.steps, step]
@@ -65,69 +65,71 @@ def step_of(decision: Decision, *, at: datetime | None = None, attempt: int = 0)
 _VERDICTS = frozenset(Verdict)
 
 
-def _steps(found: Notification, background: Background) -> Iterator[ExplainedStep]:
+def _explain_timeline(found: Notification, facts: ExplanationFacts) -> Iterator[ExplainedStep]:
     for event in found.timeline:
         if event.status is Status.ACCEPTED:
-            yield from _accepted(found, background, event)
+            yield from _explain_acceptance(found, facts, event)
         elif event.status is Status.QUEUED:
             detail = f"to the {found.channel} service, with the priority {found.priority}"
             yield ExplainedStep(step=Step.DISPATCH, verdict=Verdict.PASSED, at=event.at, detail=detail)
         elif event.status is Status.SCHEDULED:
-            yield _scheduled(background, event)
+            yield _explain_scheduling(facts, event)
         else:
-            trace = background.trace_of(event)
+            trace = facts.trace_of(event)
             yield from (step_of(one, at=event.at, attempt=event.attempt) for one in trace)
-            yield _event(event)
-    if background.dead_letter_id is not None:
-        detail = f"kept as {background.dead_letter_id}"
+            yield _explain_status_event(event)
+    if facts.dead_letter_id is not None:
+        detail = f"kept as {facts.dead_letter_id}"
         yield ExplainedStep(step=Step.DEAD_LETTER, verdict=Verdict.PASSED, detail=detail)
-    for replay in background.replays:
+    for replay in facts.replays:
         yield ExplainedStep(step=Step.REPLAY, verdict=Verdict.PASSED, detail=f"replayed as {replay}")
 
 
-def _accepted(found: Notification, background: Background, event: TimelineEvent) -> Iterator[ExplainedStep]:
+def _explain_acceptance(
+    found: Notification, facts: ExplanationFacts, event: TimelineEvent
+) -> Iterator[ExplainedStep]:
     def step(name: Step, verdict: Verdict, detail: str) -> ExplainedStep:
         return ExplainedStep(step=name, verdict=verdict, at=event.at, detail=detail)
 
     sandbox = ", which is a test key" if found.sandbox else ""
-    yield step(Step.ACCEPTED, Verdict.PASSED, f"from `{background.caller}`{sandbox}")
+    yield step(Step.ACCEPTED, Verdict.PASSED, f"from `{facts.caller}`{sandbox}")
     if found.template_version == INLINE_VERSION:
         yield step(Step.TEMPLATE, Verdict.SKIPPED, INLINE)
     elif found.template_version is not None:
         detail = f"{found.template_id}, version {found.template_version}"
         yield step(Step.TEMPLATE, Verdict.PASSED, detail)
-    elif background.event_count is None:  # a digest always uses the newest version, which the worker names
+    elif facts.event_count is None:  # a digest always uses the newest version, which the worker names
         yield step(Step.TEMPLATE, Verdict.UNKNOWN, f"{found.template_id} will be checked by the worker")
-    if background.event_count is not None:
-        detail = f"a digest of {background.event_count} events, which the filter `digest_id` finds"
+    if facts.event_count is not None:
+        detail = f"a digest of {facts.event_count} events, which the filter `digest_id` finds"
         yield step(Step.DIGEST, Verdict.PASSED, detail)
     if found.replay_of is not None:
         note = f": {found.note}" if found.note else ""
         yield step(Step.REPLAY, Verdict.PASSED, f"sends {found.replay_of} again{note}")
-    if background.fallback_id is not None:
-        yield step(Step.FALLBACK, Verdict.PASSED, f"the fallback is {background.fallback_id}")
+    if facts.fallback_id is not None:
+        yield step(Step.FALLBACK, Verdict.PASSED, f"the fallback is {facts.fallback_id}")
 
 
-def _scheduled(background: Background, event: TimelineEvent) -> ExplainedStep:
-    name, detail = Step.DIGEST if background.is_held else Step.SCHEDULE, None
-    if background.fallback_of is not None:
+def _explain_scheduling(facts: ExplanationFacts, event: TimelineEvent) -> ExplainedStep:
+    name, detail = Step.DIGEST if facts.is_held else Step.SCHEDULE, None
+    if facts.fallback_of is not None:
         name = Step.FALLBACK
-        detail = f"unless {background.fallback_of} is {background.fallback_unless} first"
+        detail = f"unless {facts.fallback_of} is {facts.fallback_unless} first"
     return ExplainedStep(
         step=name, verdict=Verdict.WAITS, at=event.at, until=event.next_attempt_at, detail=detail
     )
 
 
-def _verdict(status: Status) -> Verdict:
+def _verdict_for_status(status: Status) -> Verdict:
     if status in _GOOD:
         return Verdict.PASSED
     return Verdict.STOPPED if status.settled else Verdict.WAITS
 
 
-def _event(event: TimelineEvent) -> ExplainedStep:
+def _explain_status_event(event: TimelineEvent) -> ExplainedStep:
     return ExplainedStep(
         step=Step.STATUS,
-        verdict=Verdict.PASSED if event.reason is Reason.DIGESTED else _verdict(event.status),
+        verdict=Verdict.PASSED if event.reason is Reason.DIGESTED else _verdict_for_status(event.status),
         at=event.at,
         attempt=event.attempt,
         status=event.status,

@@ -82,7 +82,7 @@ def outage_of(states: ChannelStates | None, priority: Priority) -> Outage | None
         subject = f"the {states.channel} service"
         outage = Outage(subject, f"{subject} is not responding", Reason.SERVICE_UNAVAILABLE)
         return outage if states.gap else None
-    providers = _serving(states.providers, priority)
+    providers = _providers_for_priority(states.providers, priority)
     reasons = [one.reason for one in providers if one.reason and priority not in one.reserved_for]
     if not providers or len(reasons) < len(providers):
         return None
@@ -90,19 +90,19 @@ def outage_of(states: ChannelStates | None, priority: Priority) -> Outage | None
     names = " or ".join(one.name for one in providers)
     return Outage(
         subject=f"the {states.channel} provider{'s' if len(providers) > 1 else ''} {names}",
-        cause=" and ".join(_cause(one) for one in providers),
+        cause=" and ".join(_describe_provider_outage(one) for one in providers),
         reason=reasons[0],
         until=min(until, default=None),
     )
 
 
-def _serving(providers: Iterable[ProviderState], priority: Priority) -> list[ProviderState]:
+def _providers_for_priority(providers: Iterable[ProviderState], priority: Priority) -> list[ProviderState]:
     """The providers of a priority's lane. Without lanes, all providers serve every priority."""
     every = list(providers)
     return [one for one in every if any(place.lane == priority for place in one.lanes)] or every
 
 
-def _cause(provider: ProviderState) -> str:
+def _describe_provider_outage(provider: ProviderState) -> str:
     name = f"the {provider.channel} provider {provider.name}"
     if provider.state is BreakerState.HALF_OPEN and provider.until is None:
         return f"{name} is recovering from an outage"

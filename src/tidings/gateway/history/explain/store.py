@@ -25,7 +25,7 @@ EventId = tuple[int, str, str | None, str | None]
 
 
 @dataclass(frozen=True, slots=True)
-class Background:
+class ExplanationFacts:
     """Facts about a notification that are not in its timeline. `traces` are the decisions of its events.
 
     `caller` is the name of the API key or service that sent it. Until `dispatch_at`, it is not published
@@ -53,7 +53,7 @@ class Background:
 class ExplanationStore(SqlStore):
     """Reads the facts behind notifications."""
 
-    async def background(self, notification_id: UUID) -> Background | None:
+    async def read_facts(self, notification_id: UUID) -> ExplanationFacts | None:
         """The facts behind a notification; None if the id is unknown."""
         async with self._database.transaction() as connection:
             await connection.execute(PLAN_ONCE)
@@ -62,9 +62,9 @@ class ExplanationStore(SqlStore):
                 return None
             events = await connection.fetch(_READ_TRACES, notification_id)
         traces = {event[:4]: msgspec.convert(event["trace"], list[Decision]) for event in events}
-        return Background(**row, traces=traces)
+        return ExplanationFacts(**row, traces=traces)
 
-    async def ahead(self, found: Notification) -> int:
+    async def count_ahead(self, found: Notification) -> int:
         """The notifications before this one in its queue or backlog, at most 10,000; 0 if that takes long."""
         statement = _AHEAD_IN_QUEUE if found.status is Status.QUEUED else _AHEAD_IN_TABLE
         count: int = await self._database.fetchval(

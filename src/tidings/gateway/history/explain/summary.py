@@ -7,7 +7,7 @@ from tidings.contracts.channels import CHANNELS, MISSING_ADDRESS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.history.explain.outages import Outage
-from tidings.gateway.history.explain.store import MOST_AHEAD, Background
+from tidings.gateway.history.explain.store import MOST_AHEAD, ExplanationFacts
 from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import now
 
@@ -48,7 +48,7 @@ UNHINDERED = WaitingConditions()
 
 
 @dataclass(frozen=True, slots=True)
-class Awaited:
+class WaitDescription:
     """The next step that a notification waits for, and its earliest time if that is known.
 
     `summary` describes both in whole sentences.
@@ -59,13 +59,13 @@ class Awaited:
     until: datetime | None = None
 
 
-def is_due(found: Notification, background: Background) -> bool:
+def is_due(found: Notification, facts: ExplanationFacts) -> bool:
     """Whether nothing but an outage or other notifications can delay the next attempt."""
     if found.status in {Status.ACCEPTED, Status.QUEUED}:
         return True
     if found.status is Status.SCHEDULED:
-        return not background.is_held and found.send_at is not None and found.send_at <= now()
-    if (last := _decisive(found)) is None:
+        return not facts.is_held and found.send_at is not None and found.send_at <= now()
+    if (last := _decisive_event(found)) is None:
         return False
     return last.next_attempt_at is None or last.next_attempt_at <= now() or last.reason in _OUTAGES
 
@@ -74,48 +74,52 @@ _OUTAGES = frozenset({Reason.PROVIDER_UNAVAILABLE, Reason.SERVICE_UNAVAILABLE, R
 """Reasons for which the next attempt only succeeds after the outage."""
 
 
-def awaited(found: Notification, background: Background, conditions: WaitingConditions) -> Awaited | None:
+def describe_wait(
+    found: Notification, facts: ExplanationFacts, conditions: WaitingConditions
+) -> WaitDescription | None:
     """The step that a notification waits for; None if it is finished."""
     if found.settled:
         return None
     if conditions.outage is not None:
-        return _held_up(conditions.outage)
+        return _describe_outage_wait(conditions.outage)
     if found.status in IN_TABLE:
-        return _in_table(found, background, conditions)
-    last = _decisive(found)
+        return _describe_dispatch_wait(found, facts, conditions)
+    last = _decisive_event(found)
     until = last.next_attempt_at if last and found.status is not Status.QUEUED else None
     if last is None or until is None or until <= now():
         what = f"the {found.channel} service to send it"
-        return Awaited(what, f"It is waiting for {what}.{_turn(conditions)}")
-    why = _with_reason(last.detail, last)
-    return Awaited(why, f"It is waiting until {written(until)}: {why}.", until)
+        return WaitDescription(what, f"It is waiting for {what}.{_describe_queue_position(conditions)}")
+    why = _format_detail_with_reason(last.detail, last)
+    return WaitDescription(why, f"It is waiting until {written(until)}: {why}.", until)
 
 
-def _held_up(outage: Outage) -> Awaited:
+def _describe_outage_wait(outage: Outage) -> WaitDescription:
     after = "Tidings sends it automatically once that is over."
     if outage.until is not None:
         after = f"Tidings tries again by {written(outage.until)}, and sends it as soon as that succeeds."
-    return Awaited(outage.subject, f"It is waiting because {outage.cause}. {after}", outage.until)
+    return WaitDescription(outage.subject, f"It is waiting because {outage.cause}. {after}", outage.until)
 
 
-def _in_table(found: Notification, background: Background, conditions: WaitingConditions) -> Awaited:
-    if turn := _turn(conditions):
+def _describe_dispatch_wait(
+    found: Notification, facts: ExplanationFacts, conditions: WaitingConditions
+) -> WaitDescription:
+    if position := _describe_queue_position(conditions):
         what = "earlier notifications with the same API key and template"
-        return Awaited(what, f"It is waiting for {what}.{turn}")
+        return WaitDescription(what, f"It is waiting for {what}.{position}")
     if found.status is Status.ACCEPTED:
         what = "the broker to confirm it"
-        return Awaited(what, f"It is on its way to the {found.channel} service.", background.dispatch_at)
+        return WaitDescription(what, f"It is on its way to the {found.channel} service.", facts.dispatch_at)
     at = f" at {written(found.send_at)}" if found.send_at else ""
     what, sentence = "its scheduled time", f"It will be sent{at}"
-    if background.is_held:  # an earlier event may close the digest sooner
+    if facts.is_held:  # an earlier event may close the digest sooner
         what, sentence = "its digest", f"It is held for a digest, which is sent{at} at the latest"
-    if background.fallback_of is None:
-        return Awaited(what, f"{sentence}.", found.send_at)
-    condition = f"{background.fallback_of} is {background.fallback_unless}"
-    return Awaited(f"whether {condition}", f"{sentence}, unless {condition} first.", found.send_at)
+    if facts.fallback_of is None:
+        return WaitDescription(what, f"{sentence}.", found.send_at)
+    condition = f"{facts.fallback_of} is {facts.fallback_unless}"
+    return WaitDescription(f"whether {condition}", f"{sentence}, unless {condition} first.", found.send_at)
 
 
-def _turn(conditions: WaitingConditions) -> str:
+def _describe_queue_position(conditions: WaitingConditions) -> str:
     """How many notifications are ahead of this one, and how long they take."""
     ahead = conditions.ahead
     if ahead < FEW_AHEAD:
@@ -124,31 +128,31 @@ def _turn(conditions: WaitingConditions) -> str:
     sentence = f" {least} {ahead:,} other notifications on this channel are ahead of it"
     if not conditions.per_second:
         return f"{sentence}."
-    return f"{sentence}, which takes about {_length(ahead / conditions.per_second)} at the present speed."
+    return f"{sentence}, which takes about {_format_duration(ahead / conditions.per_second)} at the present speed."
 
 
-def _length(seconds: float) -> str:
+def _format_duration(seconds: float) -> str:
     """A length of time in its largest unit."""
     size, unit = (_HOUR, "hour") if seconds >= _HOUR else (_MINUTE, "minute")
     count = max(1, round(seconds / size))
     return f"{count} {unit}{'' if count == 1 else 's'}"
 
 
-def summary(found: Notification, waits: Awaited | None) -> str:
+def summary(found: Notification, waits: WaitDescription | None) -> str:
     """The state in one or two sentences."""
     if waits is not None or found.digest_id is not None:
         return waits.summary if waits else f"It went into the digest {found.digest_id}."
-    last = _decisive(found)
+    last = _decisive_event(found)
     if last is not None and last.provider == "sandbox" and found.status in {*_TAKEN, Status.BOUNCED}:
         cause = "a test key" if found.sandbox else "a test address"
         return f"It was not sent, because it used {cause}. Tidings made up the outcome `{found.status}`."
     if last is not None and found.status in _TAKEN:
         on = f", on attempt {last.attempt}" if last.attempt > 1 else ""
         taken = _TAKEN[found.status].format(last.provider or "the provider")
-        return f"{taken} at {written(last.at)}{on}.{_remark(found)}{_misses(found)}"
+        return f"{taken} at {written(last.at)}{on}.{_describe_reaction(found)}{_describe_unreached_targets(found)}"
     if found.status is Status.EXPIRED and found.expires_at is not None:
         return f"It was not sent, because it expired at {written(found.expires_at)}."
-    why = _with_reason(last.detail, last) if last else ""
+    why = _format_detail_with_reason(last.detail, last) if last else ""
     if found.reason is Reason.NO_RECIPIENTS:
         why = f"everyone was left out ({who})" if (who := left_out(found)) else "it has no recipients"
     if found.status is Status.DEAD_LETTERED and last and last.reason is Reason.ATTEMPTS_EXHAUSTED:
@@ -168,7 +172,7 @@ def is_skipped(found: Notification) -> bool:
     return found.status is Status.SUPPRESSED and found.reason in MISSING_ADDRESS
 
 
-def missed(found: Notification) -> list[TimelineEvent]:
+def unreached_targets(found: Notification) -> list[TimelineEvent]:
     """The last event of each address or copy that a sent notification has not reached.
 
     Those that have failed come before those that still wait. A copy that may have arrived is not among them.
@@ -183,32 +187,32 @@ def missed(found: Notification) -> list[TimelineEvent]:
     return sorted(misses, key=lambda one: not one.status.settled)
 
 
-def _misses(found: Notification) -> str:
+def _describe_unreached_targets(found: Notification) -> str:
     """A sentence for each of the first addresses that it has not reached."""
-    kind, misses = CHANNELS[found.channel].address, missed(found)
+    kind, misses = CHANNELS[found.channel].address, unreached_targets(found)
     noun = kind.noun if kind and not kind.is_single else "copy"
     sentences = [
         f" It {'did not reach' if one.status.settled else 'has not yet reached'} the "
-        f"{noun} {one.target}: {_with_reason(one.detail, one)}."
+        f"{noun} {one.target}: {_format_detail_with_reason(one.detail, one)}."
         for one in misses[:_MOST_NAMED]
     ]
     more = len(misses) - _MOST_NAMED
     return "".join(sentences) + (f" The steps name {more} more." if more > 0 else "")
 
 
-def _remark(found: Notification) -> str:
+def _describe_reaction(found: Notification) -> str:
     """Whether the recipient displayed or clicked it, as far as that was reported."""
     reasons = {step.reason for step in found.timeline}
     return next((f" {remark}" for reason, remark in _REMARKS.items() if reason in reasons), "")
 
 
-def _decisive(found: Notification) -> TimelineEvent | None:
+def _decisive_event(found: Notification) -> TimelineEvent | None:
     """The event that led to the current state. With several, the last one that has the state's reason."""
     steps = [one for one in found.timeline if one.status is found.status and not (one.target and one.attempt)]
     return max(steps, key=lambda one: (one.reason == found.reason, one.attempt, one.at), default=None)
 
 
-def _with_reason(detail: str | None, last: TimelineEvent) -> str:
+def _format_detail_with_reason(detail: str | None, last: TimelineEvent) -> str:
     text = (detail or "").rstrip(".")
     if text and last.provider and last.attempt and last.reason is not Reason.ATTEMPTS_EXHAUSTED:
         text = f'{last.provider} responded "{text}"'

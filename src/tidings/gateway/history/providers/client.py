@@ -21,15 +21,19 @@ class ProviderReader:
 
     async def read(self) -> ProviderStates:
         """All providers. A service that is not responding is a gap, not an error."""
-        asked = [_ask(channel, self._services[channel]) for channel in Channel if channel in self._services]
+        asked = [
+            _fetch_channel_states(channel, self._services[channel])
+            for channel in Channel
+            if channel in self._services
+        ]
         return ProviderStates(checked_at=now(), channels=await asyncio.gather(*asked))
 
     async def of_channel(self, channel: Channel) -> ChannelStates | None:
         """The providers of a channel; None if the gateway does not know the address of its service."""
         service = self._services.get(channel)
-        return await _ask(channel, service) if service is not None else None
+        return await _fetch_channel_states(channel, service) if service is not None else None
 
-    async def waits_of(
+    async def forecast_delays(
         self, message: DeliveryMessage, *, recipients: int, countries: Mapping[str, int], starts_at: datetime
     ) -> list[RequestWarning]:
         """A warning for each allowance that is too small to send a message to so many recipients.
@@ -48,7 +52,7 @@ class ProviderReader:
             return []
 
 
-async def _ask(channel: Channel, service: ServiceHttp) -> ChannelStates:
+async def _fetch_channel_states(channel: Channel, service: ServiceHttp) -> ChannelStates:
     try:
         return (await service.call("GET", "/providers")).read(ChannelStates)
     except RemoteUnavailable:

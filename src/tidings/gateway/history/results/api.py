@@ -58,7 +58,7 @@ _EXAMPLE = Results(
 )
 
 
-async def wanted_in_query(
+async def parse_result_query(
     request: AuthenticatedRequest,
     *,
     split: SplitBy = None,
@@ -90,7 +90,7 @@ routes = Routes("/v1/results", guards=[requires("notifications:read")], tags=["n
 
 @routes.get(
     summary="Read the shares of deliveries, bounces and complaints",
-    dependencies={"wanted": Provide(wanted_in_query)},
+    dependencies={"wanted": Provide(parse_result_query)},
     operation_class=example_of(answer=_EXAMPLE),
     errors={400: "`malformed_request`", 422: INVALID, 503: "`database_unavailable`"},
 )
@@ -112,14 +112,14 @@ async def read_results(
     if broadcast_id and since is None and until is None:
         since, until = await results.span_of(broadcast_id) or (None, None)
     periods = await periods_in_query(since=since, until=until, by=by, time_zone=time_zone)
-    most = min(MOST_GROUPS, MOST_PERIODS_OF_GROUPS // len(periods))
-    found = await results.read(periods, wanted, limit=most + 1 if wanted.split else 0)
+    max_groups = min(MOST_GROUPS, MOST_PERIODS_OF_GROUPS // len(periods))
+    found = await results.read(periods, wanted, limit=max_groups + 1 if wanted.split else 0)
 
     def periods_of(name: str | None) -> list[ResultPeriod]:
-        each = ((span, found.get((name, place), NOTHING)) for place, span in enumerate(periods if by else ()))
+        each = ((span, found.get((name, index), NOTHING)) for index, span in enumerate(periods if by else ()))
         return [ResultPeriod(since=a, until=b, counts=one, shares=shares) for (a, b), (one, shares) in each]
 
-    groups = [(name, one) for (name, place), one in found.items() if name is not None and place is None]
+    groups = [(name, one) for (name, index), one in found.items() if name is not None and index is None]
     counts, shares = found.get((None, None), NOTHING)
     return Results(
         since=periods[0][0],
@@ -131,7 +131,7 @@ async def read_results(
         split=wanted.split,
         groups=[
             ResultGroup(name=name, counts=one[0], shares=one[1], periods=periods_of(name))
-            for name, one in groups[:most]
+            for name, one in groups[:max_groups]
         ],
-        more=len(groups) > most,
+        more=len(groups) > max_groups,
     )

@@ -28,11 +28,11 @@ def labels_to_store(events: Sequence[StatusEvent], moves: Sequence[StatusEvent])
     A send has the last word even if it changes no state, because its receipt may have overtaken it.
     """
     sends = [event for event in events if event.status is Status.SENT]
-    return {event.notification_id: _text(event.labels) for event in (*moves, *sends) if event.labels}
+    return {event.notification_id: _encode_labels(event.labels) for event in (*moves, *sends) if event.labels}
 
 
 @lru_cache(maxsize=4096)
-def _text(labels: ResultLabels) -> str:
+def _encode_labels(labels: ResultLabels) -> str:
     return " ".join(map(str, msgspec.structs.astuple(labels)))
 
 

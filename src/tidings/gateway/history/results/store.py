@@ -41,7 +41,7 @@ class ResultStore(SqlStore):
         needed = {*wanted.filters, wanted.split} - {None}
         # The second condition lets PostgreSQL use the partial indexes.
         filters = [
-            f"{name} = ${place} and {name} <> ''" for place, name in enumerate(wanted.filters, start=7)
+            f"{name} = ${number} and {name} <> ''" for number, name in enumerate(wanted.filters, start=7)
         ]
         statement = _READ.format(
             level=next(level for level, fields in _LEVELS.items() if needed <= fields),
@@ -52,7 +52,7 @@ class ResultStore(SqlStore):
         beginnings = [since for since, _ in periods]
         values = beginnings, periods[-1][1], limit, wanted.sandbox, *_whole_days(periods)
         rows = await self._database.fetch(statement, *values, *wanted.filters.values())
-        return {(row["name"], row["period"]): _figures(row) for row in rows}
+        return {(row["name"], row["period"]): _figures_from_row(row) for row in rows}
 
     async def span_of(self, broadcast_id: str) -> Span | None:
         """The hours in which a broadcast's notifications were accepted; None if none has a result yet."""
@@ -67,24 +67,24 @@ class ResultStore(SqlStore):
         """Delete results of days before a time; returns how many."""
         levels = [f"{level} {unit}" for level in _LEVELS for unit in _UNITS]
         # Days are deleted whole, so that they always agree with their hours.
-        before = _day_of(older_than)
+        before = _start_of_day(older_than)
         return len(await self._database.fetch(_REMOVE, levels, before, limit, limit=BACKGROUND_TIMEOUT))
 
 
-def _day_of(moment: datetime) -> datetime:
+def _start_of_day(moment: datetime) -> datetime:
     return moment.astimezone(UTC).replace(hour=0, minute=0, second=0, microsecond=0)
 
 
 def _whole_days(periods: Sequence[Span]) -> Span:
     """The time that can be read by days instead of hours. It is empty if a period begins within a UTC day."""
     since, until = periods[0][0], periods[-1][1]
-    first = _day_of(since)
-    if until - first < DAY or any(edge != _day_of(edge) for edge, _ in periods[1:]):
+    first = _start_of_day(since)
+    if until - first < DAY or any(edge != _start_of_day(edge) for edge, _ in periods[1:]):
         return until, until
-    return first if first == since else first + DAY, _day_of(until)
+    return first if first == since else first + DAY, _start_of_day(until)
 
 
-def _figures(row: asyncpg.Record) -> Figures:
+def _figures_from_row(row: asyncpg.Record) -> Figures:
     attempted = row["sent"] + row["refused"] + row["failed"]
     counts = ResultCounts(
         total=row["total"],
@@ -127,18 +127,18 @@ _COLUMNS: Final = (*_COUNTED, "parts")
 _SHOWN: Final = tuple(name for name in _COLUMNS if name not in {"skipped", "sent", "returned", "refused"})
 
 
-def _each(pattern: str, names: Sequence[str] = _COLUMNS) -> str:
+def _format_columns(pattern: str, names: Sequence[str] = _COLUMNS) -> str:
     return ", ".join(pattern.format(name) for name in names)
 
 
-def _could_be(reaction: Reaction) -> str:
-    channels = _each("'{}'", [name for name, one in CHANNELS.items() if reaction in one.reactions])
+def _reaction_denominator_sql(reaction: Reaction) -> str:
+    channels = _format_columns("'{}'", [name for name, one in CHANNELS.items() if reaction in one.reactions])
     return f"sum(sent - returned) filter (where channel in ({channels})) as could_be_{reaction}"
 
 
-_FIELDS = _each("{}", list(ResultSplit))
-_ROW = f"hour, {_FIELDS}, {_each('{}')}"
-_SUMS = _each("sum({0}) as {0}")
+_FIELDS = _format_columns("{}", list(ResultSplit))
+_ROW = f"hour, {_FIELDS}, {_format_columns('{}')}"
+_SUMS = _format_columns("sum({0}) as {0}")
 # Changes in the form of `results`. The labels are in the order of `ResultLabels`.
 _AS_RESULTS = f"""
 select hour, sandbox, channel, template_id, coalesce(broadcast_id::text, '') as broadcast_id,
@@ -152,7 +152,7 @@ _TOTAL = "sum(waiting + skipped - digested + sent + refused + failed)"
 # One statement reads both tables, so that changes that are being added are counted once.
 _READ = f"""
 with changes as (select * from result_changes), summed as materialized (
-    select {{period}} as period, {{name}}::text as name, channel, {_each("sum({0})::integer as {0}")} from (
+    select {{period}} as period, {{name}}::text as name, channel, {_format_columns("sum({0})::integer as {0}")} from (
         select {_ROW} from results where level = '{{level}} hour' and hour < $5 and {{where}}
         union all
         select {_ROW} from results
@@ -166,7 +166,7 @@ with changes as (select * from result_changes), summed as materialized (
 ), largest as (
     select name from summed group by name order by {_TOTAL} desc, name limit $3
 )
-select name, period, {_TOTAL} as total, {_SUMS}, {", ".join(map(_could_be, Reaction))}
+select name, period, {_TOTAL} as total, {_SUMS}, {", ".join(map(_reaction_denominator_sql, Reaction))}
 from summed group by cube (name, period)
 having {_TOTAL} + sum(digested) > 0 and (name is null or name in (select name from largest))
 order by total desc, name
@@ -175,7 +175,7 @@ _AT_LEVELS = " union all ".join(
     f"""
     select '{level} {unit}', date_trunc('{unit}', hour, 'UTC'), sandbox,
         {", ".join(one if one in kept else "''" for one in ResultSplit)}, {_SUMS}
-    from added group by 2, sandbox, {_each("{}", sorted(kept))}
+    from added group by 2, sandbox, {_format_columns("{}", sorted(kept))}
     """
     for level, kept in _LEVELS.items()
     for unit in _UNITS
@@ -184,8 +184,8 @@ _ADD_UP = f"""
 with changes as (
     delete from result_changes where ctid = any(array(select ctid from result_changes limit $1)) returning *
 ), added as ({_AS_RESULTS}), stored as (
-    insert into results (level, hour, sandbox, {_FIELDS}, {_each("{}")}) {_AT_LEVELS}
-    on conflict on constraint results_pkey do update set {_each("{0} = results.{0} + excluded.{0}")}
+    insert into results (level, hour, sandbox, {_FIELDS}, {_format_columns("{}")}) {_AT_LEVELS}
+    on conflict on constraint results_pkey do update set {_format_columns("{0} = results.{0} + excluded.{0}")}
 )
 select count(*) from changes
 """

@@ -8,13 +8,13 @@ from tidings.contracts.lookups import Lookup, NewLookup
 from tidings.contracts.notifications import Notification, NotificationFilter, Notifications
 from tidings.contracts.scopes import Scope
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
-from tidings.gateway.access.credentials.reach import reached
-from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN
+from tidings.gateway.access.credentials.visibility import if_visible_to
+from tidings.gateway.access.idempotency.middleware import OWN_IDEMPOTENCY
 from tidings.gateway.history.search import examples
 from tidings.gateway.history.search.expected import ExpectedSubjects
-from tidings.gateway.history.search.filters import BY_QUERY, INVALID, between
+from tidings.gateway.history.search.filters import BY_QUERY, INVALID, validate_time_range
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
-from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
+from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIdResolver
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.durability import READS_ONLY, skip_barrier
 from tidings.kit.http.examples import example_of
@@ -62,7 +62,7 @@ async def search_notifications(
     operation_class=example_of(request=examples.SUBJECT_SEARCH, answer=examples.SUBJECT_MATCHES),
     opt={
         **READS_ONLY,
-        HAS_KEYS_OF_ITS_OWN: True,
+        OWN_IDEMPOTENCY: True,
     },  # a stored response would keep subjects after their erasure
     errors={400: BAD_PAGE, 422: "`invalid_request` or `naive_time`", 503: UNAVAILABLE},
 )
@@ -70,14 +70,14 @@ async def search_subjects(
     data: JSONBody[SubjectSearch],
     request: AuthenticatedRequest,
     search_store: NamedDependency[SearchStore],
-    user_ids: NamedDependency[UserIds],
+    user_ids: NamedDependency[UserIdResolver],
 ) -> SubjectMatches:
     """Finds notifications whose `subject` contains all words. Capital letters and accents do not matter.
 
     Secret values and confidential content are never searched. One request reads the newest 10,000 attempts,
     or 1,000 notifications with a `filter` or a test key. Continue with `next_cursor` until it is null.
     """
-    since, until = between(data.filter.since, data.filter.until)
+    since, until = validate_time_range(data.filter.since, data.filter.until)
     return await search_store.by_subject(
         replace(data, filter=await user_ids.in_filter(replace(data.filter, since=since, until=until))),
         only_tests=request.user.sandbox,
@@ -101,7 +101,7 @@ async def read_notification(
     found = await search_store.notification(
         NOTIFICATION.id_of(notification_id), reads_users=request.user.may(Scope.USERS_READ)
     )
-    found = NOTIFICATION.found(reached(request.user, found), notification_id)
+    found = NOTIFICATION.found(if_visible_to(request.user, found), notification_id)
     return (await expected_subjects.added_to([found]))[0]
 
 
@@ -110,7 +110,7 @@ async def read_notification(
     status_code=200,
     summary="Look up the outcomes of up to 1,000 requests",
     operation_class=example_of(request=examples.NEW_LOOKUP, answer=examples.LOOKUP),
-    opt={HAS_KEYS_OF_ITS_OWN: True},  # it changes nothing, so no response is stored
+    opt={OWN_IDEMPOTENCY: True},  # it changes nothing, so no response is stored
     errors={
         422: "`invalid_request`, or `lookup_too_large`: The requests have more than 100,000 notifications"
     },

@@ -52,12 +52,17 @@ class ExpectedSubjects:
         ]
         rows = await self._database.fetch(_UNRENDERED, *span_of(lacking)) if lacking else []
         messages = {row["id"]: hidden(msgspec.convert(row["message"], DeliveryMessage)) for row in rows}
-        versions = list({_version(one) for one in messages.values() if one.content is None})
-        templates = dict(zip(versions, await asyncio.gather(*map(self._template, versions)), strict=True))
-        subjects = {key: _subject(one, templates.get(_version(one))) for key, one in messages.items()}
+        versions = list({_template_version(one) for one in messages.values() if one.content is None})
+        templates = dict(
+            zip(versions, await asyncio.gather(*map(self._fetch_template, versions)), strict=True)
+        )
+        subjects = {
+            key: _expected_subject(one, templates.get(_template_version(one)))
+            for key, one in messages.items()
+        }
         return [msgspec.structs.replace(one, expected_subject=subjects.get(one.id)) for one in notifications]
 
-    async def _template(self, version: Version) -> CompiledTemplate | None:
+    async def _fetch_template(self, version: Version) -> CompiledTemplate | None:
         name, number = version
         with suppress(RemoteProblem, RemoteUnavailable, TimeoutError):
             async with asyncio.timeout(TEMPLATE_SECONDS):
@@ -67,20 +72,20 @@ class ExpectedSubjects:
         return None
 
 
-def _version(message: DeliveryMessage) -> Version:
+def _template_version(message: DeliveryMessage) -> Version:
     return message.template_id, message.template_version
 
 
-def _subject(message: DeliveryMessage, template: CompiledTemplate | None) -> str | None:
+def _expected_subject(message: DeliveryMessage, template: CompiledTemplate | None) -> str | None:
     if message.content is not None:
         text = getattr(message.content.on(message.channel), "subject", "")
     else:
-        text = _filled(template, message) if template else ""
+        text = _fill_subject(template, message) if template else ""
     text = " ".join(with_inert_links(text).split())[:MOST_OF_SUBJECT]
     return text if text.strip(f"{UNKNOWN} ") else None
 
 
-def _filled(template: CompiledTemplate, message: DeliveryMessage) -> str:
+def _fill_subject(template: CompiledTemplate, message: DeliveryMessage) -> str:
     """The subject with its plain variables. It is empty if the subject has conditions or loops."""
     locale = pick_locale(template, message.channel, [message.locale])
     source: str = template.forms[locale].on(message.channel).subject if locale else ""
@@ -89,11 +94,11 @@ def _filled(template: CompiledTemplate, message: DeliveryMessage) -> str:
     # A request that was accepted unchecked may not list its secrets.
     variables = hidden_variables(message.variables, secret_paths(template.schema, message.variables))
 
-    def value(found: re.Match[str]) -> str:
+    def substitute_variable(found: re.Match[str]) -> str:
         known = value_at(variables, found[1].strip().split("."))
         return str(known) if type(known) in (str, int) else UNKNOWN
 
-    return _EXPRESSION.sub(value, source)
+    return _EXPRESSION.sub(substitute_variable, source)
 
 
 # Bodies and variables can have megabytes. If a worker has reported a subject, it was deleted on purpose.

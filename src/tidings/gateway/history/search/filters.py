@@ -10,12 +10,14 @@ from litestar.params import QueryParameter
 
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.notifications import NotificationFilter
-from tidings.gateway.history.search.user_ids import UserIds
+from tidings.gateway.history.search.user_ids import UserIdResolver
 from tidings.kit.errors import invalid_field
 from tidings.kit.formats.datetimes import storable_time
 
 
-def between(since: datetime | None, until: datetime | None) -> tuple[datetime | None, datetime | None]:
+def validate_time_range(
+    since: datetime | None, until: datetime | None
+) -> tuple[datetime | None, datetime | None]:
     """Convert both times to UTC.
 
     Raises:
@@ -123,7 +125,7 @@ class NotificationQuery:
 
 
 async def filter_in_query(
-    asked: NamedDependency[NotificationQuery], user_ids: NamedDependency[UserIds]
+    asked: NamedDependency[NotificationQuery], user_ids: NamedDependency[UserIdResolver]
 ) -> NotificationFilter:
     """The filter in a query.
 
@@ -131,7 +133,7 @@ async def filter_in_query(
         Unprocessable: a time has no UTC offset, or the first is not before the second.
         Unavailable: the user cannot be looked up.
     """
-    since, until = between(asked.since, asked.until)
+    since, until = validate_time_range(asked.since, asked.until)
     fields: dict[str, Any] = vars(asked) | {"since": since, "until": until}
     return await user_ids.in_filter(NotificationFilter(**fields))
 

@@ -24,11 +24,13 @@ async def look_up(connection: Connection, wanted: NewLookup, *, sandbox: bool) -
     await connection.execute(f"{PLAN_ONCE}; {ONLY_BY_INDEX}; {_NEVER_WHOLE_TABLES}")
     ids = wanted.ids or await connection.fetchval(_FIRST_IDS, list(set(wanted.request_ids or ())), sandbox)
     rows = await connection.fetch(_READ, sorted(set(ids)), sandbox)
-    counts = await _counts(connection, rows)
+    counts = await _count_outcomes(connection, rows)
     return convert([{**row, "counts": counts[row["group_id"] or row["id"]]} for row in rows], list[LookedUp])
 
 
-async def _counts(connection: Connection, rows: list[asyncpg.Record]) -> dict[UUID, list[dict[str, object]]]:
+async def _count_outcomes(
+    connection: Connection, rows: list[asyncpg.Record]
+) -> dict[UUID, list[dict[str, object]]]:
     """The counts of each request, by the id of its group or of its only notification."""
     last_ids = {row["id"]: row["id"] for row in rows if not row["group_id"]} | {
         group: UUID(int=group.int | GROUP_BITS) for row in rows if (group := row["group_id"])

@@ -67,7 +67,7 @@ _TESTS_BY_STATUS = _Index(("channel", "status"), _TESTS)
 _FRESH_BY_STATUS = _Index(("status",), "status not in ('sent', 'delivered')")
 
 
-class Search:
+class SearchQueryBuilder:
     """A search for notifications: the parts of its statement, and their `values`.
 
     `before`: the id at which the previous page ended. `only_tests`: include only notifications sent with test
@@ -85,7 +85,7 @@ class Search:
         # microsecond.
         first = first_id_at(wanted.since, shift_ms=-CLOCK_SLACK_MS) if wanted.since else _NIL
         end = first_id_at(wanted.until, shift_ms=CLOCK_SLACK_MS) if wanted.until else _MAX
-        self._first, self._end = self._put(first), self._put(min(end, before or _MAX))
+        self._first, self._end = self._bind_parameter(first), self._bind_parameter(min(end, before or _MAX))
 
     @property
     def source(self) -> str:
@@ -93,21 +93,21 @@ class Search:
 
         It contains at least all matching notifications of the page.
         """
-        index = self._index()
+        index = self._choose_index()
         if index is None:
-            where = " and ".join([self._between, *self._conditions()])
+            where = " and ".join([self._id_range_sql, *self._conditions()])
             newest = f"order by id desc limit {self._limit:d}"
             return f"(select * from notifications where {where} {newest}) as page"  # noqa: S608 - names of ours
         statuses = self._wanted.status or (_BOUNCED if self._wanted.bounced else list(Status))
-        looks = []
+        scans = []
         if index.only == _SETTLING:
             fresh = [status for status in statuses if status in _FRESH]
             statuses = [status for status in statuses if status not in _FRESH]
             if fresh:
-                looks.append(self._looks(_FRESH_BY_STATUS, fresh))
+                scans.append(self._index_scans_sql(_FRESH_BY_STATUS, fresh))
         if statuses:
-            looks.append(self._looks(index, statuses))
-        return f"({' union all '.join(looks)}) as page"
+            scans.append(self._index_scans_sql(index, statuses))
+        return f"({' union all '.join(scans)}) as page"
 
     @property
     def settings(self) -> str:
@@ -117,14 +117,14 @@ class Search:
         plan each search.
         """
         given = {name for name in _CONDITIONS if getattr(self._wanted, name) is not None} - _TIMES
-        is_open = self._index() is None and (self._tests or not given <= {"request_id"})
+        is_open = self._choose_index() is None and (self._tests or not given <= {"request_id"})
         planning = "set local plan_cache_mode = force_custom_plan" if is_open else PLAN_ONCE
         # No index has the notifications of a prefix or a group in order, so those have to be sorted.
-        is_sorted = self._index() is None and (self._wanted.topic or self._wanted.group_id)
+        is_sorted = self._choose_index() is None and (self._wanted.topic or self._wanted.group_id)
         return planning if is_sorted else f"{planning}; {ONLY_BY_INDEX}"
 
     @property
-    def _between(self) -> str:
+    def _id_range_sql(self) -> str:
         return f"id >= {self._first} and id < {self._end}"
 
     def _conditions(self, *, without: Sequence[str] = ()) -> list[str]:
@@ -135,15 +135,19 @@ class Search:
         if given.get("user_id"):
             given["user_id"] = None if several else forms[0]
         known = _CONDITIONS | ({"topic": _BELOW} if is_prefix(self._wanted.topic or "") else {})
-        texts = [known[name].format(self._put(value)) for name, value in given.items() if value is not None]
-        texts += [f"user_id = any({self._put(forms)}::text[])"] if several else []
+        texts = [
+            known[name].format(self._bind_parameter(value))
+            for name, value in given.items()
+            if value is not None
+        ]
+        texts += [f"user_id = any({self._bind_parameter(forms)}::text[])"] if several else []
         if "channel" not in without and not self._wanted.channel:  # a newer release may have others
-            texts.append(f"channel = any({self._put(list(Channel))}::text[])")
+            texts.append(f"channel = any({self._bind_parameter(list(Channel))}::text[])")
         texts += [_TESTS] if self._tests else []
         texts += [f"not coalesce({_TESTS}, false)"] if self._wanted.sandbox is False else []
         return texts
 
-    def _index(self) -> _Index | None:
+    def _choose_index(self) -> _Index | None:
         """The index that fits the filter; None to let PostgreSQL choose."""
         wanted = self._wanted
         links = (wanted.replay_of, wanted.schedule_id, wanted.group_id, wanted.digest_id)
@@ -161,7 +165,7 @@ class Search:
             return _BY_USER
         return _BY_TEMPLATE if wanted.template_id else _BY_STATUS
 
-    def _looks(self, index: _Index, statuses: Sequence[Status]) -> str:
+    def _index_scans_sql(self, index: _Index, statuses: Sequence[Status]) -> str:
         """A lookup for each combination of values in the columns of the index."""
         wanted = self._wanted
         choices = {
@@ -173,26 +177,28 @@ class Search:
             "broadcast_id": [wanted.broadcast_id],
         }
         choosing = " cross join ".join(
-            f"unnest({self._put(choices[name])}::{_KINDS.get(name, 'text')}[]) as its_{name} ({name})"
+            f"unnest({self._bind_parameter(choices[name])}::{_KINDS.get(name, 'text')}[]) as its_{name} ({name})"
             for name in index.columns
         )
         columns, its = ", ".join(index.columns), ", ".join(f"its_{name}.{name}" for name in index.columns)
         if index is _FRESH_BY_STATUS:  # of which the newest come first
-            turn = f"({columns}) >= ({its}) and ({columns}) <= ({its})"
+            bounds = f"({columns}) >= ({its}) and ({columns}) <= ({its})"
             order = f"{columns}, id desc"
         else:
-            turn = (
+            bounds = (
                 f"({columns}, id) >= ({its}, {self._first}::uuid)"
                 f" and ({columns}, id) < ({its}, {self._end}::uuid)"
             )
             order = ", ".join(f"{name} desc" for name in (*index.columns, "id"))
-        where = " and ".join([turn, self._between, index.only, *self._conditions(without=index.columns)])
+        where = " and ".join(
+            [bounds, self._id_range_sql, index.only, *self._conditions(without=index.columns)]
+        )
         return f"""
             select found.* from {choosing} cross join lateral (
                 select * from notifications where {where} order by {order} limit {self._limit:d}
             ) as found
         """  # noqa: S608 - names of ours
 
-    def _put(self, value: object) -> str:
+    def _bind_parameter(self, value: object) -> str:
         self.values.append(value)
         return f"${len(self.values)}"

@@ -18,7 +18,7 @@ from tidings.contracts.notifications import Notification, NotificationFilter, Ti
 from tidings.contracts.secrets import hidden_address, json_path
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
 from tidings.gateway.history.search.lookup import LOOKUP_TIMEOUT, look_up
-from tidings.gateway.history.search.search import Search
+from tidings.gateway.history.search.search import SearchQueryBuilder
 from tidings.gateway.history.search.subjects import find_subjects
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
@@ -43,14 +43,14 @@ class SearchStore(SqlStore):
 
     async def notification(self, notification_id: UUID, *, reads_users: bool = False) -> Notification | None:
         """A notification with its timeline, both read at the same time."""
-        async with self._database.connection() as connection, _snapshot(connection):
+        async with self._database.connection() as connection, _snapshot_transaction(connection):
             await connection.execute(PLAN_ONCE)
             row = await connection.fetchrow(_READ, notification_id)
             if row is None:
                 return None
             events = await connection.fetch(_READ_EVENTS, notification_id)
         deleted = sorted(set(map(json_path, row["deleted_secrets"])))
-        found = _notification(row, _timeline(row, events), reads_users=reads_users)
+        found = _notification_from_row(row, _build_timeline(row, events), reads_users=reads_users)
         return replace(found, deleted_secrets=deleted)
 
     async def page(
@@ -66,12 +66,12 @@ class SearchStore(SqlStore):
 
         `only_tests`: include only notifications sent with test keys.
         """
-        search = Search(wanted, before=before, only_tests=only_tests, limit=limit)
+        search = SearchQueryBuilder(wanted, before=before, only_tests=only_tests, limit=limit)
         statement = f"select {_SHOWN} from {search.source} order by id desc limit {limit:d}"
         async with self._database.connection() as connection, connection.transaction(readonly=True):
             await connection.execute(search.settings)
             rows = await connection.fetch(statement, *search.values)
-        return [_notification(row, [], reads_users=reads_users) for row in rows]
+        return [_notification_from_row(row, [], reads_users=reads_users) for row in rows]
 
     async def by_subject(
         self, search: SubjectSearch, *, only_tests: bool, reads_users: bool = False
@@ -83,26 +83,31 @@ class SearchStore(SqlStore):
             Unprocessable: the text has no word.
         """
         before = position_of(search.cursor)
-        async with self._database.connection() as connection, _snapshot(connection):
+        async with self._database.connection() as connection, _snapshot_transaction(connection):
             ids, rest = await find_subjects(connection, search, before=before, only_tests=only_tests)
             rows = await connection.fetch(_READ_SEVERAL, *span_of(ids), list(Channel)) if ids else []
         return SubjectMatches(
-            notifications=[_notification(row, [], reads_users=reads_users) for row in rows],
+            notifications=[_notification_from_row(row, [], reads_users=reads_users) for row in rows],
             next_cursor=str(rest) if rest else None,
             searched_back_to=time_of(rest) if rest else None,
         )
 
     async def outcomes(self, wanted: NewLookup, *, sandbox: bool) -> list[LookedUp]:
         """The states of notifications and of their groups, all read at the same time."""
-        async with self._database.connection(limit=LOOKUP_TIMEOUT) as connection, _snapshot(connection):
+        async with (
+            self._database.connection(limit=LOOKUP_TIMEOUT) as connection,
+            _snapshot_transaction(connection),
+        ):
             return await look_up(connection, wanted, sandbox=sandbox)
 
 
-def _snapshot(connection: Connection) -> Transaction:
+def _snapshot_transaction(connection: Connection) -> Transaction:
     return connection.transaction(isolation="repeatable_read", readonly=True)
 
 
-def _notification(row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_users: bool) -> Notification:
+def _notification_from_row(
+    row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_users: bool
+) -> Notification:
     message = msgspec.convert(row["message"], DeliveryMessage)
     status = Status(row["status"])
     recipient = row["recipient"] and msgspec.convert(row["recipient"], RecordedRecipient)
@@ -145,7 +150,7 @@ def _notification(row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_u
     )
 
 
-def _timeline(row: asyncpg.Record, events: Sequence[asyncpg.Record]) -> list[TimelineEvent]:
+def _build_timeline(row: asyncpg.Record, events: Sequence[asyncpg.Record]) -> list[TimelineEvent]:
     steps = [TimelineEvent(status=Status.ACCEPTED, at=row["accepted_at"])]
     if row["send_at"] is not None:
         steps.append(replace(steps[0], status=Status.SCHEDULED, next_attempt_at=row["send_at"]))
@@ -153,10 +158,10 @@ def _timeline(row: asyncpg.Record, events: Sequence[asyncpg.Record]) -> list[Tim
         steps.append(TimelineEvent(status=Status.QUEUED, at=row["queued_at"]))
     steps += convert([dict(event) for event in events], list[TimelineEvent])
     tries = [step for step in steps if step.attempt]
-    return sorted(steps, key=lambda step: _place(step, tries))
+    return sorted(steps, key=lambda step: _timeline_sort_key(step, tries))
 
 
-def _place(step: TimelineEvent, tries: Sequence[TimelineEvent]) -> tuple[Any, ...]:
+def _timeline_sort_key(step: TimelineEvent, tries: Sequence[TimelineEvent]) -> tuple[Any, ...]:
     """The order of an event.
 
     Attempts are sorted by number, because workers' clocks may differ. Events without an attempt come after

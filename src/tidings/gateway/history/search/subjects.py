@@ -14,7 +14,7 @@ from uuid import UUID
 
 from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.subjects import SubjectSearch
-from tidings.gateway.history.search.search import Search
+from tidings.gateway.history.search.search import SearchQueryBuilder
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.kit.errors import invalid_field
 from tidings.kit.postgres.database import Connection
@@ -51,15 +51,15 @@ async def find_subjects(
         raise invalid_field("$.text", "The text needs at least one word, and cannot contain U+0000")
     values: list[object]
     if only_tests or wanted != NotificationFilter():
-        search = Search(wanted, before=before, only_tests=only_tests, limit=MOST_FILTERED)
+        search = SearchQueryBuilder(wanted, before=before, only_tests=only_tests, limit=MOST_FILTERED)
         most, source, values = MOST_FILTERED, _FILTERED.format(search.source), search.values
         await connection.execute(f"{search.settings}; {_NO_JIT}")
     else:
         most, source, values = MOST_READ, _ALL, [before or _LAST]
         await connection.execute(f"{ONLY_BY_INDEX}; {_NO_JIT}")
     statement = _FIND.format(source=source, words=f"${len(values) + 1}", most=most, limit=limit)
-    words = sorted(_words(text), key=len, reverse=True)  # a long word rules out most subjects
-    rows = await connection.fetch(statement, *values, [_pattern(word) for word in words])
+    words = sorted(_split_search_words(text), key=len, reverse=True)  # a long word rules out most subjects
+    rows = await connection.fetch(statement, *values, [_word_pattern(word) for word in words])
     ids = [row["id"] for row in rows if row["fits"]]
     if not rows or (len(rows) < limit and not rows[-1]["is_last"]):
         return Matches(ids, None)
@@ -67,22 +67,22 @@ async def find_subjects(
     return Matches(ids, UUID(int=rows[-1]["id"].int + (not rows[-1]["fits"])))
 
 
-def _words(text: str) -> set[str]:
+def _split_search_words(text: str) -> set[str]:
     """The words of a pasted subject, without quotation marks and `Re:`, unless there is nothing else."""
     words = {word.strip(_QUOTES) for word in _PREFIXES.sub("", text, count=1).split()}
     return words - {""} or set(text.split())
 
 
-def _pattern(word: str) -> str:
+def _word_pattern(word: str) -> str:
     """A regular expression that ignores case and accents. PostgreSQL's own rules depend on its locale."""
     spellings = _spellings()
     return "".join(
-        f"[{spellings[_plain(one)]}]" if _plain(one) in spellings else re.escape(one)
+        f"[{spellings[_base_letter(one)]}]" if _base_letter(one) in spellings else re.escape(one)
         for one in unicodedata.normalize("NFC", word)
     )
 
 
-def _plain(letter: str) -> str:
+def _base_letter(letter: str) -> str:
     return unicodedata.normalize("NFD", letter)[0].casefold()
 
 
@@ -91,7 +91,7 @@ def _spellings() -> dict[str, str]:
     """All forms of each letter."""
     found = defaultdict[str, str](str)
     for letter in filter(str.isalpha, (chr(code) for codes in _ALPHABETS for code in codes)):
-        found[_plain(letter)] += letter
+        found[_base_letter(letter)] += letter
     return dict(found)
 
 

@@ -21,7 +21,7 @@ Filter = TypeVar("Filter", NotificationFilter, DeadLetterFilter)
 
 
 @dataclass(frozen=True, slots=True)
-class UserIds:
+class UserIdResolver:
     """Finds the users that filters and paths name by `id` or `external_id`."""
 
     users: UsersClient

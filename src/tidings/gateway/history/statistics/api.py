@@ -16,7 +16,7 @@ from tidings.gateway.history.search.filters import (
     States,
     Template,
     Until,
-    between,
+    validate_time_range,
 )
 from tidings.gateway.history.statistics.periods import Span, periods_in, span_asked_for
 from tidings.gateway.history.statistics.store import OutcomeStore, StatisticsQuery
@@ -79,14 +79,14 @@ async def periods_in_query(
     Raises:
         Unprocessable: a time or zone is none, or there would be too many periods.
     """
-    span = span_asked_for(*between(since, until), at=now())
+    span = span_asked_for(*validate_time_range(since, until), at=now())
     try:
         return periods_in(span, by, zone_named(time_zone))
     except ValueError as error:
         raise invalid_field("$.time_zone", str(error)) from error
 
 
-async def wanted_in_query(
+async def parse_statistics_query(
     request: AuthenticatedRequest,
     *,
     split: SplitBy = Split.STATUS,
@@ -112,7 +112,7 @@ routes = Routes("/v1/statistics", guards=[requires("notifications:read")], tags=
 
 @routes.get(
     summary="Count notifications by outcome",
-    dependencies={"periods": Provide(periods_in_query), "wanted": Provide(wanted_in_query)},
+    dependencies={"periods": Provide(periods_in_query), "wanted": Provide(parse_statistics_query)},
     operation_class=example_of(answer=_EXAMPLE),
     errors={400: "`malformed_request`", 422: INVALID, 503: "`database_unavailable`"},
 )

@@ -16,7 +16,7 @@ from tidings.kit.ids import now
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 
-MOST: Final = 10_000
+MAX_COUNTED: Final = 10_000
 """How many notifications of each state and reason are counted."""
 
 _NOON: Final = datetime(2026, 1, 31, 12, tzinfo=UTC)
@@ -39,7 +39,7 @@ class BacklogStore(SqlStore):
 
     async def read(self, *, sandbox: bool) -> dict[str, ChannelBacklog]:
         """The counts by channel, of notifications sent with test keys or of the others."""
-        rows = await self._database.fetch(_statement(sandbox=sandbox))
+        rows = await self._database.fetch(_count_statement(sandbox=sandbox))
         return {row["channel"]: ChannelBacklog(**row) for row in rows}
 
 
@@ -68,14 +68,16 @@ async def read_backlog(
     return Backlog(
         checked_at=now(),
         channels=[
-            _of_channel(channel, found.get(channel), broker or condition.outage)
+            _backlog_with_outage(channel, found.get(channel), broker or condition.outage)
             for channel, condition in zip(Channel, conditions, strict=True)
             if condition.known or not channel.is_optional
         ],
     )
 
 
-def _of_channel(channel: Channel, counted: ChannelBacklog | None, outage: Outage | None) -> ChannelBacklog:
+def _backlog_with_outage(
+    channel: Channel, counted: ChannelBacklog | None, outage: Outage | None
+) -> ChannelBacklog:
     backlog = counted or ChannelBacklog(channel=channel, waiting=0)
     return replace(backlog, cause=outage.cause, next_try_at=outage.until) if outage else backlog
 
@@ -83,7 +85,7 @@ def _of_channel(channel: Channel, counted: ChannelBacklog | None, outage: Outage
 _REASONS: Final = ",".join(reason for reason in Reason if reason is not Reason.QUIET_HOURS)
 
 
-def _statement(*, sandbox: bool) -> str:
+def _count_statement(*, sandbox: bool) -> str:
     """The statement that counts notifications sent with test keys, or the others.
 
     It has no parameters, so PostgreSQL plans it once for each connection. Planning for all partitions takes
@@ -94,23 +96,23 @@ def _statement(*, sandbox: bool) -> str:
     return f"""
 with waiting as (
     (select channel, message, status, send_at, accepted_at from notifications
-     where status = 'accepted' order by status desc, id limit {MOST})
+     where status = 'accepted' order by status desc, id limit {MAX_COUNTED})
     union all
     (select channel, message, status, send_at, accepted_at from notifications
-     where status = 'queued' order by status desc, id limit {MOST})
+     where status = 'queued' order by status desc, id limit {MAX_COUNTED})
     union all
     select due.* from unnest('{{{",".join(Priority)}}}'::text[]) as lanes (priority) cross join lateral (
         select channel, message, status, send_at, accepted_at from notifications
         where message ->> 'priority' = lanes.priority and dispatch_at <= now() and status = 'scheduled'
-        order by dispatch_at limit {MOST}
+        order by dispatch_at limit {MAX_COUNTED}
     ) due
     union all
     select held.* from unnest('{{{_REASONS}}}'::text[]) as reasons (reason) cross join lateral (
         select channel, message, status, send_at, accepted_at from notifications
-        where status in ('parked', 'retrying') and reason = reasons.reason order by id limit {MOST}
+        where status in ('parked', 'retrying') and reason = reasons.reason order by id limit {MAX_COUNTED}
     ) held
 )
-select channel, count(*)::int as waiting, count(*) >= {MOST} as more,
+select channel, count(*)::int as waiting, count(*) >= {MAX_COUNTED} as more,
     min(coalesce(send_at, accepted_at)) as oldest_due_at
 from waiting where coalesce((message ->> 'sandbox')::boolean, false) = {sandbox} group by channel
 """  # noqa: S608 - constants of ours

@@ -16,7 +16,7 @@ from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.secrets import json_path
 from tidings.contracts.statistics import RejectedRequests, RejectionCause
 from tidings.contracts.templates import Template
-from tidings.gateway.access.outages import needing
+from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.notifications.storage.short_rows import SIZE_OF_MESSAGE, WHOLE_MESSAGE
 from tidings.kit.errors import NotFound
 from tidings.kit.http.examples import example_of
@@ -25,7 +25,7 @@ from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.rendering.schemas.variables import check_variables
 
-MOST: Final = 10_000
+MAX_CHECKED: Final = 10_000
 BATCH: Final = 500
 SECONDS: Final = 3.0
 """After this time, the result covers the notifications that were checked until then."""
@@ -45,7 +45,7 @@ _EXAMPLE: Final = RejectedRequests(
 )
 
 
-class PastRequests(SqlStore):
+class DraftImpactChecker(SqlStore):
     """Checks the variables of stored notifications against the draft of their template."""
 
     async def check(self, draft: Template, *, sandbox: bool) -> RejectedRequests:
@@ -53,10 +53,10 @@ class PastRequests(SqlStore):
         before, ends_at = UUID(int=2**128 - 1), monotonic() + SECONDS
         read = checked = rejected = 0
         causes, sent = Counter[str](), Counter[str]()
-        while read < MOST and monotonic() < ends_at:
+        while read < MAX_CHECKED and monotonic() < ends_at:
             batch = await self._database.fetch(_READ, draft.id, before, BATCH, LARGE, sandbox)
             rows = [row for row in batch if row["checkable"]]
-            found = await asyncio.to_thread(_faults_of, rows, draft)
+            found = await asyncio.to_thread(_invalid_fields_per_row, rows, draft)
             read += len(batch)
             checked += len(rows)
             rejected += sum(1 for fields in found if fields)
@@ -71,7 +71,9 @@ class PastRequests(SqlStore):
             checked=checked,
             rejected=rejected,
             causes=[
-                RejectionCause(field=field, count=count, suggestion=_suggestion(field, sent, names))
+                RejectionCause(
+                    field=field, count=count, suggestion=_suggest_variable_name(field, sent, names)
+                )
                 for field, count in causes.most_common(MOST_CAUSES)
             ],
         )
@@ -93,25 +95,25 @@ async def count_rejections(
     template_id: DraftOf,
     request: AuthenticatedRequest,
     templates: NamedDependency[TemplatesClient],
-    past_requests: NamedDependency[PastRequests],
+    past_requests: NamedDependency[DraftImpactChecker],
 ) -> RejectedRequests:
     """Checks the newest 10,000 notifications with a template against its draft, before you publish it.
 
     Notifications whose content was deleted are skipped. If the check takes more than three seconds, the
     result covers the notifications that were checked until then.
     """
-    with needing("templates", to="read the draft"):
+    with requiring_service("templates", to="read the draft"):
         draft = await templates.draft(template_id)
     if draft is None:
         raise NotFound(f"The template {template_id!r} has no draft", code="unknown_draft")
     return await past_requests.check(draft, sandbox=request.user.sandbox)
 
 
-def _faults_of(rows: Sequence[asyncpg.Record], draft: Template) -> list[set[str]]:
-    return [set(_faults(row, draft)) for row in rows]
+def _invalid_fields_per_row(rows: Sequence[asyncpg.Record], draft: Template) -> list[set[str]]:
+    return [set(_invalid_fields(row, draft)) for row in rows]
 
 
-def _faults(row: asyncpg.Record, draft: Template) -> Iterator[str]:
+def _invalid_fields(row: asyncpg.Record, draft: Template) -> Iterator[str]:
     """The fields because of which the request would be rejected. Deleted secrets are never at fault."""
     variables: dict[str, Any] = row["variables"]
     missing = [name for name in draft.variables.get(row["channel"], ()) if name not in variables]
@@ -121,7 +123,7 @@ def _faults(row: asyncpg.Record, draft: Template) -> Iterator[str]:
         yield from (one.path for one in check_variables(draft.schema, variables) if one.path not in secrets)
 
 
-def _suggestion(field: str, sent: Counter[str], names: set[str]) -> str | None:
+def _suggest_variable_name(field: str, sent: Counter[str], names: set[str]) -> str | None:
     """The name that was probably meant: a similar one that requests have, or that the template also uses."""
     name = field.removeprefix(f"{ROOT}.")
     if name in sent:

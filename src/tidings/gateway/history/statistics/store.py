@@ -74,7 +74,7 @@ async def add_up_in_steps(database: Database, table: str, statement: str, *, loc
     taken = BATCH if await database.fetchval(_ANY_CHANGES.format(table), limit=BACKGROUND_TIMEOUT) else 0
     while taken == BATCH:
         async with database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            if not await connection.fetchval(_ALONE, lock):
+            if not await connection.fetchval(_TRY_LOCK, lock):
                 return
             taken = await connection.fetchval(statement, BATCH)
 
@@ -101,7 +101,7 @@ where count > 0
     and name in (select name from summed group by name order by sum(count) desc, name limit $3)
 order by period, name
 """
-_ALONE = "select pg_try_advisory_xact_lock(hashtext(current_schema || '.' || $1))"
+_TRY_LOCK = "select pg_try_advisory_xact_lock(hashtext(current_schema || '.' || $1))"
 _ANY_CHANGES = "select exists (select from {})"
 _ADD_UP = """
 with taken as (

@@ -21,7 +21,7 @@ DATABASE_DOWN_SECONDS = 1.0
 LOCK_SECONDS = 1.0
 """The longest wait for a lock. The reports are then retried, so that one long lock blocks no others."""
 CONCURRENCY = 100
-GATHER_SECONDS = 0.2
+LINGER_SECONDS = 0.2
 """Maximum delay of a state under load, for fewer and larger transactions."""
 
 TRACKED = Counter("tidings_tracked_events_total", "Status events written", ["status"])
@@ -41,7 +41,7 @@ _Events = list[StatusEvent]
 log = structlog.get_logger(__name__)
 
 
-class Tracker:
+class StatusReportHandler:
     """Handles the messages in the status queue. Many reports share one transaction.
 
     Events of locked notifications wait in a second line, so that they delay no others.
@@ -49,8 +49,8 @@ class Tracker:
 
     def __init__(self, store: TrackingStore) -> None:
         self._store = store
-        self._batches = Batcher(self._write, max_size=50, pause=GATHER_SECONDS, size=len)
-        self._waiting = Batcher(partial(self._write, lock_seconds=LOCK_SECONDS), max_size=50)
+        self._batches = Batcher(self._store_reports, max_size=50, pause=LINGER_SECONDS, size=len)
+        self._waiting = Batcher(partial(self._store_reports, lock_seconds=LOCK_SECONDS), max_size=50)
 
     async def __call__(self, delivery: Delivery) -> Settlement:
         """Store a report. The message is acknowledged after the commit."""
@@ -66,11 +66,11 @@ class Tracker:
             return Delay(DATABASE_DOWN_SECONDS, counted=False)
         return Acknowledge()
 
-    async def _write(self, reports: list[_Events], lock_seconds: float = 0) -> list[_Events]:
+    async def _store_reports(self, reports: list[_Events], lock_seconds: float = 0) -> list[_Events]:
         """Store reports; returns the events of each that were left out."""
         events = [event for report in reports for event in report]
-        sendings, stored = await self._store.track(events, lock_seconds)
-        for sent in sendings:
+        sends, stored = await self._store.track(events, lock_seconds)
+        for sent in sends:
             _due_to_sent(sent.channel, sent.priority).observe(max(0.0, sent.seconds))
         counts = collections.Counter(event.status for event in events if event.notification_id in stored)
         for status, count in counts.items():

@@ -49,15 +49,15 @@ class Engagement(Incoming, frozen=True, kw_only=True):
 _decode = msgspec.json.Decoder(Engagement).decode
 
 
-class Engagements:
+class EngagementRecorder:
     """Stores the reports of browsers in timelines. Under load, many share one transaction."""
 
     def __init__(self, store: TrackingStore, secrets: Sequence[str]) -> None:
         self._store = store
         self._secrets = secrets
-        self._batches: Batcher[StatusEvent, None] = Batcher(self._write, max_size=MAX_BATCH)
+        self._batches: Batcher[StatusEvent, None] = Batcher(self._store_events, max_size=MAX_BATCH)
 
-    async def note(self, token: str, body: bytes) -> None:
+    async def record(self, token: str, body: bytes) -> None:
         """Store an event. Repeating it changes nothing.
 
         Raises:
@@ -88,16 +88,16 @@ class Engagements:
         )
         ENGAGEMENTS.labels(report.event).inc()
 
-    async def _write(self, events: list[StatusEvent]) -> Sequence[None]:
+    async def _store_events(self, events: list[StatusEvent]) -> Sequence[None]:
         await self._store.track(events)
         return [None] * len(events)
 
 
-def _refuse(request: Request[Any, Any, Any], error: Exception) -> Response[Problem]:
+def _render_error_with_cors(request: Request[Any, Any, Any], error: Exception) -> Response[Problem]:
     # Without this header, browsers also hide the status, and a developer would only see "CORS".
-    answer = render_problem(request, error)
-    answer.headers.update(_ANY_ORIGIN)
-    return answer
+    response = render_problem(request, error)
+    response.headers.update(_ANY_ORIGIN)
+    return response
 
 
 @post(
@@ -105,12 +105,12 @@ def _refuse(request: Request[Any, Any, Any], error: Exception) -> Response[Probl
     status_code=HTTPStatus.NO_CONTENT,
     include_in_schema=False,
     request_max_body_size=MAX_BODY_BYTES,
-    exception_handlers={Exception: _refuse},
+    exception_handlers={Exception: _render_error_with_cors},
     opt={UNLOGGED_PATH: True},
 )
 async def take_engagement(
-    token: FromPath[str], request: Request[Any, Any, Any], engagements: NamedDependency[Engagements]
+    token: FromPath[str], request: Request[Any, Any, Any], engagements: NamedDependency[EngagementRecorder]
 ) -> Response[None]:
     """Any content type is accepted. A service worker that sets none needs no preflight request."""
-    await engagements.note(token, await request.body())
+    await engagements.record(token, await request.body())
     return Response(None, status_code=HTTPStatus.NO_CONTENT, headers=_ANY_ORIGIN)

@@ -8,7 +8,7 @@ import msgspec
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.gateway.history.results.reactions import add_reactions, labels_to_store
-from tidings.gateway.notifications.progress import UNMARKED, Progress
+from tidings.gateway.notifications.progress import UNMARKED, StateTransitions
 from tidings.gateway.notifications.states import Locked, NotificationStates
 
 
@@ -42,17 +42,17 @@ class TrackingStore:
         """
         ids = (event.notification_id for event in events)
         async with self._states.locking(ids, lock_seconds) as (connection, locked):
-            progress = Progress(locked, events)
+            progress = StateTransitions(locked, events)
             labels = labels_to_store(progress.events, progress.moves)
             await self._states.advance(connection, progress, labels)
             moved = {event.notification_id for event in progress.moves}
             unstored = {one: labels[one] for one in labels.keys() - moved}
             await add_reactions(connection, progress.remarks(), unstored)
         self._on_marked([one for one in moved if locked[one].status in UNMARKED])
-        return _sendings(progress), locked
+        return _send_latencies(progress), locked
 
 
-def _sendings(progress: Progress) -> list[TimedSend]:
+def _send_latencies(progress: StateTransitions) -> list[TimedSend]:
     sent = {event.notification_id: event.at for event in progress.moves if event.status is Status.SENT}
     return [
         TimedSend(one.channel, one.priority, (at - one.due_at).total_seconds())

@@ -18,10 +18,10 @@ from tidings.contracts.callbacks import (
     NewCallbackEndpoint,
     PutCallbackEndpoint,
 )
-from tidings.gateway.access.credentials.reach import owner_for
+from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.notifications.callbacks import examples
 from tidings.gateway.notifications.callbacks.app import Callbacks
-from tidings.gateway.notifications.callbacks.rules import check_address, found_for, owner_of
+from tidings.gateway.notifications.callbacks.rules import check_address, find_endpoint, owner_of
 from tidings.gateway.notifications.callbacks.store import ENDPOINT, MOST_ENDPOINTS
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.http.examples import example_of
@@ -56,11 +56,11 @@ async def add_callback_endpoint(
     check_address(data.url, callbacks.policy.hosts)
     secret = new_secret()
     owner = owner_of(data, request.user)
-    if owner != request.user.owner and not await callbacks.endpoints.knows(owner):
+    if owner != request.user.owner and not await callbacks.endpoints.api_key_exists(owner):
         raise invalid_field("$.owner", "No API key has this id")
     added = await callbacks.endpoints.add(owner, data, secret, actor=request.user.owner)
     if added is None:
-        raise _too_many()
+        raise _too_many_endpoints_error()
     await callbacks.subscriptions.try_refresh()
     return Response(_with_secret(added, secret), headers={"Location": f"{routes.path}/{added.id}"})
 
@@ -83,7 +83,7 @@ async def put_callback_endpoint(
     until = now() + callbacks.policy.overlap
     found = await callbacks.endpoints.put(request.user.owner, name, data, old_until=until)
     if found is None:
-        raise _too_many()
+        raise _too_many_endpoints_error()
     endpoint, is_new = found
     await callbacks.subscriptions.try_refresh()
     callbacks.dispatcher.wakeup.wake()
@@ -104,7 +104,7 @@ async def list_callback_endpoints(
 ) -> CallbackEndpoints:
     """Lists your API key's endpoints and their health. The scope `*` lists all endpoints."""
     found = await callbacks.endpoints.page(
-        owner_for(request.user), before=position_of(cursor), limit=limit + 1
+        owner_filter_for(request.user), before=position_of(cursor), limit=limit + 1
     )
     page, next_cursor = page_of(found, limit)
     return CallbackEndpoints(endpoints=page, next_cursor=next_cursor)
@@ -120,7 +120,7 @@ async def read_callback_endpoint(
     endpoint_id: IdInPath, request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackEndpoint:
     """Returns an endpoint without its secret."""
-    return await found_for(request.user, callbacks.endpoints, endpoint_id)
+    return await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
 
 
 @routes.patch(
@@ -138,7 +138,7 @@ async def change_callback_endpoint(
     """Fields that you leave out do not change. Events for a disabled endpoint are kept as `missed`."""
     if isinstance(data.url, str):
         check_address(data.url, callbacks.policy.hosts)
-    return await _changed(endpoint_id, data, request.user, callbacks)
+    return await _update_endpoint(endpoint_id, data, request.user, callbacks)
 
 
 @routes.post(
@@ -153,7 +153,9 @@ async def resume_callback_endpoint(
 ) -> CallbackEndpoint:
     """Sends new events to a suspended or disabled endpoint again. `recover` also sends missed events."""
     resumed = CallbackEndpointPatch(enabled=True)
-    return await _changed(endpoint_id, resumed, request.user, callbacks, action="callback_endpoint.resumed")
+    return await _update_endpoint(
+        endpoint_id, resumed, request.user, callbacks, action="callback_endpoint.resumed"
+    )
 
 
 @routes.post(
@@ -170,7 +172,7 @@ async def rotate_callback_secret(
     secret = new_secret()
     rotated = await callbacks.endpoints.rotate(
         ENDPOINT.id_of(endpoint_id),
-        owner_for(request.user),
+        owner_filter_for(request.user),
         secret,
         old_until=now() + callbacks.policy.overlap,
         actor=request.user.owner,
@@ -184,14 +186,14 @@ async def remove_callback_endpoint(
 ) -> None:
     """Stops all callbacks to the endpoint, including those that are waiting."""
     removed = await callbacks.endpoints.remove(
-        ENDPOINT.id_of(endpoint_id), owner_for(request.user), actor=request.user.owner
+        ENDPOINT.id_of(endpoint_id), owner_filter_for(request.user), actor=request.user.owner
     )
     if not removed:
         raise ENDPOINT.missing(endpoint_id)
     await callbacks.subscriptions.try_refresh()
 
 
-async def _changed(
+async def _update_endpoint(
     endpoint_id: str,
     change: CallbackEndpointPatch,
     principal: Principal,
@@ -200,7 +202,7 @@ async def _changed(
     action: str = "callback_endpoint.changed",
 ) -> CallbackEndpoint:
     changed = await callbacks.endpoints.change(
-        ENDPOINT.id_of(endpoint_id), owner_for(principal), change, actor=principal.owner, action=action
+        ENDPOINT.id_of(endpoint_id), owner_filter_for(principal), change, actor=principal.owner, action=action
     )
     changed = ENDPOINT.found(changed, endpoint_id)
     await callbacks.subscriptions.try_refresh()
@@ -208,7 +210,7 @@ async def _changed(
     return changed
 
 
-def _too_many() -> Conflict:
+def _too_many_endpoints_error() -> Conflict:
     return Conflict(
         f"This API key has {MOST_ENDPOINTS} callback endpoints, which is the limit. Delete one first",
         code="too_many_callback_endpoints",

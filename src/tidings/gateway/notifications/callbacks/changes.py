@@ -24,7 +24,7 @@ update callback_deliveries set body = $2, log = (
 """
 
 
-class ChangeFollower:
+class UserChangePoller:
     """Several gateways can do this at the same time, because applying a change twice changes nothing."""
 
     def __init__(self, database: Database, recorder: CallbackRecorder, feed: ChangeFeed) -> None:
@@ -39,7 +39,7 @@ class ChangeFollower:
                 async with self._database.transaction() as connection:
                     await self._recorder.record_changes(connection, changes)
                     await _redact_replies(connection, changes.deleted_replies)
-                self._recorder.announce()
+                self._recorder.wake_dispatcher()
                 await self._feed.note_applied(changes)
         except RemoteUnavailable:
             return

@@ -24,7 +24,7 @@ from tidings.contracts.callbacks import (
 from tidings.gateway.notifications.callbacks import examples
 from tidings.gateway.notifications.callbacks.app import Callbacks
 from tidings.gateway.notifications.callbacks.recorder import endpoint_body
-from tidings.gateway.notifications.callbacks.rules import DELIVERY, found_for
+from tidings.gateway.notifications.callbacks.rules import DELIVERY, find_endpoint
 from tidings.gateway.notifications.callbacks.store import ENDPOINT
 from tidings.kit.errors import Conflict
 from tidings.kit.formats.datetimes import storable_time
@@ -71,7 +71,7 @@ async def list_callback_deliveries(
     limit: PageSize = 50,
 ) -> CallbackDeliveries:
     """Lists events of the last 30 days, each with the endpoint's response and its duration."""
-    endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
+    endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
     found = await callbacks.deliveries.page(
         endpoint.id, status=status, before=position_of(cursor), limit=limit + 1
     )
@@ -92,7 +92,7 @@ async def read_callback_delivery(
     callbacks: NamedDependency[Callbacks],
 ) -> CallbackDeliveryDetail:
     """Returns one event, the body that is sent, and the endpoint's responses."""
-    endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
+    endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
     found = await callbacks.deliveries.find(endpoint.id, DELIVERY.id_of(delivery_id))
     return DELIVERY.found(found, delivery_id)
 
@@ -111,7 +111,7 @@ async def resend_callback_delivery(
     callbacks: NamedDependency[Callbacks],
 ) -> CallbackDelivery:
     """Sends the event now, whatever its state. Its `webhook-id` stays the same, and its attempts restart."""
-    endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
+    endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
     its_id = DELIVERY.id_of(delivery_id)
     DELIVERY.found(await callbacks.deliveries.find(endpoint.id, its_id), delivery_id)
     _check_active(endpoint)
@@ -135,7 +135,7 @@ async def count_callback_backlog(
 ) -> CallbackBacklog:
     """Counts the events that `recover` with the same `since` would send, and those still waiting."""
     since = storable_time("since", since) if since else None
-    endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
+    endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
     return await callbacks.deliveries.backlog(endpoint.id, since, most=MOST_RECOVERED)
 
 
@@ -149,12 +149,12 @@ async def post_test_callback(
     endpoint_id: IdInPath, request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackTest:
     """Sends a signed `callback_endpoint.test` once, and returns the endpoint's response."""
-    endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
-    url, keys = ENDPOINT.found(await callbacks.endpoints.keys(endpoint.id), endpoint_id)
+    endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
+    url, keys = ENDPOINT.found(await callbacks.endpoints.read_url_and_secrets(endpoint.id), endpoint_id)
     news = EndpointNews(id=endpoint.id, url=url, status=endpoint.status, because=endpoint.status_because)
     event_id = new_id()
     posted = await callbacks.sender.post(url, event_id, endpoint_body(EventType.TEST, news), keys)
-    return CallbackTest(taken=posted.taken, event_id=event_id, attempt=posted.attempt)
+    return CallbackTest(taken=posted.accepted, event_id=event_id, attempt=posted.attempt)
 
 
 @routes.post(
@@ -175,7 +175,7 @@ async def recover_callback_endpoint(
     Events that are waiting for a retry are included, and sent now.
     """
     since = storable_time("since", data.since)
-    endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
+    endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
     _check_active(endpoint)
     recovered = await callbacks.deliveries.recover(
         endpoint.id, since, limit=MOST_RECOVERED, actor=request.user.owner

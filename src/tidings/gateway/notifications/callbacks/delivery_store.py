@@ -59,8 +59,8 @@ class DeliveryStore(SqlStore):
         """Make failed, missed and waiting events since a time due now, oldest first; returns how many."""
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_RECOVER, endpoint_id, since, limit, now())
-            await connection.execute(_END_REST, endpoint_id)
-            rows += await connection.fetch(_HURRY, endpoint_id, since, limit - len(rows), now())
+            await connection.execute(_END_COOLDOWN, endpoint_id)
+            rows += await connection.fetch(_RETRY_NOW, endpoint_id, since, limit - len(rows), now())
             detail = {"since": since, "events": len(rows)}
             await record_audit(connection, actor, "callback_endpoint.recovered", str(endpoint_id), detail)
         return len(rows)
@@ -117,8 +117,8 @@ where id = any(array(
 ))
 returning 1
 """
-_END_REST = "update callback_endpoints set rest_until = null where id = $1"
-_HURRY = f"""
+_END_COOLDOWN = "update callback_endpoints set rest_until = null where id = $1"
+_RETRY_NOW = f"""
 update callback_deliveries set attempts = 0, due_at = $4
 where id = any(array(
     select id from callback_deliveries

@@ -10,20 +10,20 @@ from cachetools import TTLCache
 
 from tidings.contracts.codes import Reason
 from tidings.contracts.messages import CallbackOrder
+from tidings.gateway.notifications.callbacks.adaptive_limiter import AdaptiveLimiter
+from tidings.gateway.notifications.callbacks.endpoint_queue import EndpointQueue
 from tidings.gateway.notifications.callbacks.lease_store import LeaseStore
-from tidings.gateway.notifications.callbacks.line import Line
-from tidings.gateway.notifications.callbacks.pace import Pace
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.callbacks.sender import CallbackSender
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Settlement
 from tidings.kit.errors import Unavailable
 from tidings.kit.jobs import Wakeup
 
-GATHER_SECONDS: Final = 0.1
+LINGER_SECONDS: Final = 0.1
 """The pause after a round with several events, so that the next one has more to do."""
 RENEW_SECONDS: Final = 0.25
 """The longest time between rounds while requests are open. A round also finds events of other gateways."""
-KEEP_PACE_SECONDS: Final = 300
+KEEP_LIMITER_SECONDS: Final = 300
 DATABASE_DOWN_SECONDS: Final = 1.0
 
 
@@ -34,56 +34,58 @@ class CallbackDispatcher:
         self._store = store
         self._sender = sender
         self._policy = policy
-        self._lines: dict[UUID, Line] = {}
-        self._idle_paces: TTLCache[UUID, Pace] = TTLCache(maxsize=10_000, ttl=KEEP_PACE_SECONDS)
+        self._queues: dict[UUID, EndpointQueue] = {}
+        self._idle_limiters: TTLCache[UUID, AdaptiveLimiter] = TTLCache(
+            maxsize=10_000, ttl=KEEP_LIMITER_SECONDS
+        )
         self._closing = False
         self.wakeup = Wakeup()
 
     async def run_round(self) -> None:
         """Store the outcomes, lease endpoints with due events, read those, and release idle endpoints."""
-        lines = self._lines
-        outcomes = {key: line.outcomes.copy() for key, line in lines.items()}
+        queues = self._queues
+        outcomes = {key: queue.outcomes.copy() for key, queue in queues.items()}
         async with self._store.transaction() as connection:
             await self._store.settle(connection, outcomes)
             leases = await self._store.lease(connection)
             wanted = {}
             for key, lease in leases.items():
-                if key not in lines:
-                    lines[key] = Line(lease, self._sender, self._policy, self.wakeup.wake)
-                    lines[key].pace = self._idle_paces.pop(key, lines[key].pace)
+                if key not in queues:
+                    queues[key] = EndpointQueue(lease, self._sender, self._policy, self.wakeup.wake)
+                    queues[key].limiter = self._idle_limiters.pop(key, queues[key].limiter)
                 if lease.is_active and not self._closing:
-                    wanted[key] = lines[key].renew(lease, len(outcomes.get(key, ())))
-            for key in lines.keys() - wanted:
-                lines[key].halt()
-            held = [one for line in lines.values() for one in line.held]
+                    wanted[key] = queues[key].renew(lease, len(outcomes.get(key, ())))
+            for key in queues.keys() - wanted:
+                queues[key].clear_waiting()
+            held = [one for queue in queues.values() for one in queue.held_ids]
             due = await self._store.read_due(connection, wanted, held, leases)
             idle = [
                 key
-                for key, line in lines.items()
-                if key not in due and len(line.held) == len(outcomes.get(key, ()))
+                for key, queue in queues.items()
+                if key not in due and len(queue.held_ids) == len(outcomes.get(key, ()))
             ]
             await self._store.release(connection, idle)
         for key, stored in outcomes.items():
-            del lines[key].outcomes[: len(stored)]
+            del queues[key].outcomes[: len(stored)]
         for key in idle:
-            self._idle_paces[key] = lines.pop(key).pace
-        for key, line in lines.items():
-            line.add(due.get(key, ()))
-        if lines or idle:  # Another gateway may have left an event to this one just before the release.
-            self.wakeup.wake_in(RENEW_SECONDS if lines else 0)
+            self._idle_limiters[key] = queues.pop(key).limiter
+        for key, queue in queues.items():
+            queue.add(due.get(key, ()))
+        if queues or idle:  # Another gateway may have left an event to this one just before the release.
+            self.wakeup.wake_in(RENEW_SECONDS if queues else 0)
         if sum(map(len, outcomes.values())) + sum(map(len, due.values())) > 1:
-            await asyncio.sleep(GATHER_SECONDS)
+            await asyncio.sleep(LINGER_SECONDS)
 
     async def close(self, seconds: float) -> None:
         """Wait so long for open requests, and leave everything else to other gateways."""
         self._closing, until = True, monotonic() + seconds
-        for line in self._lines.values():
-            line.halt()
-        while self._lines:
-            posts = [post for line in self._lines.values() for post in line.posts.values()]
+        for queue in self._queues.values():
+            queue.clear_waiting()
+        while self._queues:
+            posts = [post for queue in self._queues.values() for post in queue.posts.values()]
             if monotonic() >= until:
-                for line in self._lines.values():
-                    line.abort()
+                for queue in self._queues.values():
+                    queue.abort()
             if posts:
                 await asyncio.wait(posts, timeout=RENEW_SECONDS)
             try:

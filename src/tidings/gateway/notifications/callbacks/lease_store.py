@@ -9,9 +9,9 @@ from uuid import UUID
 
 from tidings.contracts.callbacks import DeliveryStatus, EndpointNews, EndpointStatus
 from tidings.contracts.messages import CallbackOrder
-from tidings.gateway.notifications.callbacks.recorder import tell_others
+from tidings.gateway.notifications.callbacks.recorder import record_endpoint_stopped
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
-from tidings.gateway.notifications.callbacks.sender import REJECTIONS, Posted
+from tidings.gateway.notifications.callbacks.sender import REJECTIONS, PostResult
 from tidings.gateway.notifications.callbacks.store import secrets_of
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.formats.datetimes import written
@@ -50,14 +50,14 @@ class AttemptOutcome(NamedTuple):
 
     delivery_id: UUID
     attempt: int
-    posted: Posted
+    result: PostResult
     next_at: datetime | None
     overtaken: bool
 
     @property
     def status(self) -> DeliveryStatus:
         """The state of the delivery after this attempt."""
-        if self.posted.taken:
+        if self.result.accepted:
             return DeliveryStatus.DELIVERED
         return DeliveryStatus.PENDING if self.next_at else DeliveryStatus.FAILED
 
@@ -70,9 +70,9 @@ def failures_after(failures: int, outcomes: Iterable[AttemptOutcome]) -> int:
     retry never counts, or a few events could make the pauses of a healthy endpoint long.
     """
     for one in outcomes:
-        rejected = one.posted.attempt.status_code in REJECTIONS
+        rejected = one.result.attempt.status_code in REJECTIONS
         counts = not one.overtaken and (one.attempt == 1 or (failures > 0 and not rejected))
-        failures = 0 if one.posted.taken else failures + counts
+        failures = 0 if one.result.accepted else failures + counts
     return failures
 
 
@@ -124,7 +124,7 @@ class LeaseStore:
     async def release(self, connection: Connection, endpoint_ids: Sequence[UUID]) -> None:
         """End the leases of endpoints without open requests, and pause those that keep failing."""
         if endpoint_ids:
-            failures, seconds = self._policy.breaker_failures, self._policy.rest.total_seconds()
+            failures, seconds = self._policy.breaker_failures, self._policy.cooldown.total_seconds()
             await connection.execute(
                 _RELEASE, endpoint_ids, self._gateway, failures, now(), seconds, REJECTIONS
             )
@@ -135,7 +135,7 @@ class LeaseStore:
             return
         # Rows are locked in the same order everywhere, so that two transactions cannot deadlock.
         rows = sorted(
-            (one.delivery_id, one.attempt, one.status, one.next_at, one.posted.attempt)
+            (one.delivery_id, one.attempt, one.status, one.next_at, one.result.attempt)
             for some in outcomes.values()
             for one in some
         )
@@ -143,9 +143,9 @@ class LeaseStore:
         fresh = {row[0] for row in stored}
         for key, failures in await connection.fetch(_LOCK, list(outcomes)):
             some = [one for one in outcomes[key] if one.delivery_id in fresh]
-            if failures and any(one.posted.taken for one in some):
-                await connection.execute(_WORKS, key)
-            await self._judge(connection, key, failures_after(failures, some), some)
+            if failures and any(one.result.accepted for one in some):
+                await connection.execute(_RESET_FAILURES, key)
+            await self._record_failures(connection, key, failures_after(failures, some), some)
 
     async def take_over(self, order: CallbackOrder) -> None:
         """End the lease that builds before 1.0 take on a single event."""
@@ -153,30 +153,34 @@ class LeaseStore:
             _TAKE_OVER, order.delivery_id, order.attempt, now(), limit=BACKGROUND_TIMEOUT
         )
 
-    async def _judge(
+    async def _record_failures(
         self, connection: Connection, endpoint_id: UUID, failures: int, outcomes: Sequence[AttemptOutcome]
     ) -> None:
         """Update an endpoint after attempts: it has `failures` in a row, is gone, or is suspended."""
-        failed = [one.posted for one in outcomes if not one.posted.taken]
+        failed = [one.result for one in outcomes if not one.result.accepted]
         if not failed:
             return
         moment, last = now(), failed[-1].attempt
-        since = await connection.fetchval(_FAILS, endpoint_id, failures, moment, last)
+        since = await connection.fetchval(_RECORD_FAILURES, endpoint_id, failures, moment, last)
         if any(one.gone for one in failed):
-            await _stop(connection, endpoint_id, EndpointStatus.DISABLED, "It responded with 410 Gone")
+            await _stop_endpoint(
+                connection, endpoint_id, EndpointStatus.DISABLED, "It responded with 410 Gone"
+            )
         elif since is not None and moment - since >= self._policy.suspend_after:
             because = f"Every attempt since {written(since)} failed; the last: {last.error}"
-            await _stop(connection, endpoint_id, EndpointStatus.SUSPENDED, because)
+            await _stop_endpoint(connection, endpoint_id, EndpointStatus.SUSPENDED, because)
 
 
-async def _stop(connection: Connection, endpoint_id: UUID, status: EndpointStatus, because: str) -> None:
+async def _stop_endpoint(
+    connection: Connection, endpoint_id: UUID, status: EndpointStatus, because: str
+) -> None:
     """Stop an endpoint if it is active, with an entry in the audit log."""
     row = await connection.fetchrow(_STOP, endpoint_id, status, because, now())
     if row is not None:
         detail = {"because": because}
         await record_audit(connection, "gateway", f"callback_endpoint.{status}", str(endpoint_id), detail)
         news = EndpointNews(id=endpoint_id, url=row["url"], status=status, because=because)
-        await tell_others(connection, row, news)
+        await record_endpoint_stopped(connection, row, news)
 
 
 # The plans are kept, so they must not depend on how small the table was. The commit does not wait for the
@@ -249,8 +253,8 @@ _TAKE_OVER = """
 update callback_deliveries set queued_at = null, due_at = $3
 where id = $1 and status || '' = 'pending' and attempts = $2 - 1
 """
-_WORKS = "update callback_endpoints set failures = 0, failing_since = null where id = $1"
-_FAILS = """
+_RESET_FAILURES = "update callback_endpoints set failures = 0, failing_since = null where id = $1"
+_RECORD_FAILURES = """
 update callback_endpoints
 set failures = $2, last_failure = $4,
     failing_since = coalesce(failing_since, case when $2 > 0 then $3::timestamptz end)

@@ -43,7 +43,7 @@ _REMARKS: Final = {
 }
 
 
-class Posting(NamedTuple):
+class PendingCallback(NamedTuple):
     """One event for one endpoint. The pair of ids is unique, so storing it twice changes nothing."""
 
     endpoint_id: UUID
@@ -53,7 +53,7 @@ class Posting(NamedTuple):
     body: bytes
 
 
-class _Change(NamedTuple):
+class _CallbackEvent(NamedTuple):
     type: EventType
     event: StatusEvent
     is_remark: bool
@@ -87,16 +87,20 @@ class CallbackRecorder:
         """
         if not self._subscriptions.owners:
             return
-        changes: list[_Change] = [
-            *(_Change(_STATES[one.status], one, is_remark=False) for one in moves if one.status in _STATES),
+        changes: list[_CallbackEvent] = [
             *(
-                _Change(_REMARKS[one.reason], one, is_remark=True)
+                _CallbackEvent(_STATES[one.status], one, is_remark=False)
+                for one in moves
+                if one.status in _STATES
+            ),
+            *(
+                _CallbackEvent(_REMARKS[one.reason], one, is_remark=True)
                 for one in remarks
                 if one.reason in _REMARKS
             ),
         ]
         if changes:
-            await self._write(connection, changes)
+            await self._record_events(connection, changes)
 
     async def record_broadcast(self, connection: Connection, owner: str, news: BroadcastNews) -> None:
         """Store the event that a broadcast was paused or has ended, in the caller's transaction."""
@@ -105,7 +109,9 @@ class CallbackRecorder:
         event_id = new_id()
         # Such events are rare, so this also finds endpoints that were just added through another gateway.
         rows = await connection.fetch(_OF_BROADCASTS, owner, [EventType.EVERY, event], news.channel)
-        await _add(connection, [Posting(row["id"], event_id, event, None, body) for row in rows])
+        await _insert_callbacks(
+            connection, [PendingCallback(row["id"], event_id, event, None, body) for row in rows]
+        )
 
     async def record_changes(self, connection: Connection, changes: Changes) -> None:
         """Store changes in the user service, in the caller's transaction."""
@@ -117,16 +123,16 @@ class CallbackRecorder:
             DestinationCallback(type=EventType.DESTINATION_REMOVED, timestamp=one.removed_at, data=one)
             for one in changes.removed_destinations
         ]
-        await self._write_for_readers(connection, replies, _BY_PHONE)
-        await self._write_for_readers(connection, removals, _BY_DESTINATION)
+        await self._record_user_events(connection, replies, _BY_PHONE)
+        await self._record_user_events(connection, removals, _BY_DESTINATION)
 
-    def announce(self) -> None:
+    def wake_dispatcher(self) -> None:
         """Wake the dispatcher after the transaction that recorded events was committed."""
         if self._written:
             self._written = False
             self._wake()
 
-    async def _write_for_readers(
+    async def _record_user_events(
         self,
         connection: Connection,
         callbacks: Sequence[ReplyCallback | DestinationCallback],
@@ -137,13 +143,15 @@ class CallbackRecorder:
             return
         endpoints = await connection.fetch(_OF_READERS, [EventType.EVERY, callbacks[0].type], channels, now())
         bodies = [(one, msgspec.json.encode(one)) for one in callbacks]
-        postings = [
-            Posting(row["id"], one.data.id, one.type, None, body) for one, body in bodies for row in endpoints
+        pending = [
+            PendingCallback(row["id"], one.data.id, one.type, None, body)
+            for one, body in bodies
+            for row in endpoints
         ]
-        await _add(connection, postings)
+        await _insert_callbacks(connection, pending)
         self._written = True
 
-    async def _write(self, connection: Connection, changes: Sequence[_Change]) -> None:
+    async def _record_events(self, connection: Connection, changes: Sequence[_CallbackEvent]) -> None:
         ids = {one.event.notification_id for one in changes}
         found = await connection.fetch(_NOTIFICATIONS, *span_of(ids), self._subscriptions.owners)
         rows = {row["id"]: row for row in found}
@@ -151,26 +159,30 @@ class CallbackRecorder:
             (one, row, endpoints)
             for one in changes
             if (row := rows.get(one.event.notification_id))
-            and (endpoints := self._subscriptions.wanted(row["owner"], one.type, row["channel"]))
+            and (endpoints := self._subscriptions.endpoints_for(row["owner"], one.type, row["channel"]))
         ]
         if not chosen:
             return
         numbers = [row["number"] for row in await connection.fetch(_NUMBERS, len(chosen))]
-        postings = []
+        pending = []
         for (one, row, endpoints), number in zip(chosen, numbers, strict=True):
-            body = _body(one, row, number)
-            postings += [Posting(endpoint_id, one.id, one.type, row["id"], body) for endpoint_id in endpoints]
-        await _add(connection, postings)
+            body = _notification_body(one, row, number)
+            pending += [
+                PendingCallback(endpoint_id, one.id, one.type, row["id"], body) for endpoint_id in endpoints
+            ]
+        await _insert_callbacks(connection, pending)
         self._written = True
 
 
-async def tell_others(connection: Connection, row: asyncpg.Record, news: EndpointNews) -> None:
+async def record_endpoint_stopped(connection: Connection, row: asyncpg.Record, news: EndpointNews) -> None:
     """Tell the owner's other active endpoints that one of them was stopped. `row` has its id and owner."""
     event = EventType(f"callback_endpoint.{news.status}")
     found = await connection.fetch(_LISTENERS, row["owner"], row["id"], [EventType.EVERY, event])
     body = endpoint_body(event, news)
     event_id = new_id()
-    await _add(connection, [Posting(one["id"], event_id, event, None, body) for one in found])
+    await _insert_callbacks(
+        connection, [PendingCallback(one["id"], event_id, event, None, body) for one in found]
+    )
 
 
 def endpoint_body(event: EventType, news: EndpointNews) -> bytes:
@@ -178,7 +190,7 @@ def endpoint_body(event: EventType, news: EndpointNews) -> bytes:
     return msgspec.json.encode(EndpointCallback(type=event, timestamp=now(), data=news))
 
 
-def _body(change: _Change, row: asyncpg.Record, number: int) -> bytes:
+def _notification_body(change: _CallbackEvent, row: asyncpg.Record, number: int) -> bytes:
     """The body of a callback. Remarks contain the notification's current state instead of their own.
 
     They are numbered last, so the callback with the greatest number always contains the current state.
@@ -210,10 +222,10 @@ def _body(change: _Change, row: asyncpg.Record, number: int) -> bytes:
     return msgspec.json.encode(NotificationCallback(type=change.type, timestamp=event.at, data=news))
 
 
-async def _add(connection: Connection, postings: Sequence[Posting]) -> None:
+async def _insert_callbacks(connection: Connection, pending: Sequence[PendingCallback]) -> None:
     """Store events: due now for active endpoints, and missed for the others."""
-    if postings:
-        await connection.execute(_INSERT, [new_id() for _ in postings], *zip(*postings, strict=True), now())
+    if pending:
+        await connection.execute(_INSERT, [new_id() for _ in pending], *zip(*pending, strict=True), now())
 
 
 _NOTIFICATIONS = f"""

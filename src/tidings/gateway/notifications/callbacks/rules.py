@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 
 from tidings.contracts.callbacks import CallbackEndpoint, NewCallbackEndpoint
-from tidings.gateway.access.credentials.reach import owner_for
+from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.notifications.callbacks.store import ENDPOINT, EndpointStore
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.errors import Unprocessable, invalid_field
@@ -23,14 +23,14 @@ class CallbackPolicy:
     """Limits and delays of callbacks.
 
     `retry_delays` are the seconds after the first, second, … failure of an event. After `breaker_failures`
-    failed attempts in a row, an endpoint is paused for up to `rest`, and then tried with one event at a time.
+    failed attempts in a row, an endpoint is paused for up to `cooldown`, and then tried with one event at a time.
     After `suspend_after` without a success, it is suspended.
     """
 
     hosts: frozenset[str]
     retry_delays: tuple[float, ...]
     seconds: float
-    rest: timedelta
+    cooldown: timedelta
     suspend_after: timedelta
     concurrency: int
     """The most open requests to one endpoint, over all gateways."""
@@ -59,7 +59,7 @@ def policy_of(settings: GatewaySettings) -> CallbackPolicy:
         hosts=frozenset(settings.callback_hosts),
         retry_delays=settings.callback_retry_delays,
         seconds=settings.callback_seconds,
-        rest=timedelta(seconds=settings.callback_rest_seconds),
+        cooldown=timedelta(seconds=settings.callback_rest_seconds),
         suspend_after=timedelta(hours=settings.callback_suspend_hours),
         concurrency=settings.callback_concurrency,
     )
@@ -74,7 +74,7 @@ def owner_of(new: NewCallbackEndpoint, caller: Principal) -> str:
     """
     if new.owner is None or str(new.owner) == caller.owner:
         return caller.owner
-    if owner_for(caller) is not None:
+    if owner_filter_for(caller) is not None:
         message = "Only a live API key with the scope `*` can add an endpoint for another API key"
         raise invalid_field("$.owner", message)
     return str(new.owner)
@@ -92,30 +92,30 @@ def check_address(url: str, hosts: frozenset[str]) -> None:
     try:
         parsed = checked_url(url, hosts)
     except ForbiddenAddress as error:
-        raise _refused(f"{error}. {EXEMPTION}") from error
+        raise _forbidden_url_error(f"{error}. {EXEMPTION}") from error
     if parsed.user is not None or parsed.password is not None:
-        raise _refused(
+        raise _forbidden_url_error(
             "Remove the user name and password from the URL, because everyone who can list "
             "endpoints would see them"
         )
     if parsed.scheme != "https" and f"{parsed.host_subcomponent}:{parsed.port}" not in hosts:
-        raise _refused(
+        raise _forbidden_url_error(
             f"Use https for {parsed.host_subcomponent}:{parsed.port}, because callbacks contain "
             f"personal data. {EXEMPTION}"
         )
 
 
-def _refused(message: str) -> Unprocessable:
+def _forbidden_url_error(message: str) -> Unprocessable:
     return invalid_field(
         "$.url", f"This URL cannot be a callback endpoint. {message}", code="forbidden_address"
     )
 
 
-async def found_for(principal: Principal, store: EndpointStore, endpoint_id: str) -> CallbackEndpoint:
+async def find_endpoint(principal: Principal, store: EndpointStore, endpoint_id: str) -> CallbackEndpoint:
     """Find the endpoint with the id in the path.
 
     Raises:
         NotFound: there is no such endpoint, or it belongs to another API key.
     """
-    found = await store.find(ENDPOINT.id_of(endpoint_id), owner_for(principal))
+    found = await store.find(ENDPOINT.id_of(endpoint_id), owner_filter_for(principal))
     return ENDPOINT.found(found, endpoint_id)

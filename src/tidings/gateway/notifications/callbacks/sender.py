@@ -16,7 +16,7 @@ from tidings.kit.ids import now
 from tidings.kit.security.outbound import Fetched, ForbiddenAddress, Outbound, TooLarge, Unreachable
 from tidings.kit.security.standard_webhooks import signed_headers
 
-ANSWER_BYTES = 64 * 1024
+MAX_RESPONSE_BYTES = 64 * 1024
 KEPT_CHARS = 500
 REJECTIONS = frozenset(range(400, 501)) - {HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS}
 """Statuses that a healthy endpoint may return for certain events. Other failures are signs of an outage."""
@@ -25,11 +25,11 @@ _HEADERS = {"Content-Type": "application/json", "User-Agent": f"Tidings/{tidings
 log = structlog.get_logger(__name__)
 
 
-class Posted(NamedTuple):
+class PostResult(NamedTuple):
     """The result of posting an event. `retry_after`: the delay in seconds that the endpoint asked for."""
 
     attempt: CallbackAttempt
-    taken: bool
+    accepted: bool
     retry_after: float | None = None
 
     @property
@@ -45,14 +45,14 @@ class CallbackSender:
         self._outbound = outbound
         self._seconds = seconds
 
-    async def post(self, url: str, event_id: UUID, body: bytes, keys: Sequence[str]) -> Posted:
+    async def post(self, url: str, event_id: UUID, body: bytes, keys: Sequence[str]) -> PostResult:
         """Sign and post an event. Failures are returned, never raised."""
         at, started = now(), perf_counter()
         status = answer = error = retry_after = None
         try:
             headers = signed_headers(str(event_id), at, body, keys) | _HEADERS
             fetched = await self._outbound.request(
-                "POST", url, limit_bytes=ANSWER_BYTES, seconds=self._seconds, headers=headers, body=body
+                "POST", url, limit_bytes=MAX_RESPONSE_BYTES, seconds=self._seconds, headers=headers, body=body
             )
         except TooLarge:
             pass  # The endpoint has accepted the event: the body of an error would have been cut.
@@ -62,15 +62,15 @@ class CallbackSender:
             log.exception("callback_not_posted")
             error = "Tidings could not post it. The gateway's log has the reason"
         else:
-            status, error = fetched.status, _refusal(fetched.status)
+            status, error = fetched.status, _error_for_status(fetched.status)
             answer = fetched.body[: 4 * KEPT_CHARS].decode(errors="replace").replace("\0", "")[:KEPT_CHARS]
-            retry_after = _retry_after(fetched, at) if error else None
+            retry_after = _parse_retry_after(fetched, at) if error else None
         took = round((perf_counter() - started) * 1000)
         attempt = CallbackAttempt(at=at, milliseconds=took, status_code=status, answer=answer, error=error)
-        return Posted(attempt, error is None, retry_after)
+        return PostResult(attempt, error is None, retry_after)
 
 
-def _refusal(status: int) -> str | None:
+def _error_for_status(status: int) -> str | None:
     """The reason why a status is a failure; None for a success."""
     if status < HTTPStatus.MULTIPLE_CHOICES:
         return None
@@ -79,7 +79,7 @@ def _refusal(status: int) -> str | None:
     return f"It responded with {status}"
 
 
-def _retry_after(fetched: Fetched, at: datetime) -> float | None:
+def _parse_retry_after(fetched: Fetched, at: datetime) -> float | None:
     """The delay in seconds, from either form of the header (RFC 9110, section 10.2.3)."""
     text = next((value for name, value in fetched.headers.items() if name.lower() == "retry-after"), "")
     if text.isascii() and text.isdigit():

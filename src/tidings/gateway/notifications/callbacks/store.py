@@ -68,7 +68,7 @@ class EndpointStore(SqlStore):
                 return None
             detail = {"url": new.url} if name is None else {"name": name, "url": new.url}
             await record_audit(connection, actor, "callback_endpoint.created", str(row["id"]), detail)
-        return _endpoint(row)
+        return _endpoint_from_row(row)
 
     async def put(
         self, owner: str, name: str, wanted: NamedCallbackEndpoint, *, old_until: datetime
@@ -79,36 +79,38 @@ class EndpointStore(SqlStore):
         """
         secret = wanted.secret or new_secret()
         if added := await self.add(owner, wanted, secret, actor=owner, name=name):
-            return await self._shown(owner, added.id, None if wanted.secret else secret), True
-        known = await self._database.fetchval(_KNOWN, owner, name)
+            return await self._read_put_response(owner, added.id, None if wanted.secret else secret), True
+        known = await self._database.fetchval(_FIND_BY_NAME, owner, name)
         if known is None:
             return None
-        present = await self._shown(owner, known)
-        if patch := _difference(present, wanted):
+        present = await self._read_put_response(owner, known)
+        if patch := _build_patch(present, wanted):
             await self.change(known, owner, patch, actor=owner)
         if wanted.secret:
             await self.rotate(known, owner, wanted.secret, old_until=old_until, actor=owner)
-        return await self._shown(owner, known), False
+        return await self._read_put_response(owner, known), False
 
-    async def _shown(self, owner: str, endpoint_id: UUID, secret: str | None = None) -> PutCallbackEndpoint:
+    async def _read_put_response(
+        self, owner: str, endpoint_id: UUID, secret: str | None = None
+    ) -> PutCallbackEndpoint:
         found = ENDPOINT.found(await self.find(endpoint_id, owner), endpoint_id)
         return PutCallbackEndpoint(**msgspec.structs.asdict(found), secret=secret)
 
-    async def knows(self, owner: str) -> bool:
+    async def api_key_exists(self, owner: str) -> bool:
         """Whether an API key has this id."""
-        return bool(await self._database.fetchval(_KNOWS, UUID(owner)))
+        return bool(await self._database.fetchval(_API_KEY_EXISTS, UUID(owner)))
 
     async def page(self, owner: str | None, *, before: UUID | None, limit: int) -> list[CallbackEndpoint]:
         """Endpoints, newest first, from the one that follows `before`."""
         rows = await self._database.fetch(_PAGE, owner, before, limit)
-        return [_endpoint(row) for row in rows]
+        return [_endpoint_from_row(row) for row in rows]
 
     async def find(self, endpoint_id: UUID, owner: str | None) -> CallbackEndpoint | None:
         """One endpoint."""
         row = await self._database.fetchrow(_READ, endpoint_id, owner)
-        return None if row is None else _endpoint(row)
+        return None if row is None else _endpoint_from_row(row)
 
-    async def keys(self, endpoint_id: UUID) -> tuple[str, tuple[str, ...]] | None:
+    async def read_url_and_secrets(self, endpoint_id: UUID) -> tuple[str, tuple[str, ...]] | None:
         """The endpoint's URL, and the secrets to sign with, newest first."""
         row = await self._database.fetchrow(_KEYS, endpoint_id)
         return None if row is None else (row["url"], secrets_of(row))
@@ -128,9 +130,9 @@ class EndpointStore(SqlStore):
             row = await connection.fetchrow(_READ + " for update", endpoint_id, owner)
             if row is None:
                 return None
-            (changed,) = await connection.fetch(_UPDATE, endpoint_id, *_changed(row, given), now())
+            (changed,) = await connection.fetch(_UPDATE, endpoint_id, *_patched_columns(row, given), now())
             await record_audit(connection, actor, action, str(endpoint_id), given)
-        return _endpoint(changed)
+        return _endpoint_from_row(changed)
 
     async def rotate(
         self, endpoint_id: UUID, owner: str | None, secret: str, *, old_until: datetime, actor: str
@@ -141,7 +143,7 @@ class EndpointStore(SqlStore):
             if row is None:
                 return None
             await record_audit(connection, actor, "callback_endpoint.secret_rotated", str(endpoint_id))
-        return _endpoint(row)
+        return _endpoint_from_row(row)
 
     async def remove(self, endpoint_id: UUID, owner: str | None, *, actor: str) -> bool:
         """Delete an endpoint and drop its pending events. Returns False if there was no such endpoint."""
@@ -169,7 +171,7 @@ def secrets_of(row: asyncpg.Record) -> tuple[str, ...]:
     return (row["secret"], row["old_secret"], *row["older_secrets"]) if holds else (row["secret"],)
 
 
-def _difference(present: PutCallbackEndpoint, wanted: NamedCallbackEndpoint) -> CallbackEndpointPatch | None:
+def _build_patch(present: PutCallbackEndpoint, wanted: NamedCallbackEndpoint) -> CallbackEndpointPatch | None:
     """The fields to change, if any. `enabled` is only compared if the request sets it."""
     given: dict[str, object] = {
         name: getattr(wanted, name)
@@ -181,7 +183,7 @@ def _difference(present: PutCallbackEndpoint, wanted: NamedCallbackEndpoint) -> 
     return msgspec.structs.replace(CallbackEndpointPatch(), **given) if given else None
 
 
-def _changed(row: asyncpg.Record, given: Mapping[str, object]) -> list[object]:
+def _patched_columns(row: asyncpg.Record, given: Mapping[str, object]) -> list[object]:
     """The columns that a patch may change, in the order of `_UPDATE`."""
     fields = [given.get(name, row[name]) for name in ("url", "events", "channels", "description")]
     status, because = row["status"], row["status_because"]
@@ -194,7 +196,7 @@ def _changed(row: asyncpg.Record, given: Mapping[str, object]) -> list[object]:
     return [*fields, status, because, fresh]
 
 
-def _endpoint(row: asyncpg.Record) -> CallbackEndpoint:
+def _endpoint_from_row(row: asyncpg.Record) -> CallbackEndpoint:
     return convert(dict(row), CallbackEndpoint)
 
 
@@ -224,7 +226,7 @@ _PAGE = f"""
 select {_SHOWN} from callback_endpoints
 where ($1::text is null or owner = $1) and ($2::uuid is null or id < $2) order by id desc limit $3
 """
-_KNOWS = "select exists (select from api_keys where id = $1)"
+_API_KEY_EXISTS = "select exists (select from api_keys where id = $1)"
 _MINE = "where id = $1 and ($2::text is null or owner = $2)"
 _READ = f"select {_SHOWN} from callback_endpoints {_MINE}"
 _KEYS = (
@@ -247,4 +249,4 @@ set secret = $3, old_secret = secret, old_secret_until = $4, updated_at = $5,
 """
 _DELETE = f"delete from callback_endpoints {_MINE} returning url"
 _SUBSCRIPTIONS = "select id, owner, events, channels from callback_endpoints"
-_KNOWN = "select id from callback_endpoints where owner = $1 and name = $2"
+_FIND_BY_NAME = "select id from callback_endpoints where owner = $1 and name = $2"

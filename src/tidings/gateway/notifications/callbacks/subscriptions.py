@@ -26,7 +26,7 @@ class Subscriptions:
         """The API keys that have endpoints."""
         return list(self._by_owner)
 
-    def wanted(self, owner: str, event: EventType, channel: str) -> list[UUID]:
+    def endpoints_for(self, owner: str, event: EventType, channel: str) -> list[UUID]:
         """The endpoints of `owner` that subscribe to this event."""
         return [one.endpoint_id for one in self._by_owner.get(owner, ()) if one.wants(event, channel)]
 

@@ -23,40 +23,42 @@ RESERVE_SECONDS = 1.5
 """A window grows by what workers have taken within this time, so that fast workers never run out of work."""
 BACKLOG_BYTES = 64 * 1024 * 1024
 """The most bytes of messages in memory. One source gets half. Further messages are read from the table."""
-LONGEST_LINE = 100_000
+MAX_QUEUE_LENGTH = 100_000
 """How many notifications of a source are remembered. A sweeper finds the others."""
 MOST_WINDOWS = 1_000
 """How many windows are remembered while their sources have nothing to publish."""
 
-Share = dict[UUID, Dispatch | None]
+SourceBatch = dict[UUID, Dispatch | None]
 """Notifications of one source, in order, with their messages if those are in memory."""
 
 
 @dataclass(slots=True)
-class Window:
+class PublishWindow:
     """The published notifications of a source, until workers are known to have taken them."""
 
-    least: int
+    min_size: int
     published: list[UUID] = field(default_factory=list)
     _taken: deque[tuple[float, int]] = field(default_factory=deque)
 
-    def room(self) -> int:
+    def free_slots(self) -> int:
         while self._taken and self._taken[0][0] < monotonic() - RESERVE_SECONDS:
             self._taken.popleft()
-        return max(0, self.least + sum(count for _, count in self._taken) - len(self.published))
+        return max(0, self.min_size + sum(count for _, count in self._taken) - len(self.published))
 
     def samples(self) -> dict[UUID, int]:
         """Some notifications with their places. The first lie close together, so that slow progress shows."""
         length = len(self.published)
-        places = (min(root * root, length) for root in range(1, isqrt(length) + 2))
-        return {self.published[place - 1]: place for place in places if place}
+        positions = (min(root * root, length) for root in range(1, isqrt(length) + 2))
+        return {self.published[position - 1]: position for position in positions if position}
 
     def advance(self, untried: Container[UUID]) -> int:
         """Forget everything up to the last sample that is not `untried`; returns how many that were.
 
         A queue keeps its order. So a message that hangs, or that the broker has lost, keeps no place.
         """
-        if count := max((place for one, place in self.samples().items() if one not in untried), default=0):
+        if count := max(
+            (position for one, position in self.samples().items() if one not in untried), default=0
+        ):
             del self.published[:count]
             self._taken.append((monotonic(), count))
         return count
@@ -67,12 +69,12 @@ class Window:
 
 
 @dataclass(slots=True)
-class _Line:
-    """A source's notifications, in order. A sweeper has `found` the first. Messages have `size` bytes."""
+class _SourceQueue:
+    """A source's notifications, in order. A sweeper has `swept` the first. Messages have `size` bytes."""
 
-    window: Window | None
+    window: PublishWindow | None
     waiting: OrderedDict[UUID, Dispatch | None] = field(default_factory=OrderedDict)
-    found: int = 0
+    swept: int = 0
     size: int = 0
 
 
@@ -81,67 +83,74 @@ class QueueBacklog:
 
     def __init__(self, window_size: int) -> None:
         self._window_size = window_size
-        self._lines: dict[str | None, _Line] = {}
-        self._windows: LRUCache[str, Window] = LRUCache(MOST_WINDOWS)
+        self._queues: dict[str | None, _SourceQueue] = {}
+        self._windows: LRUCache[str, PublishWindow] = LRUCache(MOST_WINDOWS)
         self._size = 0
         self.wakeup = Wakeup()
 
     def __bool__(self) -> bool:
-        return bool(self._lines)
+        return bool(self._queues)
 
     def add(self, dispatch: Dispatch) -> None:
         """Add a notification that was just committed."""
-        line = self._line(dispatch.source)
-        if len(line.waiting) < LONGEST_LINE and dispatch.notification_id not in line.waiting:
-            size = len(dispatch.body) if self._size + line.size < BACKLOG_BYTES else 0
-            line.waiting[dispatch.notification_id] = dispatch if size else None
-            line.size += size
+        queue = self._queue_for(dispatch.source)
+        if len(queue.waiting) < MAX_QUEUE_LENGTH and dispatch.notification_id not in queue.waiting:
+            size = len(dispatch.body) if self._size + queue.size < BACKLOG_BYTES else 0
+            queue.waiting[dispatch.notification_id] = dispatch if size else None
+            queue.size += size
             self._size += size
             self.wakeup.wake()
 
     def add_first(self, source: str | None, ids: Sequence[UUID]) -> None:
         """Add the oldest notifications of a source. They go before those that were just committed."""
-        line = self._line(source)
+        queue = self._queue_for(source)
         for one in reversed(ids):
-            line.waiting.setdefault(one, None)
-            line.waiting.move_to_end(one, last=False)
-        line.found += len(ids)
+            queue.waiting.setdefault(one, None)
+            queue.waiting.move_to_end(one, last=False)
+        queue.swept += len(ids)
 
-    def supplied(self) -> list[str]:
+    def swept_sources(self) -> list[str]:
         """The sources that still have notifications from the last search."""
-        return [source for source, line in self._lines.items() if source and line.found]
+        return [source for source, queue in self._queues.items() if source and queue.swept]
 
-    def full_windows(self) -> list[Window]:
+    def full_windows(self) -> list[PublishWindow]:
         """The windows that lack room for their lines, and could advance."""
-        wanted = [(line.window, len(line.waiting)) for line in self._lines.values()]
-        return [window for window, count in wanted if window and window.published and window.room() < count]
+        wanted = [(queue.window, len(queue.waiting)) for queue in self._queues.values()]
+        return [
+            window for window, count in wanted if window and window.published and window.free_slots() < count
+        ]
 
-    def take(self, most: int) -> dict[str | None, Share]:
-        """Remove about `most` notifications, in equal shares of the sources whose windows have room."""
-        rooms = {source: line.window.room() if line.window else most for source, line in self._lines.items()}
-        taken: dict[str | None, Share] = {source: {} for source, room in rooms.items() if room}
-        for source, share in taken.items():
-            line = self._lines[source]
-            count = min(rooms[source], len(line.waiting), max(1, most // len(taken)))
-            share.update(line.waiting.popitem(last=False) for _ in range(count))
-            size = sum(len(one.body) for one in share.values() if one)
-            line.found = max(0, line.found - count)
-            line.size -= size
+    def take(self, limit: int) -> dict[str | None, SourceBatch]:
+        """Remove about `limit` notifications, in equal shares of the sources whose windows have room."""
+        slots = {
+            source: queue.window.free_slots() if queue.window else limit
+            for source, queue in self._queues.items()
+        }
+        taken: dict[str | None, SourceBatch] = {source: {} for source, free in slots.items() if free}
+        for source, batch in taken.items():
+            queue = self._queues[source]
+            count = min(slots[source], len(queue.waiting), max(1, limit // len(taken)))
+            batch.update(queue.waiting.popitem(last=False) for _ in range(count))
+            size = sum(len(one.body) for one in batch.values() if one)
+            queue.swept = max(0, queue.swept - count)
+            queue.size -= size
             self._size -= size
-            if not line.waiting:
-                del self._lines[source]
+            if not queue.waiting:
+                del self._queues[source]
         return taken
 
     def note_published(self, published: Iterable[Dispatch]) -> None:
         for source, same in groupby(published, attrgetter("source")):
-            if window := self._window(source):
+            if window := self._window_for(source):
                 window.published += (one.notification_id for one in same)
 
-    def _line(self, source: str | None) -> _Line:
-        return self._lines.get(source) or self._lines.setdefault(source, _Line(self._window(source)))
+    def _queue_for(self, source: str | None) -> _SourceQueue:
+        return self._queues.get(source) or self._queues.setdefault(
+            source, _SourceQueue(self._window_for(source))
+        )
 
-    def _window(self, source: str | None) -> Window | None:
+    def _window_for(self, source: str | None) -> PublishWindow | None:
         if source is None or not self._window_size:
             return None
-        line = self._lines.get(source)
-        return line.window if line else self._windows.setdefault(source, Window(self._window_size))
+        queue = self._queues.get(source)
+        return queue.window if queue else self._windows.setdefault(source, PublishWindow(self._window_size))

@@ -17,8 +17,8 @@ from prometheus_client import Counter
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.messages import QUEUED_AT, StatusEvent, StatusReport
 from tidings.contracts.queues import CRITICAL_QUEUES, STATUS_QUEUE, WORK_QUEUES, work_queue
-from tidings.gateway.notifications.dispatch.backlog import QueueBacklog, Share
-from tidings.gateway.notifications.dispatch.marks import QueuedMarks
+from tidings.gateway.notifications.dispatch.backlog import QueueBacklog, SourceBatch
+from tidings.gateway.notifications.dispatch.marks import QueuedStatusWriter
 from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
 from tidings.kit.broker import PUBLISH_LIMIT
 from tidings.kit.broker.port import Broker, BrokerUnavailable, Message
@@ -26,24 +26,24 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
 
 BURST = 500
-STEP = 125
+LEASE_BATCH_SIZE = 125
 """How many rows are read at once. Each can have several MiB."""
-FOUND_AT_ONCE = 10_000
-LOOK_SECONDS = 0.1
+SWEEP_BATCH_SIZE = 10_000
+POLL_SECONDS = 0.1
 """How often a full window is checked."""
 OUTAGE_SECONDS = 0.5
 """The pause after the broker has failed."""
-PATIENCE_SECONDS = 5.0
+STALL_TIMEOUT = 5.0
 """How long a window waits for reports although its queue is empty. Those of `critical` do not wait."""
-GATHER_SECONDS = 0.03
+LINGER_SECONDS = 0.03
 """How long a busy job waits between two bursts. This makes fewer and larger bursts."""
-LONG_GATHER_SECONDS = 0.1
+LONG_LINGER_SECONDS = 0.1
 """The same after a burst of `LARGE_BURST` or more, so that bundles are full."""
 LARGE_BURST = 16
 MAX_MESSAGE_BYTES = 16 * 1024 * 1024
 """The limit of RabbitMQ 4. It closes the channel for a larger message, and does not confirm the others."""
 LEASE = timedelta(seconds=30)
-LONGEST_REST_SECONDS = 2.0
+MAX_SWEEP_PAUSE_SECONDS = 2.0
 TRY_AGAIN = timedelta(seconds=2)
 TO_PUBLISH = timedelta(seconds=PUBLISH_LIMIT)
 """A notification needs no lease if this much time is left before a sweeper finds it."""
@@ -60,12 +60,12 @@ class NotificationDispatcher:
         self._store = store
         self._bundled = bundled
         self._broker = broker
-        self._next_look: dict[str, float] = {}
+        self._next_poll: dict[str, float] = {}
         self._stalled_at: dict[str, float] = {}
-        self.marks = QueuedMarks(store)
+        self.marks = QueuedStatusWriter(store)
         self.backlogs = {queue: QueueBacklog(window_size) for queue in WORK_QUEUES}
 
-    def hand_over(self, dispatch: Dispatch) -> None:
+    def enqueue(self, dispatch: Dispatch) -> None:
         """Publish a notification that was just committed, when its turn comes."""
         self.backlogs[dispatch.queue].add(dispatch)
 
@@ -74,7 +74,7 @@ class NotificationDispatcher:
         backlog = self.backlogs[queue]
         burst = backlog.take(BURST)
         try:
-            count = await self._publish_shares(queue, burst.values())
+            count = await self._publish_batches(queue, burst.values())
         except (BrokerUnavailable, Unavailable) as error:
             log.warning("dispatch_failed", queue=queue, count=sum(map(len, burst.values())), error=str(error))
             for source, rest in burst.items():
@@ -84,25 +84,25 @@ class NotificationDispatcher:
             backlog.wakeup.wake_in(OUTAGE_SECONDS)
             return False
         if 1 < count < BURST and queue not in CRITICAL_QUEUES:
-            await asyncio.sleep(GATHER_SECONDS if count < LARGE_BURST else LONG_GATHER_SECONDS)
+            await asyncio.sleep(LINGER_SECONDS if count < LARGE_BURST else LONG_LINGER_SECONDS)
         if await self._advance_windows(queue) or (burst and backlog):
             return True
         if backlog:
-            backlog.wakeup.wake_in(LOOK_SECONDS)
+            backlog.wakeup.wake_in(POLL_SECONDS)
         return False
 
     async def _advance_windows(self, queue: str) -> bool:
         """Make room for as much as the workers have taken; returns whether a window has moved."""
         windows = self.backlogs[queue].full_windows()
-        if not windows or monotonic() < self._next_look.get(queue, 0):
+        if not windows or monotonic() < self._next_poll.get(queue, 0):
             return False
-        self._next_look[queue] = monotonic() + LOOK_SECONDS / 2  # each new notification wakes the job
-        untried = await self._store.untried(one for window in windows for one in window.samples())
+        self._next_poll[queue] = monotonic() + POLL_SECONDS / 2  # each new notification wakes the job
+        untried = await self._store.find_untried(one for window in windows for one in window.samples())
         if sum(window.advance(untried) for window in windows):
             self._stalled_at.pop(queue, None)
             return True
         stalled_at = self._stalled_at.setdefault(queue, monotonic())
-        if queue in CRITICAL_QUEUES or monotonic() > stalled_at + PATIENCE_SECONDS:
+        if queue in CRITICAL_QUEUES or monotonic() > stalled_at + STALL_TIMEOUT:
             del self._stalled_at[queue]
             if not await self._broker.depth(queue):  # reports are late, or messages were lost
                 for window in windows:
@@ -118,37 +118,39 @@ class NotificationDispatcher:
         """Add some due notifications to the backlogs; returns whether more may be due."""
         began = monotonic()
         backlogs = {channel: self.backlogs[work_queue(channel, priority)] for channel in Channel}
-        supplied = [source for backlog in backlogs.values() for source in backlog.supplied()]
-        found = await self._store.find_due(priority, without=supplied, limit=FOUND_AT_ONCE)
+        swept = [source for backlog in backlogs.values() for source in backlog.swept_sources()]
+        found = await self._store.find_due(priority, without=swept, limit=SWEEP_BATCH_SIZE)
         for channel, source, ids in found:
             backlogs[channel].add_first(source, ids)
             backlogs[channel].wakeup.wake()
-        more = sum(len(ids) for *_, ids in found) == FOUND_AT_ONCE
-        if not more and (supplied or not found):
+        more = sum(len(ids) for *_, ids in found) == SWEEP_BATCH_SIZE
+        if not more and (swept or not found):
             # Each search passes over known backlogs and the events of due digests. Their work comes first.
-            await asyncio.sleep(min(10 * (monotonic() - began), LONGEST_REST_SECONDS))
+            await asyncio.sleep(min(10 * (monotonic() - began), MAX_SWEEP_PAUSE_SECONDS))
         return more
 
-    async def _publish_shares(self, queue: str, shares: Collection[Share]) -> int:
+    async def _publish_batches(self, queue: str, batches: Collection[SourceBatch]) -> int:
         """Publish from memory, which empties those shares, and then from the table; returns how many."""
         latest = now() + TO_PUBLISH
-        fresh = [share for share in shares if all(one and one.due_at > latest for one in share.values())]
+        fresh = [batch for batch in batches if all(one and one.due_at > latest for one in batch.values())]
         count = sum(map(len, fresh))
-        await self._publish(queue, [one for share in fresh for one in share.values() if one], path="fresh")
-        for share in fresh:
-            share.clear()
-        stored = [one for share in shares for one in share]
-        for start in range(0, len(stored), STEP):
-            leased = await self._store.lease(stored[start : start + STEP], LEASE)
+        await self._publish_burst(
+            queue, [one for batch in fresh for one in batch.values() if one], path="fresh"
+        )
+        for batch in fresh:
+            batch.clear()
+        stored = [one for batch in batches for one in batch]
+        for start in range(0, len(stored), LEASE_BATCH_SIZE):
+            leased = await self._store.lease(stored[start : start + LEASE_BATCH_SIZE], LEASE)
             try:
-                await self._publish(queue, leased, path="swept")
+                await self._publish_burst(queue, leased, path="swept")
             except BrokerUnavailable:
                 await self._store.release([one.notification_id for one in leased], after=TRY_AGAIN)
                 raise
             count += len(leased)
         return count
 
-    async def _publish(self, queue: str, burst: Sequence[Dispatch], *, path: str) -> None:
+    async def _publish_burst(self, queue: str, burst: Sequence[Dispatch], *, path: str) -> None:
         if not burst:
             return
         at = now()  # before workers can get the message, so that none of their steps is earlier
@@ -161,12 +163,12 @@ class NotificationDispatcher:
         if messages:
             await self._broker.publish(queue, messages, bundled=self._bundled)
         if len(messages) < len(burst):
-            await self._fail([one for one in burst if len(one.body) > MAX_MESSAGE_BYTES])
+            await self._report_too_large([one for one in burst if len(one.body) > MAX_MESSAGE_BYTES])
         self.marks.add(burst, at=at)
         self.backlogs[queue].note_published(burst)
         DISPATCHED.labels(path).inc(len(burst))
 
-    async def _fail(self, large: Sequence[Dispatch]) -> None:
+    async def _report_too_large(self, large: Sequence[Dispatch]) -> None:
         """Report messages that no broker accepts, as a worker reports messages that it cannot send."""
         events = [
             StatusEvent(

@@ -13,7 +13,7 @@ import structlog
 
 from tidings.contracts.queues import FAILED_QUEUE, STATUS_QUEUE
 from tidings.contracts.worker_reports import REPORT_KEPT_SECONDS, HeldMessages, worker_reports_key
-from tidings.gateway.notifications.dispatch.overdue_store import EmptyQueue, Expected, OverdueStore
+from tidings.gateway.notifications.dispatch.overdue_store import EmptyQueue, ExpectedMessages, OverdueStore
 from tidings.kit.broker.port import Broker
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.report_exchange import ReportExchange
@@ -41,7 +41,7 @@ class QueueInspector:
         self._broker = broker
         self._cache_url = cache_url
 
-    async def inspect(self, expected: Expected) -> EmptyQueue | Inconclusive:
+    async def inspect(self, expected: ExpectedMessages) -> EmptyQueue | Inconclusive:
         """Check the places in the order in which a message passes them.
 
         Raises:
@@ -60,7 +60,7 @@ class QueueInspector:
         held_from = min(lowest_ids, default=_MAX_ID)
         return EmptyQueue(expected, held_from, has_delayed, has_consumers=counts.consumers > 0)
 
-    async def _read_lowest_ids(self, expected: Expected) -> list[UUID]:
+    async def _read_lowest_ids(self, expected: ExpectedMessages) -> list[UUID]:
         """The lowest id that each worker holds; empty if that is unknown."""
         if self._cache_url is None:
             return []

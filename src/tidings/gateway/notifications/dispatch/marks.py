@@ -28,13 +28,13 @@ TIME_TO_WAIT = timedelta(seconds=LONG_WAIT_SECONDS + 1)
 """If less time is left before a sweeper publishes a notification, its mark does not wait."""
 MANY = 100
 """If more marks than this are waiting, each waits for the longer time."""
-LOOK_SECONDS = 0.1
-AT_ONCE = 500
+POLL_SECONDS = 0.1
+BATCH_SIZE = 500
 
 log = structlog.get_logger(__name__)
 
 
-class QueuedMarks:
+class QueuedStatusWriter:
     """The marks that are not written yet."""
 
     def __init__(self, store: DispatchStore) -> None:
@@ -48,8 +48,8 @@ class QueuedMarks:
         latest = now() + TIME_TO_WAIT
         for one in published:
             if one.due_at < latest:
-                self._put_first(one.notification_id, at)
-        self.wakeup.wake_in(LOOK_SECONDS)
+                self._make_due(one.notification_id, at)
+        self.wakeup.wake_in(POLL_SECONDS)
 
     def drop(self, marked: Iterable[UUID]) -> None:
         """Forget the marks of notifications that a report has marked."""
@@ -60,20 +60,20 @@ class QueuedMarks:
         """Write the marks that have waited long enough. A locked notification delays only its own mark."""
         wait = LONG_WAIT_SECONDS if len(self._waiting) > MANY else WAIT_SECONDS
         for locked, at in (await self._write_until(monotonic() - wait, waits=False)).items():
-            self._put_first(locked, at)
+            self._make_due(locked, at)
         if self._waiting:
-            self.wakeup.wake_in(LOOK_SECONDS)
+            self.wakeup.wake_in(POLL_SECONDS)
 
     async def write_all(self) -> None:
         await self._write_until(float("inf"), waits=True)
 
-    def _put_first(self, notification_id: UUID, at: datetime) -> None:
+    def _make_due(self, notification_id: UUID, at: datetime) -> None:
         self._waiting[notification_id] = (at, float("-inf"))
         self._waiting.move_to_end(notification_id, last=False)
 
     async def _write_until(self, moment: float, *, waits: bool) -> dict[UUID, datetime]:
         locked: dict[UUID, datetime] = {}
-        while due := {one: self._waiting[one][0] for one in self._due(moment)}:
+        while due := {one: self._waiting[one][0] for one in self._due_ids(moment)}:
             try:
                 left = await self._store.mark_queued(list(due), at=list(due.values()), waits=waits)
                 locked |= {one: due[one] for one in left}
@@ -85,7 +85,7 @@ class QueuedMarks:
             self.drop(due)
         return locked
 
-    def _due(self, moment: float) -> Sequence[UUID]:
+    def _due_ids(self, moment: float) -> Sequence[UUID]:
         """The marks that are older than this time. They come first."""
         older = takewhile(lambda one: self._waiting[one][1] <= moment, self._waiting)
-        return list(islice(older, AT_ONCE))
+        return list(islice(older, BATCH_SIZE))

@@ -32,7 +32,7 @@ where {WITH_BROKER} and {_DUE_AT} > now() - interval '{MAX_AGE}' order by {_DUE_
 
 
 @dataclass(frozen=True, slots=True)
-class Expected:
+class ExpectedMessages:
     """The notifications of one queue that are `overdue` at the `cutoff`, and those that are due `later`."""
 
     channel: Channel
@@ -53,7 +53,7 @@ class EmptyQueue:
     If it `has_delayed` messages, that only applies to notifications whose next attempt has a known time.
     """
 
-    expected: Expected
+    expected: ExpectedMessages
     held_from: UUID
     has_delayed: bool
     has_consumers: bool
@@ -62,12 +62,12 @@ class EmptyQueue:
 class OverdueStore(SqlStore):
     """Counts overdue notifications, and requeues the lost ones."""
 
-    async def count_by_queue(self) -> list[Expected]:
+    async def count_by_queue(self) -> list[ExpectedMessages]:
         moment = now()
         rows = await self._database.fetch(
             _EXPECTED, moment - GRACE, moment + GRACE, list(Channel), limit=BACKGROUND_TIMEOUT
         )
-        return [msgspec.convert(dict(row), Expected) for row in rows]
+        return [msgspec.convert(dict(row), ExpectedMessages) for row in rows]
 
     async def count_lost(self, empty: EmptyQueue) -> tuple[int, int]:
         """The number of lost notifications, and how many of them need `tidings requeue`."""

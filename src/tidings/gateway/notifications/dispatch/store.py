@@ -96,7 +96,7 @@ class DispatchStore(SqlStore):
         leased = {row["id"]: Dispatch.leased(row, until) for row in rows}
         return [leased[one] for one in ids if one in leased]
 
-    async def untried(self, ids: Iterable[UUID]) -> set[UUID]:
+    async def find_untried(self, ids: Iterable[UUID]) -> set[UUID]:
         """Those of the notifications that no worker has reported, and that are not finished."""
         rows = await self._database.fetch(_STATES, *span_of(ids), limit=BACKGROUND_TIMEOUT)
         return {one for one, status in rows if status in {Status.ACCEPTED, Status.SCHEDULED, Status.QUEUED}}

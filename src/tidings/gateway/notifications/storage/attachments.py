@@ -26,7 +26,7 @@ ATTACHMENT = Resource("attachment", code="unknown_attachment")
 
 
 @dataclass(frozen=True, slots=True)
-class KeptFile:
+class AttachmentFile:
     """A file that a request contained. The broker's message only refers to it."""
 
     id: UUID
@@ -36,7 +36,7 @@ class KeptFile:
     content: bytes
 
 
-async def add_files(connection: Connection, files: Iterable[tuple[UUID, KeptFile]]) -> None:
+async def add_files(connection: Connection, files: Iterable[tuple[UUID, AttachmentFile]]) -> None:
     """Store files, each with the id of its notification, in the transaction of `connection`.
 
     A file of several notifications is stored once.

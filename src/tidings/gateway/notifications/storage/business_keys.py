@@ -68,7 +68,9 @@ class _HeldKey:
         return DedupeHolder(self.first_id, other_recipient=self.first_id in self.by_user.values())
 
 
-async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> dict[UUID, DedupeHolder]:
+async def claim_business_keys(
+    connection: Connection, claims: Sequence[BusinessKeyClaim]
+) -> dict[UUID, DedupeHolder]:
     """Claim business keys. Maps each notification whose key is in use to the notification that has the key.
 
     The idempotency keys of such requests, which are claimed already, then refer to the earlier notification.
@@ -79,8 +81,10 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
     for one in claims:
         first.setdefault((one.owner, one.dedupe_key), one)
     wanted = sorted(one[:5] for one in first.values())
-    held = await _held(connection, await connection.fetch(_CLAIM, *zip(*wanted, strict=True), now()), claims)
-    late: list[tuple[BusinessKeyClaim, DedupeHolder]] = []
+    held = await _load_held_keys(
+        connection, await connection.fetch(_CLAIM, *zip(*wanted, strict=True), now()), claims
+    )
+    duplicates: list[tuple[BusinessKeyClaim, DedupeHolder]] = []
     joined = []
     for one in claims:
         key = held[one.owner, one.dedupe_key]
@@ -89,25 +93,25 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
             key.add(one.user_id, one.notification_id, one.address)
             joined.append((key.first_id, one.user_id, one.notification_id, key.until))
         elif holder.notification_id != one.notification_id:
-            late.append((one, holder))
+            duplicates.append((one, holder))
     if joined:
         await connection.execute(_JOIN, *zip(*joined, strict=True))
-    if whole := [(one.owner, one.request_key, *by) for one, by in late if one.batch_keys is not None]:
+    if whole := [(one.owner, one.request_key, *by) for one, by in duplicates if one.batch_keys is not None]:
         await connection.execute(_REDIRECT, *zip(*whole, strict=True))
-    return {one.notification_id: holder for one, holder in late}
+    return {one.notification_id: holder for one, holder in duplicates}
 
 
 async def find_holders(
     connection: Connection, claims: Sequence[BusinessKeyClaim]
 ) -> dict[UUID, DedupeHolder]:
-    """What `fold` would return for the claims of one request. Nothing is claimed."""
+    """What `claim_business_keys` would return for the claims of one request. Nothing is claimed."""
     owner, name = claims[0].owner, claims[0].dedupe_key
     rows = await connection.fetch(_READ, owner, name, now())
-    key = (await _held(connection, rows, claims)).get((owner, name))
+    key = (await _load_held_keys(connection, rows, claims)).get((owner, name))
     return {one.notification_id: holder for one in claims if key and (holder := key.holder_for(one))}
 
 
-async def _held(
+async def _load_held_keys(
     connection: Connection, rows: Sequence[asyncpg.Record], claims: Sequence[BusinessKeyClaim]
 ) -> dict[tuple[str, str], _HeldKey]:
     """The keys in these rows by owner and name, with the notifications for the recipients of the claims."""

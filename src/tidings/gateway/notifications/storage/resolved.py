@@ -15,7 +15,7 @@ from tidings.contracts.messages import SOURCE, DeliveryMessage
 from tidings.contracts.notifications import MOST_IN_LIST, Accepted, AcceptedBeside, LeftOut
 from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.notifications.storage.attachments import KeptFile
+from tidings.gateway.notifications.storage.attachments import AttachmentFile
 from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim, DedupeHolder
 
 LeftOutReason = Literal["actor", "muted", "repeated", "deduplicated", "unknown_user", "rate_limited"]
@@ -106,7 +106,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
     fingerprint: bytes
     recipients: Sequence[ResolvedRecipient]
     dedupe_key: str | None = None
-    files: tuple[KeptFile, ...] = ()
+    files: tuple[AttachmentFile, ...] = ()
     warnings: Sequence[RequestWarning] = ()
     keeps_response: bool = False
     is_event: bool = False
@@ -166,7 +166,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
             one.user_id: found[one.notification_id] for one in self.claims if one.notification_id in found
         }
 
-    def kept_files(self) -> Iterator[tuple[UUID, KeptFile]]:
+    def attachment_files(self) -> Iterator[tuple[UUID, AttachmentFile]]:
         """Each file with the id of the email that it goes with."""
         messages = (row.message for one in self.recipients for row in one.rows)
         emails = (message for message in messages if message.channel is Channel.EMAIL)
@@ -212,7 +212,7 @@ def fresh_receipt(one: ResolvedRequest) -> AcceptReceipt:
     )
 
 
-def kept_receipt(
+def receipt_with_response(
     wanted: ResolvedRequest, stored: ResolvedRequest, holders: Mapping[str, DedupeHolder]
 ) -> AcceptReceipt:
     """The receipt with the response. If all recipients were duplicates, it names an earlier notification."""

@@ -50,10 +50,13 @@ async def short_rows(
         return rows
     ids = [row.message.notification_id for row in rows]
     part = await connection.fetchval(_SHARE, min(ids), max(ids), with_key_order(common))
-    return [msgspec.structs.replace(row, body=_own(row.message, common), shared_part=part) for row in rows]
+    return [
+        msgspec.structs.replace(row, body=_encode_unshared_fields(row.message, common), shared_part=part)
+        for row in rows
+    ]
 
 
-def _own(message: DeliveryMessage, common: DeliveryMessage) -> bytes:
+def _encode_unshared_fields(message: DeliveryMessage, common: DeliveryMessage) -> bytes:
     own: dict[str, Any] = {"priority": message.priority}
     own |= {name: value for name in ("sandbox", "address", "secrets") if (value := getattr(message, name))}
     if message.variables is not common.variables:
@@ -69,21 +72,21 @@ async def stored_traces(
     A trace is only shared once two recipients have it, and without the subject, so it is never personal.
     """
     split = {
-        place: (parts[event.notification_id], *_without_subject(event))
-        for place, event in enumerate(events)
+        index: (parts[event.notification_id], *_without_subject(event))
+        for index, event in enumerate(events)
         if parts and event.trace and event.notification_id in parts
     }
-    recipients = {(part, trace, events[place].notification_id) for place, (part, trace, _) in split.items()}
+    recipients = {(part, trace, events[index].notification_id) for index, (part, trace, _) in split.items()}
     counts = Counter((part, trace) for part, trace, _ in recipients)
     usual = {part: trace if count > 1 else None for (part, trace), count in reversed(counts.most_common())}
     rows = await connection.fetch(_SHARE_TRACES, list(usual), list(usual.values())) if usual else []
-    shared = {(row["id"], _text(row["trace"])) for row in rows}
-    short = {place: subject for place, (part, trace, subject) in split.items() if (part, trace) in shared}
+    shared = {(row["id"], _to_json(row["trace"])) for row in rows}
+    short = {index: subject for index, (part, trace, subject) in split.items() if (part, trace) in shared}
     return [
-        StoredTrace("[]", short[place])
-        if place in short
-        else StoredTrace(_text(event.trace) if event.trace else None)
-        for place, event in enumerate(events)
+        StoredTrace("[]", short[index])
+        if index in short
+        else StoredTrace(_to_json(event.trace) if event.trace else None)
+        for index, event in enumerate(events)
     ]
 
 
@@ -91,10 +94,10 @@ def _without_subject(event: StatusEvent) -> tuple[str, str | None]:
     """The trace without the text of the subject, and that text. A trace has one subject at most."""
     subject = next((one.detail for one in event.trace if one.step == Step.SUBJECT), None)
     rest = [(one.step, one.verdict, None) if one.step == Step.SUBJECT else one for one in event.trace]
-    return _text(rest), subject
+    return _to_json(rest), subject
 
 
-def _text(trace: object) -> str:
+def _to_json(trace: object) -> str:
     return msgspec.json.encode(trace).decode()
 
 

@@ -22,7 +22,7 @@ from tidings.gateway.access.limits.usage import (
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, ResolvedRequest
-from tidings.gateway.notifications.store import ROWS_AT_ONCE, KeyTaken, NotificationStore
+from tidings.gateway.notifications.store import ROWS_AT_ONCE, IdempotencyKeyConflict, NotificationStore
 from tidings.gateway.sending.accept.email_options import ResolvedEmailOptions
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of, legacy_fingerprint_of
 from tidings.gateway.sending.accept.ids import sibling_id
@@ -313,7 +313,7 @@ class RequestAcceptor:
     ) -> None:
         try:
             receipts = await self._store.commit_together(resolved)
-        except KeyTaken as taken:
+        except IdempotencyKeyConflict as taken:
             next(one for one in submissions if one.key == taken.key).receipt = taken.receipt
             return
         for one, receipt in zip(submissions, receipts, strict=True):
@@ -380,7 +380,7 @@ class RequestAcceptor:
         for row in rows:
             _ACCEPTED_ON[row.message.channel].inc()
             if row.send_at is None:
-                self._dispatcher.hand_over(Dispatch.of(row))
+                self._dispatcher.enqueue(Dispatch.of(row))
 
 
 async def _await_receipts(

@@ -10,7 +10,7 @@ from litestar.params import HeaderParameter, JSONBody, SkipValidation
 
 from tidings.contracts.explaining import DryRun
 from tidings.contracts.notifications import Accepted, NewNotification
-from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
+from tidings.gateway.access.idempotency.middleware import OWN_IDEMPOTENCY, read_key
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.history.explain.examples import DRY_RUN_ANSWER
 from tidings.gateway.sending.accept import examples
@@ -85,7 +85,7 @@ routes = Routes(PATH, guards=[requires(SCOPE)], tags=["notifications"])
     operation_class=example_of(requests=examples.REQUESTS),
     request_max_body_size=MAX_BODY_BYTES,
     exception_handlers={RequestEntityTooLarge: render_body_too_large},
-    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
+    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, OWN_IDEMPOTENCY: True},
     errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: UNPROCESSABLE, 429: BUSY, 503: SERVICE_DOWN},
 )
 async def send_notification(

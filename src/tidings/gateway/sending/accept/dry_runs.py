@@ -306,7 +306,7 @@ async def _check_rate_limits(
     user_id: str, channels: Sequence[Channel], usage: RateLimitUsage, steps: list[ExplainedStep]
 ) -> DryRun | None:
     """The response if a limit is used up; otherwise the step is added to `steps`."""
-    spent = await usage.look_for(user_id, channels)
+    spent = await usage.find_exhausted_limit(user_id, channels)
     if spent is not None:
         detail = f"The limit `{spent.limit.name}` is used up: {spent.limit.quota:,} {spent.limit.words}"
         return _stopped_dry_run(steps, Step.LIMITS, detail, code="rate_limited")
@@ -315,7 +315,7 @@ async def _check_rate_limits(
 
 
 def _within_limits_step(usage: RateLimitUsage) -> ExplainedStep:
-    if usage.standings:
+    if usage.statuses:
         return ExplainedStep(step=Step.LIMITS, verdict=Verdict.PASSED)
     return ExplainedStep(
         step=Step.LIMITS, verdict=Verdict.SKIPPED, detail="limits are currently not enforced"

@@ -9,7 +9,7 @@ import msgspec
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailOptions, EmailParts, NewAttachment
-from tidings.gateway.notifications.storage.attachments import KeptFile
+from tidings.gateway.notifications.storage.attachments import AttachmentFile
 from tidings.kit.errors import ContentTooLarge, FieldFault, invalid_fields
 from tidings.kit.ids import new_id
 from tidings.kit.mail.addresses import ascii_address, normal_email
@@ -53,7 +53,7 @@ class ResolvedEmailOptions(msgspec.Struct, frozen=True):
     """The additions to one email: `parts` in the broker's message, and the files that these refer to."""
 
     parts: EmailParts | None = None
-    files: tuple[KeptFile, ...] = ()
+    files: tuple[AttachmentFile, ...] = ()
 
 
 def resolve_email_options(options: EmailOptions, channels: Collection[Channel]) -> ResolvedEmailOptions:
@@ -180,7 +180,7 @@ def _split_parts_and_files(options: EmailOptions) -> ResolvedEmailOptions:
     return ResolvedEmailOptions(parts, tuple(kept for _, kept in pairs if kept is not None))
 
 
-def _split_attachment(one: NewAttachment) -> tuple[Attachment, KeptFile | None]:
+def _split_attachment(one: NewAttachment) -> tuple[Attachment, AttachmentFile | None]:
     """The reference to a file in the broker's message, and the file itself if the request contains it."""
     reference = Attachment(
         filename=one.filename,
@@ -190,7 +190,7 @@ def _split_attachment(one: NewAttachment) -> tuple[Attachment, KeptFile | None]:
     )
     if one.content is None:
         return reference, None
-    kept = KeptFile(new_id(), one.filename, reference.content_type, one.content_id, one.content)
+    kept = AttachmentFile(new_id(), one.filename, reference.content_type, one.content_id, one.content)
     return msgspec.structs.replace(reference, id=kept.id, size=len(kept.content)), kept
 
 

@@ -18,7 +18,7 @@ from litestar.types import HTTPScope
 
 from tidings.contracts.codes import Priority
 from tidings.contracts.notifications import Accepted
-from tidings.gateway.access.limits.middleware import headers_of
+from tidings.gateway.access.limits.middleware import rate_limit_headers
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
 from tidings.gateway.sending.accept.acceptance import Outcome, RequestAcceptor, Submission
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
@@ -106,7 +106,7 @@ class AcceptFastPath:
                 request, usage = arrived[submission], submission.usage
                 try:
                     if isinstance(outcome, Exception):
-                        await usage.settle()
+                        await usage.ensure_request_counted()
                         responses[request] = _error_response(request, outcome, usage)
                     else:
                         responses[request] = _accepted_response(outcome, usage)
@@ -147,7 +147,7 @@ def _accepted_response(outcome: tuple[Accepted, bool], usage: RateLimitUsage) ->
     headers = [(b"content-type", b"application/json"), (b"content-length", b"%d" % len(content))]
     for name, value in accepted_headers(accepted, replayed=replayed).items():
         headers.append((name.encode(), value.encode()))
-    return ShortResponse(202, headers + headers_of(usage), content)
+    return ShortResponse(202, headers + rate_limit_headers(usage), content)
 
 
 def _error_response(plain: PlainRequest, error: Exception, usage: RateLimitUsage) -> ShortResponse:
@@ -155,7 +155,7 @@ def _error_response(plain: PlainRequest, error: Exception, usage: RateLimitUsage
     request: Request[Any, Any, Any] = Request(plain.scope)
     response = render_problem(request, error).to_asgi_response(None, request)
     return ShortResponse(
-        response.status_code, [*response.encode_headers(), *headers_of(usage)], response.body
+        response.status_code, [*response.encode_headers(), *rate_limit_headers(usage)], response.body
     )
 
 

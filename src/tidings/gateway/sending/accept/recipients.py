@@ -19,7 +19,7 @@ from tidings.contracts.recipients import FoundRecipient, Recipient, To, WantedRe
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, Contact, ExternalId
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.access.outages import needing
+from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.batching import Batcher
@@ -174,7 +174,7 @@ class RecipientFinder:
             user_id = await self._find_existing_user(name, caller, dry_run=dry_run)
         except (RemoteUnavailable, RemoteProblem) as error:
             if not may_be_ours(name):
-                with needing("users", to="look up the `external_id` in `user_id`"):
+                with requiring_service("users", to="look up the `external_id` in `user_id`"):
                     raise
             log.warning("accepted_unchecked", what="user", error=str(error))
             return in_one_form(name)
@@ -317,7 +317,7 @@ def _may_be_external_id(name: str) -> bool:
 
 
 async def _await_user_service(look_up: Awaitable[T], what: str) -> T:
-    with needing("users", to=f"look up {what}"):
+    with requiring_service("users", to=f"look up {what}"):
         return await look_up
 
 

@@ -9,7 +9,7 @@ from litestar.exceptions.http_exceptions import RequestEntityTooLarge
 from litestar.params import HeaderParameter, SkipValidation
 
 from tidings.contracts.batches import BatchAnswer, DryBatch, NewBatch
-from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
+from tidings.gateway.access.idempotency.middleware import OWN_IDEMPOTENCY, read_key
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.api import BUSY, MAX_BODY_BYTES
@@ -58,7 +58,7 @@ routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write
     responses={202: examples.BATCH_RESPONSE},
     request_max_body_size=MAX_BODY_BYTES,
     exception_handlers={RequestEntityTooLarge: render_body_too_large},
-    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
+    opt={**CONFIRMS_ITSELF, COUNTS_ITSELF: True, OWN_IDEMPOTENCY: True},
     errors={
         413: "`body_too_large`: Split the batch, and give large files by `url`",
         422: "`invalid_request`: The batch as a whole cannot be read. With `all_or_nothing`, also "

@@ -7,9 +7,9 @@ from litestar.params import JSONBody
 from tidings.contracts.cancels import CancelAnswer, CancelledNotification, NewCancel, NewCancels
 from tidings.contracts.notifications import Notification, NotificationFilter
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.history.search.filters import between
+from tidings.gateway.history.search.filters import validate_time_range
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
-from tidings.gateway.history.search.user_ids import UserIds
+from tidings.gateway.history.search.user_ids import UserIdResolver
 from tidings.gateway.sending.cancel import examples
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.filters import refuse_null_filters
@@ -82,7 +82,7 @@ async def cancel_notifications(
     data: JSONBody[NewCancels],
     request: AuthenticatedRequest,
     canceller: NamedDependency[Canceller],
-    user_ids: NamedDependency[UserIds],
+    user_ids: NamedDependency[UserIdResolver],
 ) -> CancelAnswer:
     """Cancels the notifications of a group, a schedule, `request_ids` or a `filter`, each separately.
 
@@ -138,5 +138,5 @@ def _validate_filter(wanted: NotificationFilter, caller: Principal) -> Notificat
             "states in `status`"
         )
         raise Unprocessable(message, code="filter_required")
-    since, until = between(wanted.since, wanted.until)
+    since, until = validate_time_range(wanted.since, wanted.until)
     return msgspec.structs.replace(wanted, since=since, until=until)

@@ -10,8 +10,8 @@ from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT, NewCancels
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import NotificationFilter
-from tidings.gateway.access.credentials.reach import owner_for
-from tidings.gateway.history.search.search import Search
+from tidings.gateway.access.credentials.visibility import owner_filter_for
+from tidings.gateway.history.search.search import SearchQueryBuilder
 from tidings.gateway.notifications.progress import LockedNotification
 from tidings.gateway.notifications.states import WAITING, Locked, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
@@ -39,7 +39,7 @@ def _selection_sql(wanted: NewCancels, caller: Principal) -> tuple[str, tuple[ob
         return "schedule_id = $1", (wanted.schedule_id, caller.sandbox, None)
     # Request ids belong to an API key, as idempotency keys do. Notification ids cannot be guessed, so they
     # need no such condition.
-    return "request_id = any($1::text[])", (wanted.request_ids, caller.sandbox, owner_for(caller))
+    return "request_id = any($1::text[])", (wanted.request_ids, caller.sandbox, owner_filter_for(caller))
 
 
 async def _select_by_filter(
@@ -51,7 +51,7 @@ async def _select_by_filter(
         return Selection([], 0, [])
     max_count = MAX_CANCELS + MAX_LEFT
     waiting = msgspec.structs.replace(wanted, status=statuses)
-    search = Search(waiting, before=before, only_tests=caller.sandbox, limit=max_count)
+    search = SearchQueryBuilder(waiting, before=before, only_tests=caller.sandbox, limit=max_count)
     await connection.execute(search.settings)
     statement = f"select id from {search.source} order by id desc limit {max_count:d}"
     ids = [row["id"] for row in await connection.fetch(statement, *search.values)]

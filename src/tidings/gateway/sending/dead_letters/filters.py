@@ -10,7 +10,7 @@ from litestar.params import QueryParameter
 
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.dead_letters import DeadLetterFilter
-from tidings.gateway.history.search.user_ids import UserIds
+from tidings.gateway.history.search.user_ids import UserIdResolver
 from tidings.kit.formats.datetimes import storable_time
 from tidings.kit.ids import first_id_at, stored_forms
 
@@ -66,7 +66,7 @@ class DeadLetterQuery:
 
 
 async def filter_in_query(
-    asked: NamedDependency[DeadLetterQuery], user_ids: NamedDependency[UserIds]
+    asked: NamedDependency[DeadLetterQuery], user_ids: NamedDependency[UserIdResolver]
 ) -> DeadLetterFilter:
     """The filter in a query."""
     return await user_ids.in_filter(DeadLetterFilter(**vars(asked)))

@@ -9,7 +9,7 @@ import asyncpg
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.decoding import known
-from tidings.gateway.notifications.fallbacks import First
+from tidings.gateway.notifications.fallbacks import PrimaryNotification
 from tidings.gateway.notifications.redaction import redact
 from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import span_of
@@ -57,12 +57,14 @@ async def next_changes(database: Database) -> list[asyncpg.Record]:
     return await database.fetch(_CHANGES, MOST_KEYS, limit=BACKGROUND_TIMEOUT)
 
 
-async def take_primary_outcomes(connection: Connection, changes: Sequence[asyncpg.Record]) -> list[First]:
+async def take_primary_outcomes(
+    connection: Connection, changes: Sequence[asyncpg.Record]
+) -> list[PrimaryNotification]:
     """Delete changes; returns the events of their digests that have fallbacks, each with its outcome."""
     await connection.execute(_FORGET_CHANGES, [one["number"] for one in changes])
     rows = await connection.fetch(_FIRSTS, list({one["digest_id"] for one in changes}))
     return [
-        First.of(
+        PrimaryNotification.of(
             fallback_id, *_event_outcome(row, is_removed=gone), [known(one, Reason) for one in row["remarks"]]
         )
         for row in rows

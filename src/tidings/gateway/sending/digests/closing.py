@@ -111,7 +111,7 @@ class DigestCloser:
             await store.hold_fallbacks(connection, ending, policies)
             dispatches = await self._apply_plan(connection, plan)
         for dispatch in dispatches:
-            self.dispatcher.hand_over(dispatch)
+            self.dispatcher.enqueue(dispatch)
         EVENTS.labels("digested").inc(sum(len(events) for _, events in plan.digests))
         EVENTS.labels("alone").inc(len(plan.alone))
         EVENTS.labels("left_out").inc(len(plan.left_out))

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Category, Contact
-from tidings.gateway.access.outages import needing
+from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.states import NotificationStates, lock
 from tidings.gateway.notifications.storage.resolved import NewRow
@@ -38,7 +38,7 @@ class DigestReconciler:
             # Replacing comes first, because the fallbacks of events that move follow their new digest.
             await self.replace_outdated([one["user_id"] for one in changes])
             async with self.states.transaction(limit=CLOSING_TIMEOUT) as connection:
-                await self.states.decide(
+                await self.states.decide_fallbacks(
                     connection, await closed_store.take_primary_outcomes(connection, changes)
                 )
         return bool(changes)
@@ -59,7 +59,7 @@ class DigestReconciler:
         events, contact, category = old.events if old else [], None, None
         if events:
             name = category_of(events[0].key)
-            with needing("users", to="replace a digest", retry_after=1):
+            with requiring_service("users", to="replace a digest", retry_after=1):
                 [contact] = await self.users.contacts([events[0].user_id])
                 category = await self.users.category(name) or Category(id=name, name=name)
         async with self.database.transaction(limit=CLOSING_TIMEOUT) as connection:

@@ -98,7 +98,7 @@ class Resender:
             text = "An attachment of this notification was deleted. Send a new notification"
             raise Conflict(text, code="content_lost")
         if row.send_at is None:
-            self.dispatcher.hand_over(Dispatch.of(row))
+            self.dispatcher.enqueue(Dispatch.of(row))
         return row.message.notification_id
 
     async def _read_unredacted(self, notification_id: str, caller: Principal) -> StoredNotification:

@@ -18,7 +18,7 @@ from tidings.contracts.schedules import (
     ScheduleStatus,
 )
 from tidings.contracts.scopes import Scope
-from tidings.gateway.access.credentials.reach import owner_for
+from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.schedules import examples
 from tidings.gateway.sending.schedules.planner import SchedulePlanner
@@ -104,7 +104,7 @@ async def list_schedules(
     limit: PageSize = 50,
 ) -> Schedules:
     """Lists the schedules of your API key with their next times. The scope `*` lists all schedules."""
-    owner, before = owner_for(request.user), position_of(cursor)
+    owner, before = owner_filter_for(request.user), position_of(cursor)
     found = await schedules.page(
         owner, status=status, template_id=template_id, before=before, limit=limit + 1
     )
@@ -191,5 +191,5 @@ async def _require_schedule(principal: Principal, store: ScheduleStore, schedule
     Raises:
         NotFound: it does not exist, or belongs to another API key.
     """
-    found = await store.find(SCHEDULE.id_of(schedule_id), owner_for(principal))
+    found = await store.find(SCHEDULE.id_of(schedule_id), owner_filter_for(principal))
     return SCHEDULE.found(found, schedule_id)

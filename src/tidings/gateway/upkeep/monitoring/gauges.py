@@ -36,7 +36,7 @@ OLDEST_HELD = Gauge(
     "For how long the oldest notification on hold (`parked`) or being retried (`retrying`) has been due",
     ["channel", "priority", "status", "reason"],
 )
-SERVICE_ANSWERS = Gauge(
+SERVICE_RESPONDS = Gauge(
     "tidings_service_answers", "Whether a service responds to the gateway: 1 or 0", ["service"]
 )
 CALLBACKS_FAILING = Gauge(
@@ -62,31 +62,31 @@ def gauge_readings(
     store = MonitoringStore(database)
     queues = [*(spec.name for spec in topology.queues), topology.failed_queue]
 
-    async def waits() -> None:
+    async def read_oldest_waits() -> None:
         found = {(wait.channel, wait.priority): wait.seconds for wait in await store.waits()}
         for lane in product(Channel, Priority):
             OLDEST_WAITING.labels(*lane).set(max(0.0, found.get(lane, 0.0)))
 
-    async def callbacks() -> None:
+    async def read_callback_failures() -> None:
         CALLBACKS_FAILING.set(await store.callbacks_fail_for())
 
-    async def lanes() -> None:
+    async def read_queue_counts() -> None:
         for queue in queues:
             counts = await broker.counts(queue)
             MESSAGES.labels(queue).set(counts.waiting)
             CONSUMERS.labels(queue).set(counts.consumers)
 
-    def forget_lanes() -> None:
+    def clear_queue_counts() -> None:
         MESSAGES.clear()
         CONSUMERS.clear()
 
     return [
-        GaugeReading(waits, OLDEST_WAITING.clear),
+        GaugeReading(read_oldest_waits, OLDEST_WAITING.clear),
         GaugeReading(partial(_read_held, store), OLDEST_HELD.clear),
-        GaugeReading(partial(_read_answers, services), SERVICE_ANSWERS.clear),
-        GaugeReading(callbacks, partial(CALLBACKS_FAILING.set, nan)),
+        GaugeReading(partial(_read_service_health, services), SERVICE_RESPONDS.clear),
+        GaugeReading(read_callback_failures, partial(CALLBACKS_FAILING.set, nan)),
         GaugeReading(partial(_read_complaints, ResultStore(database)), COMPLAINTS.clear),
-        GaugeReading(lanes, forget_lanes),
+        GaugeReading(read_queue_counts, clear_queue_counts),
     ]
 
 
@@ -110,13 +110,13 @@ async def _read_complaints(results: ResultStore) -> None:
         COMPLAINTS.labels(*labels).set(value)
 
 
-async def _read_answers(services: Mapping[str, ServiceHttp]) -> None:
-    found = await asyncio.gather(*map(_answers, services.values()))
-    for name, answered in zip(services, found, strict=True):
-        SERVICE_ANSWERS.labels(name).set(answered)
+async def _read_service_health(services: Mapping[str, ServiceHttp]) -> None:
+    found = await asyncio.gather(*map(_is_responding, services.values()))
+    for name, responded in zip(services, found, strict=True):
+        SERVICE_RESPONDS.labels(name).set(responded)
 
 
-async def _answers(service: ServiceHttp) -> bool:
+async def _is_responding(service: ServiceHttp) -> bool:
     try:
         await service.call("GET", "/health/live")
     except (RemoteUnavailable, RemoteProblem):

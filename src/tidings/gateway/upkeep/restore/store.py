@@ -68,9 +68,11 @@ async def hold_work(database: Database) -> HeldWork:
     await leave_out_restored_steps(database)
     async with database.connection() as connection:
         overdue, newest = await connection.fetchval(_OVERDUE), await connection.fetchval(_NEWEST)
-    paused = await _read_all(ScheduleStore(database).page, status=ScheduleStatus.PAUSED, template_id=None)
+    paused = await _read_all_pages(
+        ScheduleStore(database).page, status=ScheduleStatus.PAUSED, template_id=None
+    )
     return HeldWork(
-        broadcasts=await _read_all(BroadcastStore(database).page, status=BroadcastStatus.PAUSED),
+        broadcasts=await _read_all_pages(BroadcastStore(database).page, status=BroadcastStatus.PAUSED),
         schedules=[one for one in paused if one.paused_because == BECAUSE],
         overdue=overdue,
         gateway_runs=gateway_runs,
@@ -94,7 +96,7 @@ async def _cancel_unsent(database: Database, recorder: CallbackRecorder) -> None
         await store.cancel(some, set(some), CANCELLING)
 
 
-async def _read_all(read_page: Callable[..., Awaitable[list[_Work]]], **filters: object) -> list[_Work]:
+async def _read_all_pages(read_page: Callable[..., Awaitable[list[_Work]]], **filters: object) -> list[_Work]:
     found: list[_Work] = []
     while page := await read_page(None, before=found[-1].id if found else None, limit=PAGE, **filters):
         found += page

@@ -14,7 +14,12 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.users import Erasure
-from tidings.gateway.notifications.redaction import ERASED, redact, redact_destinations, redact_letters
+from tidings.gateway.notifications.redaction import (
+    ERASED,
+    redact,
+    redact_dead_letter_rows,
+    redact_destinations,
+)
 from tidings.gateway.notifications.states import SETTLED, UNTOUCHED, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.gateway.sending.broadcasts.recipients import forget_recipient
@@ -38,10 +43,10 @@ BATCH: Final = 500
 """Number of a user's notifications in one transaction."""
 STRAGGLERS: Final = timedelta(days=7)
 """Data of an erased user may still arrive for this long, such as a dead letter or an unchecked request."""
-LOOK_AGAIN: Final = timedelta(hours=1)
+RECHECK_INTERVAL: Final = timedelta(hours=1)
 
 
-class HistoryErasures:
+class HistoryEraser:
     """SQL that erases the history of users."""
 
     def __init__(self, database: Database, states: NotificationStates, ledger: CancelLedger) -> None:
@@ -73,51 +78,51 @@ class HistoryErasures:
             if row is None:
                 return False
             await connection.execute(ONLY_BY_INDEX)
-            names = await _stored_forms(connection, row["user_id"])
+            names = await _read_id_spellings(connection, row["user_id"])
             written = [*spellings_of(row["user_id"]), *names]
             await end_for_erased(connection, written, actor=ACTOR)
             await connection.execute(_REPLAY_JOBS, written, ERASED)
             # Read the time before the selection. Notifications that finish in between are then selected now,
             # or checked again soon.
             unsettled = await connection.fetchval(_UNSETTLED, names, SETTLED)
-            barred = await self._bar(connection, names) if unsettled else []
-            chosen = await _choose(connection, row["user_id"], names, barred)
-            waiting, settled = await _lock(connection, chosen)
-            await self._states.finish(connection, _cancellations(waiting))
+            barred = await self._block_sends(connection, names) if unsettled else []
+            batch = await _select_batch(connection, row["user_id"], names, barred)
+            waiting, settled = await _lock_batch(connection, batch)
+            await self._states.finish(connection, _cancellation_events(waiting))
             await forget_recipient(connection, row["user_id"])
             redacted = [*settled, *waiting]
             await redact(connection, redacted, erased=True)
             await delete_claims(connection, redacted)
             # Including notifications that arrived after the others were redacted.
-            letters = await connection.fetch(_LETTERS, chosen.letters, names)
-            await redact_letters(connection, letters, erased=True)
-            await forget_actor(connection, row["user_id"], chosen.caused)
+            letters = await connection.fetch(_LETTERS, batch.letters, names)
+            await redact_dead_letter_rows(connection, letters, erased=True)
+            await forget_actor(connection, row["user_id"], batch.caused)
             await redact_destinations(connection, row["user_id"])
             await connection.execute(_BROADCASTS, row["user_id"])
-            first = chosen.whole and row["applied_at"] is None
+            first = batch.is_last and row["applied_at"] is None
             pause = unsettled_after if unsettled else None
-            again = _next_look(row["erased_at"], pause) if chosen.whole else now()
-            await _note(connection, row, (len(waiting), len(redacted)), again, first=first)
+            again = _next_check_at(row["erased_at"], pause) if batch.is_last else now()
+            await _record_progress(connection, row, (len(waiting), len(redacted)), again, first=first)
         DONE.labels("notifications_cancelled").inc(len(waiting))
         DONE.labels("notifications_redacted").inc(len(redacted))
         if first:
             log.info("history_erased", user_id=str(row["user_id"]))
         return True
 
-    async def _bar(self, connection: Connection, names: Sequence[str]) -> list[UUID]:
+    async def _block_sends(self, connection: Connection, names: Sequence[str]) -> list[UUID]:
         """Bar the next notifications that a worker may have, unless it has begun to send them."""
         ids = [row["id"] for row in await connection.fetch(_TAKEN, names, SETTLED, BATCH)]
         await self._ledger.stop_retries(ids)
         return [one for one, is_barred in (await self._ledger.bar(ids)).items() if is_barred]
 
 
-def _cancellations(ids: Sequence[UUID]) -> list[StatusEvent]:
+def _cancellation_events(ids: Sequence[UUID]) -> list[StatusEvent]:
     at, reason = now(), Reason.USER_ERASED
     return [StatusEvent(notification_id=one, status=Status.CANCELLED, at=at, reason=reason) for one in ids]
 
 
 @dataclass(frozen=True)
-class _Chosen:
+class _ErasureBatch:
     """The rows of a user for one step, selected without a lock. No worker can send the `barred` ones."""
 
     scheduled: list[UUID]
@@ -127,27 +132,29 @@ class _Chosen:
     barred: list[UUID]
 
     @property
-    def whole(self) -> bool:
+    def is_last(self) -> bool:
         return all(len(ids) < BATCH for ids in vars(self).values())
 
 
-async def _choose(connection: Connection, user_id: UUID, names: Sequence[str], barred: list[UUID]) -> _Chosen:
+async def _select_batch(
+    connection: Connection, user_id: UUID, names: Sequence[str], barred: list[UUID]
+) -> _ErasureBatch:
     scheduled = await connection.fetch(_SCHEDULED, names, list(Channel), [Status.SCHEDULED], BATCH)
     settled = await connection.fetch(_SETTLED_ONES, names, list(Channel), SETTLED, BATCH)
     letters = await connection.fetch(_LETTER_IDS, names, BATCH)
     own = [[row["id"] for row in rows] for rows in (scheduled, settled, letters)]
-    return _Chosen(*[*own, await caused_by(connection, user_id, limit=BATCH), barred])
+    return _ErasureBatch(*[*own, await caused_by(connection, user_id, limit=BATCH), barred])
 
 
-async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], list[UUID]]:
+async def _lock_batch(connection: Connection, batch: _ErasureBatch) -> tuple[list[UUID], list[UUID]]:
     """Lock each table's rows in the order of ids; returns the notifications to cancel and the finished ones.
 
     All code locks in this order, which prevents deadlocks: replay jobs, notifications, dead letters.
     """
-    own = {*chosen.scheduled, *chosen.settled, *chosen.barred}
-    locked = await lock(connection, [*own, *chosen.caused])
-    await connection.execute(_LOCK_LETTERS, chosen.letters, list(locked))
-    barred = await find_unclaimed(connection, chosen.barred)
+    own = {*batch.scheduled, *batch.settled, *batch.barred}
+    locked = await lock(connection, [*own, *batch.caused])
+    await connection.execute(_LOCK_LETTERS, batch.letters, list(locked))
+    barred = await find_unclaimed(connection, batch.barred)
     unsent = [
         one for one in locked.values() if one.is_untouched or (one.id in barred and not one.status.settled)
     ]
@@ -157,14 +164,14 @@ async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], li
     return waiting, [one.id for one in locked.values() if one.status.settled and one.id in own]
 
 
-def _next_look(erased_at: datetime, unsettled_after: timedelta | None) -> datetime | None:
+def _next_check_at(erased_at: datetime, unsettled_after: timedelta | None) -> datetime | None:
     moment = now()
     if unsettled_after is not None:
         return moment + unsettled_after
-    return moment + LOOK_AGAIN if moment < erased_at + STRAGGLERS else None
+    return moment + RECHECK_INTERVAL if moment < erased_at + STRAGGLERS else None
 
 
-async def _note(
+async def _record_progress(
     connection: Connection, row: asyncpg.Record, done: tuple[int, int], again: datetime | None, *, first: bool
 ) -> None:
     """Add the cancelled and redacted notifications of a step. `first`: the erasure is now complete."""
@@ -176,7 +183,7 @@ async def _note(
         await audit(connection, ACTOR, "user_history.erased", str(row["user_id"]), detail)
 
 
-async def _stored_forms(connection: Connection, user_id: UUID) -> list[str]:
+async def _read_id_spellings(connection: Connection, user_id: UUID) -> list[str]:
     """All stored forms of a user's id, because builds before 1.0 stored it as callers wrote it."""
     rows = await connection.fetch(_ODD_FORMS, user_id.hex)
     return [str(user_id), *(row["name"] for row in rows)]
@@ -256,7 +263,7 @@ update erasures set cancelled = $2, redacted = $3, applied_at = $4, look_again_a
 """
 
 
-async def receive_erasures(store: HistoryErasures, users: UsersClient, received: Wakeup) -> bool:
+async def receive_erasures(store: HistoryEraser, users: UsersClient, received: Wakeup) -> bool:
     """Store the next page of erasures of the user service; returns whether there were any."""
     page = await users.erasures(after=await store.last_received())
     if page.erasures:

@@ -98,7 +98,7 @@ class PartitionStore(SqlStore):
     async def partitions(self) -> list[Partition]:
         """All partitions, oldest first."""
         async with self._database.connection(limit=CREATE_TIMEOUT) as connection:
-            return await _partitions(connection)
+            return await _list_partitions(connection)
 
     async def make(self, weeks: Sequence[Week]) -> list[Week]:
         """Create missing partitions; returns their weeks.
@@ -114,18 +114,18 @@ class PartitionStore(SqlStore):
             async with self._database.transaction(limit=CREATE_TIMEOUT) as connection:
                 # Gateways that start at the same time wait for each other here, and the later ones find the
                 # partitions.
-                await connection.execute(_ALONE)
-                if not any(one.overlaps(week) for one in await _partitions(connection)):
-                    await _expect_free(connection, _DEFAULTS)
-                    await _lock(connection, _DEFAULTS)
+                await connection.execute(_LOCK)
+                if not any(one.overlaps(week) for one in await _list_partitions(connection)):
+                    await _check_tables_free(connection, _DEFAULTS)
+                    await _lock_tables(connection, _DEFAULTS)
                     for table, key in _KEYS.items():
-                        await _make(connection, table, key, week)
+                        await _create_partition(connection, table, key, week)
                     made.append(week)
         return made
 
-    async def rows_outside(self, most: int) -> int:
-        """The number of notifications in the default partition, counted up to `most`."""
-        count: int = await self._database.fetchval(_COUNT_OUTSIDE, most, limit=CREATE_TIMEOUT)
+    async def rows_outside(self, limit: int) -> int:
+        """The number of notifications in the default partition, counted up to `limit`."""
+        count: int = await self._database.fetchval(_COUNT_OUTSIDE, limit, limit=CREATE_TIMEOUT)
         return count
 
     async def count_kept(self, partition: Partition, unchanged_since: datetime) -> int:
@@ -133,7 +133,7 @@ class PartitionStore(SqlStore):
         async with self._database.transaction(limit=LONGEST_USE) as connection:
             if not await connection.fetchval(_HAS_INDEX):
                 raise Busy("the index notifications_changed_late is not built yet")
-            return len(await _kept(connection, partition, unchanged_since))
+            return len(await _find_ids_to_keep(connection, partition, unchanged_since))
 
     async def drop(self, partition: Partition, *, unchanged_since: datetime) -> int:
         """Drop a partition without reading it. Returns an estimate of the deleted notifications.
@@ -146,45 +146,47 @@ class PartitionStore(SqlStore):
         parts = {table: f"{table}_{partition.suffix}" for table in _KEYS}
         name = parts["notifications"]
         async with self._database.transaction(limit=LONGEST_USE) as connection:
-            if not await connection.fetchval(_TRY_ALONE):
+            if not await connection.fetchval(_TRY_LOCK):
                 raise Busy("another process changes partitions or builds an index")
-            if partition not in await _partitions(connection):
+            if partition not in await _list_partitions(connection):
                 raise Busy("another gateway has dropped it")
-            await _expect_free(connection, [*parts.values(), *_DEFAULTS])
+            await _check_tables_free(connection, [*parts.values(), *_DEFAULTS])
             # All requests wait for the second search. If it lacks an index, the first one already fails.
             await connection.execute("set local statement_timeout = '2s'")
-            kept = await _kept(connection, partition, unchanged_since)
+            kept = await _find_ids_to_keep(connection, partition, unchanged_since)
             if len(kept) > MOST_KEPT:
                 raise Busy("more of its notifications have changed")
             count: int = max(await connection.fetchval(_ESTIMATE, name) - len(kept), 0)
             for table, part in parts.items() if kept else ():
-                await _copy(connection, table, part, kept)
-            await _lock(connection, [*_KEYS, *parts.values(), *_DEFAULTS])
-            if not set(await _kept(connection, partition, unchanged_since)) <= set(kept):
+                await _copy_kept_rows(connection, table, part, kept)
+            await _lock_tables(connection, [*_KEYS, *parts.values(), *_DEFAULTS])
+            if not set(await _find_ids_to_keep(connection, partition, unchanged_since)) <= set(kept):
                 raise Interrupted("another of its notifications has changed")
             await connection.execute(f"drop table {', '.join(parts.values())}")
             for table, part in parts.items() if kept else ():
                 await connection.execute(f"alter table kept_{part} rename to {part}")
-                await _attach(connection, table, part, partition.first, partition.end)
+                await _attach_partition(connection, table, part, partition.first, partition.end)
             detail = {"first": partition.first, "end": partition.end, "notifications": count}
             await audit(connection, ACTOR, "partition.dropped", name, detail | {"kept": len(kept)})
         return count
 
 
-async def _partitions(connection: Connection) -> list[Partition]:
+async def _list_partitions(connection: Connection) -> list[Partition]:
     rows = await connection.fetch(_LIST)
     found = [Partition(**row) for row in rows]
     return sorted(found, key=lambda one: (one.end is None, one.end or UUID(int=0)))
 
 
-async def _kept(connection: Connection, partition: Partition, unchanged_since: datetime) -> list[UUID]:
+async def _find_ids_to_keep(
+    connection: Connection, partition: Partition, unchanged_since: datetime
+) -> list[UUID]:
     # Plain index scans mark the entries of dead rows, so a second search is quick even without a vacuum.
     await connection.execute("set local enable_seqscan = off; set local enable_bitmapscan = off")
     rows = await connection.fetch(_KEPT.format(table=f"notifications_{partition.suffix}"), unchanged_since)
     return [row["id"] for row in rows]
 
 
-async def _copy(connection: Connection, table: str, part: str, ids: Sequence[UUID]) -> None:
+async def _copy_kept_rows(connection: Connection, table: str, part: str, ids: Sequence[UUID]) -> None:
     """Lock the rows of these notifications in a partition, and copy them to a new table, `kept_<part>`."""
     await connection.execute(f"create table kept_{part} (like {table} including all)")
     chosen = f"select * from {part} where {_KEYS[table]} = any($1::uuid[]) for update"  # noqa: S608 - our own names
@@ -195,17 +197,17 @@ async def _copy(connection: Connection, table: str, part: str, ids: Sequence[UUI
         await connection.copy_to_table(f"kept_{part}", source=BytesIO(rows.getvalue()), freeze=True)
 
 
-async def _expect_free(connection: Connection, tables: Sequence[str]) -> None:
+async def _check_tables_free(connection: Connection, tables: Sequence[str]) -> None:
     """Raise `Busy` if a long transaction uses the tables. This check delays no request."""
     # Autovacuum gives way to this kind of lock after a second.
-    await _lock(connection, tables, mode="share update exclusive", seconds=2)
+    await _lock_tables(connection, tables, mode="share update exclusive", seconds=2)
     if holders := await connection.fetch(_HOLDERS, tables):
         await asyncio.sleep(TABLE_WAIT)
         if lasting := [one["pid"] for one in await connection.fetch(_HOLDERS, tables) if one in holders]:
             raise Busy(f"a long transaction, such as a backup, uses the tables: pid {lasting[0]}")
 
 
-async def _lock(
+async def _lock_tables(
     connection: Connection, tables: Sequence[str], mode: str = "access exclusive", seconds: float = TABLE_WAIT
 ) -> None:
     # Without `only`, this would also wait for the vacuum of any other week.
@@ -216,7 +218,7 @@ async def _lock(
         raise (Interrupted if mode == "access exclusive" else Busy)(str(error)) from error
 
 
-async def _make(connection: Connection, table: str, key: str, week: Week) -> None:
+async def _create_partition(connection: Connection, table: str, key: str, week: Week) -> None:
     # Created separately and then attached, a partition only locks the default partition, which is hardly ever
     # used.
     part = f"{table}_{week.suffix}"
@@ -229,10 +231,10 @@ async def _make(connection: Connection, table: str, key: str, week: Week) -> Non
         week.first,
         week.end,
     )
-    await _attach(connection, table, part, week.first, week.end)
+    await _attach_partition(connection, table, part, week.first, week.end)
 
 
-async def _attach(
+async def _attach_partition(
     connection: Connection, table: str, part: str, first: UUID | None, end: UUID | None
 ) -> None:
     lower = "minvalue" if first is None else f"'{first}'"
@@ -241,9 +243,9 @@ async def _attach(
     )
 
 
-_ALONE = "select pg_advisory_xact_lock(hashtext(current_schema || '.partitions'))"
+_LOCK = "select pg_advisory_xact_lock(hashtext(current_schema || '.partitions'))"
 # The second lock is that of kit/postgres/indexes.py: an index stays unfinished if a partition goes during its build.
-_TRY_ALONE = """
+_TRY_LOCK = """
 select pg_try_advisory_xact_lock(hashtext(current_schema || '.partitions'))
     and pg_try_advisory_xact_lock(hashtext('tidings-indexes-' || current_schema))
 """

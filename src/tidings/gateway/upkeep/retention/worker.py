@@ -74,14 +74,16 @@ class RetentionWorker:
         steps: list[Step] = [self.make_partitions]
         if self._delete_after is not None:
             oldest = now() - self._delete_after
-            steps += [partial(self._retain, one, oldest) for one in await self._partitions.partitions()]
-            steps.append(self._removal("broadcast_recipients", oldest, RECIPIENTS_BATCH))
+            steps += [
+                partial(self._apply_retention, one, oldest) for one in await self._partitions.partitions()
+            ]
+            steps.append(self._removal_step("broadcast_recipients", oldest, RECIPIENTS_BATCH))
             tables = ("broadcasts", "dead_letters", "replay_jobs", "past_removals", "schedules")
-            steps += [self._removal(table, oldest) for table in tables]
+            steps += [self._removal_step(table, oldest) for table in tables]
             # Each search would otherwise pass all files of the week that is not old enough yet.
-            steps.append(self._removal("attachments", Week.of(oldest).monday, FILES_BATCH))
+            steps.append(self._removal_step("attachments", Week.of(oldest).monday, FILES_BATCH))
         for counts in (self._outcomes, self._results):
-            steps.append(partial(_to_the_end, REMOVED.labels("counts"), counts.remove, now() - COUNTS_KEPT))
+            steps.append(partial(_run_batches, REMOVED.labels("counts"), counts.remove, now() - COUNTS_KEPT))
         await _run_all(steps)
 
     async def redact(self) -> None:
@@ -90,17 +92,17 @@ class RetentionWorker:
         if self._redact_after is not None:
             oldest, store = now() - self._redact_after, self._redaction
             steps += [
-                partial(_to_the_end, REDACTED.labels(what), work, oldest, size)
+                partial(_run_batches, REDACTED.labels(what), work, oldest, size)
                 for what, work, size in (
                     ("notifications", store.redact_notifications, BATCH),
-                    ("notifications", lambda _, limit: store.redact_put_off(limit=limit), BATCH),
+                    ("notifications", lambda _, limit: store.redact_deferred(limit=limit), BATCH),
                     ("dead_letters", store.redact_dead_letters, BATCH),
                     ("broadcast_recipients", store.redact_recipients, RECIPIENTS_BATCH),
                     ("broadcasts", store.redact_broadcasts, BATCH),
                 )
             ]
         if terms := [term for term in (self._delete_after, self._redact_after) if term]:
-            steps.append(self._removal("shared_parts", now() - min(terms)))
+            steps.append(self._removal_step("shared_parts", now() - min(terms)))
         await _run_all(steps)
 
     async def make_partitions(self) -> None:
@@ -124,11 +126,11 @@ class RetentionWorker:
                 advice="ids are made from the time, so compare the clocks of the machines",
             )
 
-    async def _retain(self, partition: Partition, oldest: datetime) -> None:
+    async def _apply_retention(self, partition: Partition, oldest: datetime) -> None:
         """Delete the old notifications of a partition, if possible by dropping it."""
         if partition.end is not None and partition.end <= first_id_at(oldest):
             try:
-                await self._drop(partition, oldest)
+                await self._drop_or_prune(partition, oldest)
             except Busy as error:
                 key = partition, type(error)
                 self._failures[key] = failures = self._failures.get(key, 0) + 1
@@ -143,7 +145,7 @@ class RetentionWorker:
             # A week is only dropped once all of it is old, but the default partition is not a week.
             await self._remove_rows(partition, oldest)
 
-    async def _drop(self, partition: Partition, oldest: datetime) -> None:
+    async def _drop_or_prune(self, partition: Partition, oldest: datetime) -> None:
         count_kept = partial(self._partitions.count_kept, partition)
         kept, monday = await count_kept(oldest), Week.of(oldest).monday + WEEK
         if not kept or (kept <= MOST_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
@@ -165,9 +167,9 @@ class RetentionWorker:
         if count:
             log.info("notifications_removed", partition=partition.suffix, count=count)
 
-    def _removal(self, table: str, oldest: datetime, size: int = BATCH) -> Step:
+    def _removal_step(self, table: str, oldest: datetime, size: int = BATCH) -> Step:
         remove = partial(self._retention.remove, table)
-        return partial(_to_the_end, REMOVED.labels(table), remove, oldest, size)
+        return partial(_run_batches, REMOVED.labels(table), remove, oldest, size)
 
 
 async def _run_all(steps: Iterable[Step]) -> None:
@@ -182,7 +184,7 @@ async def _run_all(steps: Iterable[Step]) -> None:
         raise errors[0]
 
 
-async def _to_the_end(
+async def _run_batches(
     counter: Counter, work: Callable[..., Awaitable[int]], oldest: datetime, size: int = BATCH
 ) -> None:
     """Run batches until one is not full."""

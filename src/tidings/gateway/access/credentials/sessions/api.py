@@ -11,8 +11,8 @@ from msgspec.structs import asdict
 from tidings.contracts.codes import Channel
 from tidings.contracts.scopes import ROLE_SCOPES, Role
 from tidings.contracts.sessions import CurrentSession, IssuedSession, NewOpenIdSession, Session, Sessions
-from tidings.gateway.access.credentials.sessions.checks import SessionChecks
-from tidings.gateway.access.credentials.sessions.openid import IdTokens
+from tidings.gateway.access.credentials.sessions.checks import SessionManager
+from tidings.gateway.access.credentials.sessions.openid import IdTokenVerifier
 from tidings.gateway.access.credentials.sessions.store import SessionStore
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.errors import NotFound
@@ -44,7 +44,7 @@ NEW = NewOpenIdSession(
     nonce_secret="mL9pXq0Zf3vK7tR2nB8wYcJ5sD1hG6aE",  # noqa: S106 - an example
 )
 
-Checks = NamedDependency[SessionChecks]
+Checks = NamedDependency[SessionManager]
 
 
 routes = Routes("/v1/sessions", guards=[authenticated], tags=["sessions"], errors={503: UNAVAILABLE})
@@ -79,7 +79,9 @@ async def sign_in(request: AuthenticatedRequest, session_checks: Checks) -> Resp
     },
 )
 async def sign_in_with_openid(
-    data: JSONBody[NewOpenIdSession], session_checks: Checks, id_tokens: NamedDependency[IdTokens | None]
+    data: JSONBody[NewOpenIdSession],
+    session_checks: Checks,
+    id_tokens: NamedDependency[IdTokenVerifier | None],
 ) -> Response[IssuedSession]:
     """Exchanges an ID token that was issued for this sign-in for a session.
 
@@ -89,7 +91,7 @@ async def sign_in_with_openid(
     if id_tokens is None:
         raise NotFound("No OpenID provider is set up. Set TIDINGS_OPENID_ISSUER", code="no_openid_provider")
     person = await id_tokens.check(data.id_token, data.nonce_secret, data.access_token)
-    issued = await session_checks.start_for(person)
+    issued = await session_checks.start_for_identity(person)
     return Response(issued, status_code=201, headers={"Cache-Control": "no-store"})
 
 

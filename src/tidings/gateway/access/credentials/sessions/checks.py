@@ -14,9 +14,9 @@ from tidings.contracts.sessions import IssuedSession, Session
 from tidings.gateway.access.credentials.secrets import SESSION_PREFIX, digest_of
 from tidings.gateway.access.credentials.sessions.openid import Identity
 from tidings.gateway.access.credentials.sessions.people import PeopleStore
-from tidings.gateway.access.credentials.sessions.store import SessionStore, SignedIn
+from tidings.gateway.access.credentials.sessions.store import SessionRecord, SessionStore
 from tidings.gateway.access.credentials.store import KeyStore
-from tidings.gateway.access.credentials.verification import REMEMBERED_SECONDS, KeyChecks
+from tidings.gateway.access.credentials.verification import CACHE_SECONDS, ApiKeyVerifier
 from tidings.kit.errors import Forbidden
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now
@@ -26,7 +26,7 @@ SESSION = Resource("session", code="unknown_session")
 
 
 @dataclass(eq=False, repr=False)
-class SessionChecks:
+class SessionManager:
     """Sessions of people.
 
     Each is cached for 10 s, so another gateway may accept it that long after its end.
@@ -35,15 +35,15 @@ class SessionChecks:
     store: SessionStore
     people: PeopleStore
     keys: KeyStore
-    api_keys: KeyChecks
+    api_keys: ApiKeyVerifier
     lifetime: timedelta
 
     def __post_init__(self) -> None:
         self.check = partial(self.api_keys.check, check_session=self._check_session)
         """Checks a session or an API key."""
-        self._known: TTLCache[bytes, SignedIn] = TTLCache(10_000, REMEMBERED_SECONDS)
+        self._cache: TTLCache[bytes, SessionRecord] = TTLCache(10_000, CACHE_SECONDS)
 
-    async def start(self, caller: Principal, shown: str) -> IssuedSession:
+    async def start(self, caller: Principal, api_key: str) -> IssuedSession:
         """Exchange the caller's API key for a session. It ends no later than the key's secret.
 
         Raises:
@@ -55,37 +55,39 @@ class SessionChecks:
         ends_at = now() + self.lifetime
         if caller.ends_at is not None:
             ends_at = min(ends_at, caller.ends_at)
-        secret = digest_of(shown)
-        return await self._issue(
-            SignedIn(new_id(), key.name, caller.owner, key.id, secret, role=None, ends_at=ends_at)
+        secret = digest_of(api_key)
+        return await self._issue_session(
+            SessionRecord(new_id(), key.name, caller.owner, key.id, secret, role=None, ends_at=ends_at)
         )
 
-    async def start_for(self, identity: Identity) -> IssuedSession:
+    async def start_for_identity(self, identity: Identity) -> IssuedSession:
         """Start a session for a person who signed in with the OpenID provider.
 
         Raises:
             Forbidden: the person has no role here.
         """
         if identity.role is None:
-            await self.people.refuse(identity)
+            await self.people.clear_role(identity)
             raise Forbidden(
                 f"{identity.name} has no role in this installation: {identity.claimed}", code="no_role"
             )
-        person = await self.people.known(identity)
+        person = await self.people.record_sign_in(identity)
         ends_at = now() + self.lifetime
-        return await self._issue(
-            SignedIn(new_id(), person.name, person.owner, None, None, role=identity.role, ends_at=ends_at)
+        return await self._issue_session(
+            SessionRecord(
+                new_id(), person.name, person.owner, None, None, role=identity.role, ends_at=ends_at
+            )
         )
 
     async def _check_session(self, token: str) -> Principal | None:
         """The caller whose session this is; None if the session or the secret behind it has ended."""
-        signed_in = await self._holder(token)
+        signed_in = await self._find_session(token)
         if signed_in is None:
             return None
         if signed_in.secret is None:
             scopes = ROLE_SCOPES[signed_in.role] if signed_in.role else frozenset[str]()
             return Principal(owner=signed_in.owner, kind="session", scopes=frozenset(scopes))
-        return await self.api_keys.caller_with(signed_in.secret, "session")
+        return await self.api_keys.find_caller(signed_in.secret, "session")
 
     async def current(self, token: str) -> Session:
         """The session of a token.
@@ -93,7 +95,7 @@ class SessionChecks:
         Raises:
             Forbidden: the token does not belong to a session.
         """
-        signed_in = await self._holder(token)
+        signed_in = await self._find_session(token)
         found = await self.store.session(signed_in.id) if signed_in else None
         if found is None:
             raise Forbidden(
@@ -111,20 +113,20 @@ class SessionChecks:
         if session is not None and not session.sandbox:
             raise Forbidden("A test key cannot end the session of a live key", code="cannot_grant")
         await self.store.end(session_id, actor=caller.owner)
-        self._known.clear()
+        self._cache.clear()
 
-    async def _issue(self, signed_in: SignedIn) -> IssuedSession:
+    async def _issue_session(self, signed_in: SessionRecord) -> IssuedSession:
         token = f"{SESSION_PREFIX}{secrets.token_urlsafe(32)}"
         await self.store.add(signed_in, digest_of(token))
         session = SESSION.found(await self.store.session(signed_in.id), signed_in.id)
         return IssuedSession(token=token, **asdict(session))
 
-    async def _holder(self, token: str) -> SignedIn | None:
+    async def _find_session(self, token: str) -> SessionRecord | None:
         if not token.startswith(SESSION_PREFIX):
             return None
         digest = digest_of(token)
-        signed_in = self._known.get(digest)
+        signed_in = self._cache.get(digest)
         # Storing a cached session again would renew its entry, and so hide its end for as long as it is used.
-        if signed_in is None and (signed_in := await self.store.holder(digest)):
-            self._known[digest] = signed_in
+        if signed_in is None and (signed_in := await self.store.find_by_digest(digest)):
+            self._cache[digest] = signed_in
         return signed_in if signed_in and signed_in.ends_at > now() else None

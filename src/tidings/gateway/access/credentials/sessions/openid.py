@@ -43,7 +43,7 @@ class Identity:
     claimed: str
 
 
-class IdTokens:
+class IdTokenVerifier:
     """Checks ID tokens of one provider for one client, and maps the roles claim to a role.
 
     `roles` are `<value of the claim>=<role>`. If several match, the role with the most permissions applies.
@@ -71,18 +71,18 @@ class IdTokens:
             Unavailable: the provider is not responding.
         """
         try:
-            claims = await self._claims(token)
+            claims = await self._decode_claims(token)
         except jwt.PyJWTError as error:
-            raise _invalid(str(error)) from error
+            raise _invalid_token_error(str(error)) from error
         if not hmac.compare_digest(str(claims["nonce"]).encode(), nonce_of(nonce_secret).encode()):
-            raise _invalid("its nonce belongs to another sign-in")
-        if access_token and not values_in(claims, self._roles_claim):
+            raise _invalid_token_error("its nonce belongs to another sign-in")
+        if access_token and not claim_values(claims, self._roles_claim):
             claims = await self._with_userinfo(claims, access_token)
-        values = values_in(claims, self._roles_claim)
+        values = claim_values(claims, self._roles_claim)
         return Identity(
             issuer=self._issuer,
             subject=str(claims["sub"]),
-            name=_name_in(claims, urlsplit(self._issuer).hostname or self._issuer),
+            name=_display_name(claims, urlsplit(self._issuer).hostname or self._issuer),
             role=next((role for role in Role if role in {self._roles.get(value) for value in values}), None),
             claimed=f"the claim {self._roles_claim} contains {', '.join(values) or 'nothing'}",
         )
@@ -91,10 +91,10 @@ class IdTokens:
         """The claims, completed from the userinfo endpoint (OpenID Connect Core 1.0, section 5.3)."""
         info = await self._provider.userinfo(access_token)
         if info and info.get("sub") != claims["sub"]:
-            raise _invalid("the access token belongs to another account")
+            raise _invalid_token_error("the access token belongs to another account")
         return {**info, **claims}
 
-    async def _claims(self, token: str) -> Mapping[str, Any]:
+    async def _decode_claims(self, token: str) -> Mapping[str, Any]:
         key = await self._keys.find(str(jwt.get_unverified_header(token).get("kid", "")))
         if key is None:
             raise jwt.InvalidTokenError("it was not signed with a key of the provider")
@@ -114,7 +114,7 @@ class IdTokens:
         return claims
 
 
-def values_in(claims: Mapping[str, Any], name: str) -> list[str]:
+def claim_values(claims: Mapping[str, Any], name: str) -> list[str]:
     """The values of a claim. Dots lead to nested claims, such as `realm_access.roles`."""
     found: Any = claims.get(name)
     if found is None:
@@ -124,7 +124,7 @@ def values_in(claims: Mapping[str, Any], name: str) -> list[str]:
     return [str(value) for value in (found if isinstance(found, list) else [found]) if value is not None]
 
 
-def _name_in(claims: Mapping[str, Any], host: str) -> str:
+def _display_name(claims: Mapping[str, Any], host: str) -> str:
     """The person's name in the audit log. It must never look like an API key or a service."""
     unproven = {"email"} if claims.get("email_verified") in UNVERIFIED else set()
     claim = next(claim for claim in NAMES if claims.get(claim) and claim not in unproven)
@@ -135,6 +135,6 @@ def _name_in(claims: Mapping[str, Any], host: str) -> str:
     return name if is_clear else f"{name} ({host})"[:NAME_CHARS]
 
 
-def _invalid(why: str) -> Unauthenticated:
+def _invalid_token_error(why: str) -> Unauthenticated:
     log.warning("id_token_refused", why=why)
     return Unauthenticated(f"The ID token is not valid: {why}", code="invalid_id_token")

@@ -23,7 +23,7 @@ class Person:
 class PeopleStore(SqlStore):
     """SQL for people who have signed in with an OpenID provider."""
 
-    async def known(self, identity: Identity) -> Person:
+    async def record_sign_in(self, identity: Identity) -> Person:
         """The person with this issuer and subject, stored at their first sign-in.
 
         Builds before 1.0 stored people's data under their names. It belongs to the first person who signs in
@@ -32,7 +32,7 @@ class PeopleStore(SqlStore):
         async with self._database.transaction() as connection:
             # Two people with the same name must not sign in for the first time at the same time.
             await connection.execute("lock table people in share row exclusive mode")
-            wanted = list(_names_for(identity))
+            wanted = list(_candidate_names(identity))
             rows = await connection.fetch(_TAKEN, wanted, identity.issuer, identity.subject)
             taken = {row["taken"] for row in rows}
             name = next(name for name in wanted if name not in taken)
@@ -41,17 +41,17 @@ class PeopleStore(SqlStore):
             )
         return Person(row["owner"], row["name"])
 
-    async def refuse(self, identity: Identity) -> None:
+    async def clear_role(self, identity: Identity) -> None:
         """Record that the provider no longer gives a person a role."""
-        await self._database.execute(_REFUSE, identity.issuer, identity.subject)
+        await self._database.execute(_CLEAR_ROLE, identity.issuer, identity.subject)
 
-    async def renamed(self, owners: Iterable[str]) -> dict[str, str]:
+    async def read_changed_names(self, owners: Iterable[str]) -> dict[str, str]:
         """The current names of people who were renamed, by owner."""
         rows = await self._database.fetch(_RENAMED, list(owners))
         return {row["owner"]: row["name"] for row in rows}
 
 
-def _names_for(identity: Identity) -> Iterator[str]:
+def _candidate_names(identity: Identity) -> Iterator[str]:
     """Possible names for a person: their own name, then the name with a part that is unique to them."""
     yield identity.name
     subject = identity.subject
@@ -70,5 +70,5 @@ on conflict (issuer, subject) do update
     set name = excluded.name, role = excluded.role, signed_in_at = excluded.signed_in_at
 returning owner, name
 """
-_REFUSE = "update people set role = null where issuer = $1 and subject = $2"
+_CLEAR_ROLE = "update people set role = null where issuer = $1 and subject = $2"
 _RENAMED = "select owner, name from people where owner = any($1) and name <> owner"

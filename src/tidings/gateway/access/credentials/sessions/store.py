@@ -16,7 +16,7 @@ from tidings.kit.postgres.stores import SqlStore
 
 
 @dataclass(frozen=True, slots=True)
-class SignedIn:
+class SessionRecord:
     """A session: created with an API key (`secret` is its digest), or for a person with a role.
 
     `person` is only shown; `owner` is the id under which their data is stored.
@@ -34,29 +34,29 @@ class SignedIn:
 class SessionStore(SqlStore):
     """Sessions. They are checked by digest and managed by id."""
 
-    async def add(self, session: SignedIn, digest: bytes) -> None:
+    async def add(self, session: SessionRecord, digest: bytes) -> None:
         """Store a session, and delete expired ones."""
         async with self._database.transaction() as connection:
             await connection.execute("delete from sessions where ends_at <= $1", now())
-            holder = (session.person, session.owner, session.role, session.api_key_id, session.secret)
-            await connection.execute(_INSERT, session.id, digest, *holder, now(), session.ends_at)
+            identity = (session.person, session.owner, session.role, session.api_key_id, session.secret)
+            await connection.execute(_INSERT, session.id, digest, *identity, now(), session.ends_at)
             detail = {"ends_at": session.ends_at} | ({"role": session.role} if session.role else {})
             await record(connection, session.owner, "session.started", str(session.id), detail)
 
-    async def holder(self, digest: bytes) -> SignedIn | None:
+    async def find_by_digest(self, digest: bytes) -> SessionRecord | None:
         """The session with this digest; None if it has ended."""
-        row = await self._database.fetchrow(_HOLDER, digest, now())
-        return None if row is None else msgspec.convert(dict(row), SignedIn)
+        row = await self._database.fetchrow(_FIND_BY_DIGEST, digest, now())
+        return None if row is None else msgspec.convert(dict(row), SessionRecord)
 
     async def session(self, session_id: UUID) -> Session | None:
         """A session that has not ended."""
         row = await self._database.fetchrow(f"{_READ} and s.id = $2", now(), session_id)
-        return None if row is None else _session(row)
+        return None if row is None else _session_from_row(row)
 
     async def page(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[Session]:
         """Sessions that have not ended, newest first, starting after `before`."""
         rows = await self._database.fetch(_PAGE, now(), before, limit, only_tests)
-        return [_session(row) for row in rows]
+        return [_session_from_row(row) for row in rows]
 
     async def end(self, session_id: UUID, *, actor: str) -> None:
         """End a session. Ending it twice is not an error."""
@@ -65,7 +65,7 @@ class SessionStore(SqlStore):
                 await record(connection, actor, "session.ended", str(session_id))
 
 
-def _session(row: asyncpg.Record) -> Session:
+def _session_from_row(row: asyncpg.Record) -> Session:
     scopes = scopes_of(row) if row["api_key_id"] else ROLE_SCOPES[Role(row["role"])]
     return msgspec.convert({**row, "scopes": sorted(scopes), "sandbox": bool(row["sandbox"])}, Session)
 
@@ -75,7 +75,7 @@ insert into sessions (id, digest, person, owner, role, api_key_id, secret_digest
 values ($1, $2, $3, $4, $5, $6, $7, $8, $9)
 """
 # Builds before 1.0 stored people's data under their names.
-_HOLDER = """
+_FIND_BY_DIGEST = """
 select id, person, coalesce(owner, api_key_id::text, person) as owner, api_key_id,
     secret_digest as secret, role, ends_at
 from sessions where digest = $1 and ends_at > $2

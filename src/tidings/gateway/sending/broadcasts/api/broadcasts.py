@@ -23,12 +23,12 @@ from tidings.contracts.broadcasts import (
 )
 from tidings.contracts.notifications import Accepted
 from tidings.contracts.scopes import Scope
-from tidings.gateway.access.credentials.reach import owner_for
-from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
+from tidings.gateway.access.credentials.visibility import owner_filter_for
+from tidings.gateway.access.idempotency.middleware import OWN_IDEMPOTENCY, read_key
 from tidings.gateway.access.limits.middleware import usage_of
 from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.search.filters import TEXT
-from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
+from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIdResolver
 from tidings.gateway.sending.accept.acceptance import RequestAcceptor, Submission
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.broadcasts.api import examples
@@ -130,7 +130,7 @@ routes = Routes(
             Broadcast, description="The broadcast is committed", examples=[Example(value=examples.BROADCAST)]
         )
     },
-    opt={HAS_KEYS_OF_ITS_OWN: True},
+    opt={OWN_IDEMPOTENCY: True},
     errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: INVALID, 503: SERVICE_DOWN},
 )
 async def send_broadcast(
@@ -220,7 +220,7 @@ async def list_broadcasts(
     broadcasts: Store,
     outage_finder: Outages,
     broadcast_recipients: NamedDependency[RecipientStore],
-    user_ids: NamedDependency[UserIds],
+    user_ids: NamedDependency[UserIdResolver],
     status: InState = None,
     user_id: OfUser = None,
     cursor: Cursor = None,
@@ -231,7 +231,7 @@ async def list_broadcasts(
     user = uuid_of(await user_ids.find_for_filter(user_id) or user_id) if user_id else None
     if user_id and user is None:
         return Broadcasts(broadcasts=[], next_cursor=None)
-    owner = owner_for(request.user, Scope.BROADCASTS_READ)
+    owner = owner_filter_for(request.user, Scope.BROADCASTS_READ)
     found = await broadcasts.page(owner, status=status, user_id=user, before=before, limit=limit + 1)
     page, next_cursor = page_of(found, limit)
     if user:
@@ -388,8 +388,8 @@ async def find_broadcast(
     Raises:
         NotFound: `unknown_broadcast`.
     """
-    owner = owner_for(caller, Scope.BROADCASTS_READ if to_read else Scope.EVERYTHING)
+    owner = owner_filter_for(caller, Scope.BROADCASTS_READ if to_read else Scope.EVERYTHING)
     found = BROADCAST.found(await broadcasts.find(BROADCAST.id_of(broadcast_id), owner), broadcast_id)
-    if owner_for(caller) in {None, found.owner}:
+    if owner_filter_for(caller) in {None, found.owner}:
         return found.broadcast
     return msgspec.structs.replace(found.broadcast, warnings=[*found.broadcast.warnings, READ_ONLY])

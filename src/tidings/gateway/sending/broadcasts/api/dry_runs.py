@@ -6,7 +6,7 @@ from litestar.params import JSONBody
 
 from tidings.contracts.broadcast_dry_runs import BroadcastDryRun, DryRunStatus
 from tidings.contracts.broadcasts import NewBroadcast
-from tidings.gateway.access.credentials.reach import owner_for
+from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.broadcasts.api import examples
 from tidings.gateway.sending.broadcasts.api.broadcasts import CONTENT, DOWN, SERVICE_DOWN, TOO_LARGE
@@ -79,5 +79,5 @@ async def read_broadcast_dry_run(
     dry_run_id: IdInPath, request: AuthenticatedRequest, complete_dry_runs: NamedDependency[CompleteDryRuns]
 ) -> BroadcastDryRun:
     """Returns the numbers so far. Repeat the request until the status is no longer `running`."""
-    found = await complete_dry_runs.find(DRY_RUN.id_of(dry_run_id), owner_for(request.user))
+    found = await complete_dry_runs.find(DRY_RUN.id_of(dry_run_id), owner_filter_for(request.user))
     return DRY_RUN.found(found, dry_run_id)

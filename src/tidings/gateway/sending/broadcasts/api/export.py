@@ -12,7 +12,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.messages import RecordedRecipient
 from tidings.contracts.scopes import Scope
-from tidings.gateway.access.outages import needing
+from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.broadcasts.recipients import TIMEOUT
 from tidings.kit.errors import Forbidden
@@ -57,7 +57,7 @@ class RecipientAddresses:
     async def _fetch_current_addresses(
         self, user_ids: Sequence[str], channel: Channel
     ) -> list[RecordedRecipient]:
-        with needing("users", to="look up the addresses"):
+        with requiring_service("users", to="look up the addresses"):
             contacts = await self._users.contacts(user_ids)
         address_of = CHANNELS[channel].address_of
         return [

@@ -134,7 +134,7 @@ class AudienceCounter:
     async def build_result(self, tally: Tally) -> BroadcastPlan:
         """The numbers with all warnings."""
         plan = tally.numbers
-        waits = await self._providers.waits_of(
+        waits = await self._providers.forecast_delays(
             tally.message, recipients=plan.recipients, countries=tally.countries, starts_at=tally.starts_at
         )
         lacks = missing_value_warnings(tally.needs, tally.lacking, tally.reachable)

@@ -17,8 +17,8 @@ from tidings.contracts.audiences import MAX_RECEIVERS, ReceiverChanges
 from tidings.contracts.broadcasts import OUTCOMES, BroadcastOutcome
 from tidings.contracts.codes import Status
 from tidings.contracts.scopes import Scope
-from tidings.gateway.access.credentials.reach import owner_for
-from tidings.gateway.access.outages import needing
+from tidings.gateway.access.credentials.visibility import owner_filter_for
+from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, MAY_REACH, WAS_REPEATED
 from tidings.gateway.sending.broadcasts.states import IS_HALTED
@@ -73,7 +73,7 @@ class ReceiverCopier:
         if len(broadcast_ids) > MOST_NAMED:
             raise invalid_field("$.filter", f"A filter can name up to {MOST_NAMED} broadcasts")
         rows = await self._database.fetch(_OWNERS, broadcast_ids)
-        owner = owner_for(caller, Scope.BROADCASTS_READ)
+        owner = owner_filter_for(caller, Scope.BROADCASTS_READ)
         for row in rows:
             if not caller.may(Scope.NOTIFICATIONS_READ) or owner not in {None, row["owner"]}:
                 message = f"You cannot read the broadcast {row['id']}, so your filter cannot name it"
@@ -84,7 +84,7 @@ class ReceiverCopier:
         if not rows:
             return
         await self._database.execute(_ADD, broadcast_ids, limit=BATCH_TIMEOUT)
-        with needing("users", to="use the broadcast"):
+        with requiring_service("users", to="use the broadcast"):
             await self._copy_in_foreground([row["id"] for row in rows], rows[0]["now"])
 
     async def catch_up(self, audience_id: str, since: datetime) -> bool:

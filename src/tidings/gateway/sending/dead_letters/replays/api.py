@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tidings.contracts.dead_letters import NewReplayJob, ReplayItems, ReplayJob, ReplayJobs, ReplayPlan
 from tidings.gateway.history.search.filters import INVALID
-from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
+from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIdResolver
 from tidings.gateway.sending.dead_letters import examples
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
@@ -64,7 +64,7 @@ async def start_replay_job(
     request: AuthenticatedRequest,
     replays: Replays,
     replayer: NamedDependency[Replayer],
-    user_ids: NamedDependency[UserIds],
+    user_ids: NamedDependency[UserIdResolver],
 ) -> Response[ReplayJob | ReplayPlan]:
     """Starts a job that replays the dead letters that match now, at the `rate` you choose.
 

@@ -122,7 +122,7 @@ class Replayer:
     def _dispatch_replays(self, replays: Sequence[Replay]) -> None:
         for one in replays:
             if one.row.send_at is None:
-                self.dispatcher.hand_over(Dispatch.of(one.row))
+                self.dispatcher.enqueue(Dispatch.of(one.row))
         REPLAYS.labels("replayed").inc(len(replays))
 
 

@@ -4,7 +4,7 @@ from tidings.contracts.notifications import Notification
 from tidings.kit.security.auth import EVERYTHING, Principal
 
 
-def owner_for(caller: Principal, scope: str = EVERYTHING) -> str | None:
+def owner_filter_for(caller: Principal, scope: str = EVERYTHING) -> str | None:
     """The owner whose data the caller may see; None for the data of all owners.
 
     Seeing everything takes a live key with this `scope`.
@@ -12,6 +12,6 @@ def owner_for(caller: Principal, scope: str = EVERYTHING) -> str | None:
     return None if caller.may(scope) and not caller.sandbox else caller.owner
 
 
-def reached(caller: Principal, found: Notification | None) -> Notification | None:
+def if_visible_to(caller: Principal, found: Notification | None) -> Notification | None:
     """The notification, if the caller may see it."""
     return None if found is not None and caller.sandbox and not found.sandbox else found

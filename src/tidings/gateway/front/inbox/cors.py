@@ -23,14 +23,14 @@ _PREFLIGHT: Final = [
 ]
 
 
-def for_any_origin(app: ASGIApp) -> ASGIApp:
+def allow_any_origin(app: ASGIApp) -> ASGIApp:
     """Middleware that answers preflight requests, and allows every website to read the responses.
 
     Without the header, browsers would also hide the status of errors.
     """
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] != ScopeType.HTTP or not _is_below(scope["path"]):
+        if scope["type"] != ScopeType.HTTP or not _is_inbox_path(scope["path"]):
             await app(scope, receive, send)
         elif scope["method"] == "OPTIONS":
             await send(
@@ -49,5 +49,5 @@ def for_any_origin(app: ASGIApp) -> ASGIApp:
     return middleware
 
 
-def _is_below(path: str) -> bool:
+def _is_inbox_path(path: str) -> bool:
     return path == PATH or path.startswith(f"{PATH}/")

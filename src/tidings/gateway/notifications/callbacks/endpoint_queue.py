@@ -11,13 +11,13 @@ from uuid import UUID
 import structlog
 from prometheus_client import Counter
 
+from tidings.gateway.notifications.callbacks.adaptive_limiter import AdaptiveLimiter
 from tidings.gateway.notifications.callbacks.lease_store import (
     AttemptOutcome,
     DueEvent,
     Lease,
     failures_after,
 )
-from tidings.gateway.notifications.callbacks.pace import Pace
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.callbacks.sender import CallbackSender
 
@@ -30,7 +30,7 @@ CALLBACKS = Counter("tidings_callbacks_total", "Attempts at callbacks", ["outcom
 log = structlog.get_logger(__name__)
 
 
-class Line:
+class EndpointQueue:
     """Posts events to one endpoint at its pace, and calls `wake` when there are `outcomes` to store."""
 
     def __init__(
@@ -40,15 +40,15 @@ class Line:
         self._sender = sender
         self._policy = policy
         self._wake = wake
-        self.pace = Pace(policy.concurrency, policy.seconds)
+        self.limiter = AdaptiveLimiter(policy.concurrency, policy.seconds)
         self._waiting: deque[tuple[DueEvent, float]] = deque()
         self._failures = lease.failures
-        self._last_started = self._last_taken = 0
+        self._last_started = self._last_accepted = 0
         self.posts: dict[UUID, asyncio.Task[None]] = {}
         self.outcomes: list[AttemptOutcome] = []
 
     @property
-    def held(self) -> list[UUID]:
+    def held_ids(self) -> list[UUID]:
         """The deliveries that must not be read again."""
         waiting = (event.id for event, _ in self._waiting)
         return [*waiting, *self.posts, *(one.delivery_id for one in self.outcomes)]
@@ -60,7 +60,7 @@ class Line:
         """
         self._lease = lease
         self._failures = failures_after(lease.failures, self.outcomes[stored:])
-        if not (limit := self._limit()):
+        if not (limit := self._concurrency_limit()):
             self._waiting.clear()
             return 0
         return max(0, min(2 * (limit + stored), MOST_AHEAD) - len(self._waiting))
@@ -71,7 +71,7 @@ class Line:
         self._waiting.extend((event, until) for event in events)
         self._start_posts()
 
-    def halt(self) -> None:
+    def clear_waiting(self) -> None:
         """Start no further posts of the events that were read."""
         self._waiting.clear()
 
@@ -80,9 +80,9 @@ class Line:
         while self.posts:
             self.posts.popitem()[1].cancel()
 
-    def _limit(self) -> int:
+    def _concurrency_limit(self) -> int:
         if self._failures < self._policy.breaker_failures:
-            return self.pace.limit
+            return self.limiter.limit
         # One event tries an endpoint after its pause. Before it, an open request may still succeed.
         return 0 if self._last_started else 1
 
@@ -90,28 +90,28 @@ class Line:
         if self._waiting and self._waiting[0][1] < monotonic():
             self._waiting.clear()
             self._wake()
-        while self._waiting and len(self.posts) < self._limit():
+        while self._waiting and len(self.posts) < self._concurrency_limit():
             event, _ = self._waiting.popleft()
-            self._last_started = self.pace.start(len(self.posts) + 1)
-            self.posts[event.id] = asyncio.create_task(self._post(event, self._last_started))
+            self._last_started = self.limiter.start(len(self.posts) + 1)
+            self.posts[event.id] = asyncio.create_task(self._post_event(event, self._last_started))
 
-    async def _post(self, event: DueEvent, number: int) -> None:
+    async def _post_event(self, event: DueEvent, number: int) -> None:
         lease = self._lease
-        posted = await self._sender.post(lease.url, event.event_id, event.body, lease.keys)
+        result = await self._sender.post(lease.url, event.event_id, event.body, lease.keys)
         del self.posts[event.id]
-        CALLBACKS.labels("taken" if posted.taken else "failed").inc()
+        CALLBACKS.labels("taken" if result.accepted else "failed").inc()
         next_at = None
-        if posted.taken:
-            self._last_taken = max(self._last_taken, number)
+        if result.accepted:
+            self._last_accepted = max(self._last_accepted, number)
         else:
-            log.info("callback_failed", endpoint=str(lease.endpoint_id), error=posted.attempt.error)
-            if posted.gone:
-                self.halt()
-            elif (delay := self._policy.delay_after(event.attempt, posted.retry_after)) is not None:
-                next_at = posted.attempt.at + timedelta(seconds=delay)
-        outcome = AttemptOutcome(event.id, event.attempt, posted, next_at, number < self._last_taken)
+            log.info("callback_failed", endpoint=str(lease.endpoint_id), error=result.attempt.error)
+            if result.gone:
+                self.clear_waiting()
+            elif (delay := self._policy.delay_after(event.attempt, result.retry_after)) is not None:
+                next_at = result.attempt.at + timedelta(seconds=delay)
+        outcome = AttemptOutcome(event.id, event.attempt, result, next_at, number < self._last_accepted)
         self.outcomes.append(outcome)
         self._failures = failures_after(self._failures, [outcome])
-        self.pace.finish(number, posted.attempt)
+        self.limiter.finish(number, result.attempt)
         self._start_posts()
         self._wake()

@@ -5,7 +5,7 @@ from typing import Final
 
 from tidings.contracts.callbacks import CallbackAttempt
 
-FEWEST: Final = 4
+INITIAL_LIMIT: Final = 4
 """The limit at the start. Response times at this limit count as the endpoint's usual ones."""
 SMALLEST_SAMPLE: Final = 8
 JITTER_MS: Final = 10
@@ -19,17 +19,17 @@ HELD_SAMPLES: Final = 30
 """For so many samples, the limit does not rise after the endpoint was too busy for a quarter of one."""
 
 
-class Pace:
-    """Seeks the `limit` at which responses take twice their usual time, up to `most`.
+class AdaptiveLimiter:
+    """Seeks the `limit` at which responses take twice their usual time, up to `max_limit`.
 
     Requests beyond an endpoint's workers wait there, so its response time grows with their number. The limit
     therefore settles near twice the number of its workers. It stops rising when responses take half of the
-    timeout, unless they are about as slow with few requests. Only timeouts take it below `FEWEST`.
+    timeout, unless they are about as slow with few requests. Only timeouts take it below `INITIAL_LIMIT`.
     """
 
-    def __init__(self, most: int, timeout_seconds: float) -> None:
-        self._most, self._timeout_ms = most, 1000 * timeout_seconds
-        self.limit = self._fewest = min(FEWEST, most)
+    def __init__(self, max_limit: int, timeout_seconds: float) -> None:
+        self._max_limit, self._timeout_ms = max_limit, 1000 * timeout_seconds
+        self.limit = self._min_limit = min(INITIAL_LIMIT, max_limit)
         self._usual_ms = 0.0
         self._started = self._sample_from = self._peak = self._timeouts = self._cautious = self._held = 0
         self._sample: list[CallbackAttempt] = []
@@ -52,23 +52,27 @@ class Pace:
         if (overloaded := self._timeouts >= size / 10) or len(self._sample) >= size:
             self._cautious = CAUTIOUS_SAMPLES if overloaded else max(self._cautious - 1, 0)
             is_full = sum(one.status_code in BUSY for one in self._sample) >= size / 4
-            self._held = HELD_SAMPLES if is_full and self._peak > FEWEST else max(self._held - 1, 0)
+            self._held = HELD_SAMPLES if is_full and self._peak > INITIAL_LIMIT else max(self._held - 1, 0)
             # A limit that was not used is not proven, so the next one follows from the peak.
-            factor = max(0 if overloaded else self._factor(), 0.5)
+            factor = max(0 if overloaded else self._scaling_factor(), 0.5)
             wanted = round(self._peak * min(factor, 1 if self._held else 2))
-            if overloaded or wanted > 2 * FEWEST:  # The usual time must not include a wait for a worker.
-                self._fewest = min(max(wanted, 1), FEWEST)
-            self.limit = min(max(wanted, self._fewest), self._most)
+            if (
+                overloaded or wanted > 2 * INITIAL_LIMIT
+            ):  # The usual time must not include a wait for a worker.
+                self._min_limit = min(max(wanted, 1), INITIAL_LIMIT)
+            self.limit = min(max(wanted, self._min_limit), self._max_limit)
             self._sample, self._sample_from, self._peak, self._timeouts = [], self._started, 0, 0
 
-    def _factor(self) -> float:
+    def _scaling_factor(self) -> float:
         times = [one.milliseconds for one in self._sample if one.error is None]
         if not times:
             return 0
         # Half of the first sample may be slow, because it opens the connections.
         present_ms, failed = max(median_low(times), 1), 1 - len(times) / len(self._sample)
-        self._usual_ms = present_ms if self._peak <= self._fewest else min(self._usual_ms, present_ms)
+        self._usual_ms = present_ms if self._peak <= self._min_limit else min(self._usual_ms, present_ms)
         # Only more requests can show whether an endpoint that is always slow has more workers.
         longest_ms = max(self._timeout_ms / 2, self._usual_ms * (1 if self._cautious else 1.6))
-        room = min((2 * self._usual_ms + JITTER_MS) / present_ms, longest_ms / max(fmean(times), present_ms))
-        return min(room, 1 - FAILURE_WEIGHT * failed) if failed else room
+        headroom = min(
+            (2 * self._usual_ms + JITTER_MS) / present_ms, longest_ms / max(fmean(times), present_ms)
+        )
+        return min(headroom, 1 - FAILURE_WEIGHT * failed) if failed else headroom
