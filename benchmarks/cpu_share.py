@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 LOOK_EVERY = 0.005
-MOST_SAVED = 0.02
+MAX_SAVED = 0.02
 """Seconds of CPU that a process which had nothing to do may catch up on."""
 
 
@@ -30,7 +30,7 @@ class _Held:
     def look(self, earned: float) -> None:
         """Charge what was used since the last look, and stop the process or let it go on."""
         used = self._cpu()
-        self._allowed = min(self._allowed + earned, MOST_SAVED) - (used - self._used)
+        self._allowed = min(self._allowed + earned, MAX_SAVED) - (used - self._used)
         self._used = used
         if self._stopped != (self._allowed < 0):
             self._stopped = not self._stopped

@@ -20,7 +20,7 @@ PEOPLE = 1_000
 CUSTOMERS = 30_000
 """How many users a system has if requests name them by their own ids."""
 TEMPLATE_ID = "welcome-again"
-MOST_SECONDS = 150.0
+MAX_SECONDS = 150.0
 
 _NUMBERS = count(step=10_000_000)
 
@@ -75,7 +75,7 @@ async def run_through(
     jobs = _jobs(system, notifications, recipients)
     sink.reset()
     started, before = datetime.now(UTC), _cpu_of(system, sink)
-    async with asyncio.timeout(MOST_SECONDS):
+    async with asyncio.timeout(MAX_SECONDS):
         results = await asyncio.gather(*map(run_job, jobs))
         if any(set(result.statuses) != {"202"} for result in results):
             raise ValueError(f"The answers were {[result.statuses for result in results]}")

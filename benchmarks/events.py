@@ -36,7 +36,7 @@ from tidings.gateway.sending.digests.rescheduling import PROPAGATION_TIME
 from tidings.kit.telemetry.logs import configure_logging
 
 FOLLOWERS, REQUESTS, EVENTS_IN_DIGEST, ROUNDS = 100, 20, 5, 8
-MOST_SECONDS = 30.0
+MAX_SECONDS = 30.0
 NOISE = 1.15
 """Two measurements of the same work can differ by this factor. Accepting an event gets no such margin."""
 EMAIL = {"channel": "email", "template_id": TEMPLATE_ID, "variables": {"name": "Ada", "link": "/start"}}
@@ -119,7 +119,7 @@ class Installation:
         return datetime.now(UTC), self.system.cpu()
 
     async def _until_sent(self, emails: int, since: datetime) -> None:
-        async with asyncio.timeout(MOST_SECONDS):
+        async with asyncio.timeout(MAX_SECONDS):
             await until_recorded(self.system, self.sink, emails, since)
 
     async def _call(self, path: str, body: object, method: str = "POST") -> dict[str, Any]:

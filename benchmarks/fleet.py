@@ -12,7 +12,7 @@ from tidings_running import RunningTidings
 from support.commands import start_command
 from support.polling import eventually
 from support.ports import free_port
-from tidings.cli.health import ask_health
+from tidings.cli.health import fetch_health
 from tidings.cli.home import Home
 from tidings.cli.ports import plan_ports
 from tidings.cli.up.environment import Engines as EngineUrls
@@ -73,7 +73,7 @@ class Fleet:
         process = await start_command(self._folder / f"{service}-{port}", "run", service, env=environment)
 
         async def is_ready() -> bool:
-            health = await ask_health("127.0.0.1", port)
+            health = await fetch_health("127.0.0.1", port)
             return health is not None and health.status == "pass"
 
         try:

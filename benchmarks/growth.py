@@ -13,7 +13,7 @@ from collections.abc import Callable
 import parsers
 from tables import print_head, print_row
 
-MOST_GROWTH = 5.0
+MAX_GROWTH = 5.0
 ROUNDS = 7
 
 
@@ -36,7 +36,7 @@ def main() -> int:
             small, large = map(min, zip(*rounds, strict=True))
             print_row(name, shape, f"{small * 1000:.1f}", f"{large * 1000:.1f}", f"{large / small:.1f}")
             worst = max(worst, large / small)
-    return 1 if worst > MOST_GROWTH else 0
+    return 1 if worst > MAX_GROWTH else 0
 
 
 if __name__ == "__main__":

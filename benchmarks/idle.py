@@ -20,7 +20,7 @@ from deploy.installation import Installation
 from simulator.running import running, settings_in
 from support.commands import folder_for_homes
 
-MOST_STATEMENTS, MOST_CONNECTIONS = 400, 15
+MAX_STATEMENTS, MAX_CONNECTIONS = 400, 15
 REST_SECONDS = 30
 EMAIL = {
     "request_id": "1",
@@ -42,7 +42,7 @@ def main() -> None:
     for (name, statement), count in statements.most_common() if details else ():
         print(f"{count:5} {name:32} {statement}")
     print(f"{statements.total():,} statements a minute, on at most {connections} connections")
-    sys.exit(statements.total() > MOST_STATEMENTS or connections > MOST_CONNECTIONS)
+    sys.exit(statements.total() > MAX_STATEMENTS or connections > MAX_CONNECTIONS)
 
 
 async def _measure(folder: Path) -> tuple[Counter[tuple[str, str]], int]:

@@ -36,8 +36,8 @@ from tidings.kit.telemetry.logs import configure_logging
 from tidings.outbox.table import table_sql
 
 COMMITS, ROWS, ROUNDS = 50, 2 * MAX_ITEMS, 3
-MOST_MILLISECONDS, LEAST_RATIO = 100, 0.5
-MOST_SECONDS = 60.0
+MAX_MILLISECONDS, MIN_RATIO = 100, 0.5
+MAX_SECONDS = 60.0
 FUTURE, PASSED = 1_000_000, 100_000
 CASES = {
     "empty": "empty",
@@ -118,7 +118,7 @@ class Application:
         return [row["id"] for row in await self.database.fetch(INSERT, requests)]
 
     async def _until(self, condition: str, ids: list[object], *, every: float = 0.02) -> None:
-        async with asyncio.timeout(MOST_SECONDS):
+        async with asyncio.timeout(MAX_SECONDS):
             # Asking for one row at a time takes little CPU time away from the relay.
             for some in (ids[-1:], ids) if len(ids) > 1 else (ids,):
                 while not await self.database.fetchval(condition, some):  # noqa: ASYNC110 - another process writes
@@ -129,7 +129,7 @@ class Application:
         return datetime.now(UTC), perf_counter()
 
     async def _until_sent(self, since: datetime) -> None:
-        async with asyncio.timeout(MOST_SECONDS):
+        async with asyncio.timeout(MAX_SECONDS):
             await until_recorded(self.system, self.sink, ROWS, since)
 
 
@@ -169,8 +169,8 @@ async def _compare(case: str, application: Application) -> bool:
     rows, batches = map(median, rates.values())
     times = (f"{one:,.0f} ms" for one in (median(delays), quantiles(delays, n=10)[-1]))
     print_row(CASES[case], *times, f"{rows:,.0f}", f"{batches:,.0f}", f"{rows / batches:.2f}")
-    is_prompt = median(delays) < MOST_MILLISECONDS or case == "transaction"  # old row versions slow each poll
-    return is_prompt and rows / batches >= LEAST_RATIO
+    is_prompt = median(delays) < MAX_MILLISECONDS or case == "transaction"  # old row versions slow each poll
+    return is_prompt and rows / batches >= MIN_RATIO
 
 
 @asynccontextmanager

@@ -20,7 +20,7 @@ import asyncpg
 import uvloop
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
-from end_to_end import CUSTOMERS, MOST_SECONDS, TEMPLATE_ID, customer, until_recorded
+from end_to_end import CUSTOMERS, MAX_SECONDS, TEMPLATE_ID, customer, until_recorded
 from engines import Engines, running_engines
 from redis.asyncio import Redis
 from sink import Sink, running_sink
@@ -73,7 +73,7 @@ async def _measure(tidings: Tidings, engines: Engines, sink: Sink, rates: list[i
                 count = rate * seconds
                 events.clear()
                 written, before, began = await database.fetchrow(_WRITTEN), system.cpu(), perf_counter()
-                async with asyncio.timeout(seconds + MOST_SECONDS):
+                async with asyncio.timeout(seconds + MAX_SECONDS):
                     await _send(http, system, sink, islice(customers, count), rate)
                     while with_callbacks and len(events) < count:  # noqa: ASYNC110 - a benchmark may poll
                         await asyncio.sleep(0.01)

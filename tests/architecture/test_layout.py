@@ -17,7 +17,7 @@ NAMES = {str(channel): channel for channel in Channel} | {
 }
 """The names of channels and of kinds of address, each with its channel."""
 WIDELY_NAMED = {Channel.EMAIL, Channel.PUSH, Channel.INBOX, Channel.SMS}
-MOST_FILES = 10
+MAX_FILES = 10
 """How many shared files may name any other channel or its kind of address."""
 
 
@@ -71,4 +71,4 @@ def test_few_files_name_a_channel(channel: Channel) -> None:
     shared = [path for path in files if not str(path.relative_to(PACKAGE)).startswith(own)]
     mention = re.compile("|".join(name for name in NAMES if NAMES[name] is channel), re.IGNORECASE)
     found = sorted(shown(path) for path in shared if mention.search(code_of(path)))
-    assert len(found) <= MOST_FILES, "\n".join(found)
+    assert len(found) <= MAX_FILES, "\n".join(found)

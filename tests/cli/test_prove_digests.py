@@ -7,7 +7,7 @@ import pytest
 
 from support.commands import run_command
 from tidings.contracts.codes import Channel, Priority, Status
-from tidings.contracts.digests import MOST_LISTED
+from tidings.contracts.digests import MAX_LISTED
 from tidings.contracts.notifications import Notification
 from tidings.lab.prove import digests
 from tidings.lab.prove.callers import AcceptedRequest
@@ -82,7 +82,7 @@ def test_follower_without_a_notification():
 
 def test_events_past_the_limit_of_the_list():
     """Events that a full list leaves out must be in its count."""
-    listed, events = range(2, MOST_LISTED + 2), MOST_LISTED + 2
+    listed, events = range(2, MAX_LISTED + 2), MAX_LISTED + 2
     found = compared([email(listed, count=events)], events=events)
     assert (len(found.arrivals), found.result().unlisted, found.result().wrong) == (events, 2, [])
     short = compared([email(listed, count=events - 1)], events=events)

@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tidings.cli.templates.files.content import content_of, files_of
-from tidings.cli.templates.files.faults import Faulty
+from tidings.cli.templates.files.faults import InvalidFiles
 from tidings.cli.templates.files.folder import Folder
-from tidings.cli.templates.files.places import place_of
+from tidings.cli.templates.files.locations import locate_path
 from tidings.contracts.codes import WhenAmbiguous
 from tidings.contracts.templates import TemplateContent
 
@@ -131,7 +131,7 @@ FAULTY: list[tuple[Mapping[str, str], str]] = [
 @pytest.mark.parametrize(("files", "words"), FAULTY)
 def test_file_errors_name_the_line(files: Mapping[str, str], words: str) -> None:
     """The error for an invalid file names the line and what to do."""
-    with pytest.raises(Faulty) as faulty:
+    with pytest.raises(InvalidFiles) as faulty:
         content_of(files)
     assert words in str(faulty.value)
 
@@ -179,4 +179,4 @@ def test_server_errors_are_mapped_to_files(
     path: str, line: int | None, place: tuple[str, int | None]
 ) -> None:
     """Faults that a server finds in a template are shown at their place in the files."""
-    assert place_of(PLACED, path, line) == place
+    assert locate_path(PLACED, path, line) == place

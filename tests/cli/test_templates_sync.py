@@ -22,7 +22,7 @@ from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.changes import Kind
 from tidings.cli.templates.sync.pull import TemplatePull
 from tidings.cli.templates.sync.push import Pushed, TemplatePush
-from tidings.cli.templates.sync.server import Synced, read_server
+from tidings.cli.templates.sync.server import SyncState, read_server
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import ServiceHttp, open_session
 from tidings.contracts.contents import LocalContent
@@ -107,7 +107,7 @@ async def _pushing(
         authoring=authoring,
         contents=contents,
         server=server,
-        synced=Synced(folder, SERVER),
+        synced=SyncState(folder, SERVER),
         printer=Printer(),
         force=force,
         note=note,
@@ -121,7 +121,7 @@ async def _push(authoring: AuthoringClient, folder: Path, *ids: str, force: bool
 
 async def _pull(authoring: AuthoringClient, folder: Path, *ids: str) -> list[str]:
     server = await read_server(authoring, ids, lambda: None)
-    return list(TemplatePull(Folder(folder), Synced(folder, SERVER)).run(server))
+    return list(TemplatePull(Folder(folder), SyncState(folder, SERVER)).run(server))
 
 
 def _texts(folder: Path) -> dict[str, bytes]:

@@ -10,7 +10,7 @@ from client.remote import Remote, Reply, problem
 from support.polling import eventually
 from support.servers import PATIENCE
 from tidings.client.http import RemoteUnavailable, ServiceHttp
-from tidings.client.internal.recipients import MOST_FAILURES, MOST_REGISTERED
+from tidings.client.internal.recipients import MAX_FAILURES, MAX_REGISTERED
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.recipients import WantedRecipient
 from tidings.contracts.users import SuppressionReason
@@ -156,20 +156,20 @@ async def test_halving_ends_if_every_call_fails(users: UsersClient, remote: Remo
     wanted = [WantedRecipient(to=f"{number}@example.com", actor="shop") for number in range(200)]
     errors = await asyncio.gather(*map(users.recipients.find, wanted), return_exceptions=True)
     assert {one.problem.status for one in errors} == {500}
-    assert len(remote.asked) == MOST_FAILURES + 2  # the first call has two retries
+    assert len(remote.asked) == MAX_FAILURES + 2  # the first call has two retries
 
 
 @pytest.mark.parametrize("is_list", [False, True])
 async def test_destinations_are_stored_in_short_calls(users: UsersClient, remote: Remote, is_list) -> None:
     """The service stores destinations one by one, so each call has only as many as fit its time limit."""
-    remote.replies(Reply({"recipients": [{"user_id": str(ADA)}] * MOST_REGISTERED}))
+    remote.replies(Reply({"recipients": [{"user_id": str(ADA)}] * MAX_REGISTERED}))
     to = {"external_id": "ada", "destinations": [{"provider": "webhook", "address": "https://example.com"}]}
-    wanted = [msgspec.convert({"to": to, "actor": "shop"}, WantedRecipient)] * 4 * MOST_REGISTERED
+    wanted = [msgspec.convert({"to": to, "actor": "shop"}, WantedRecipient)] * 4 * MAX_REGISTERED
     if is_list:
         await users.recipients.find_all(wanted, dry_run=False)
     else:
         await asyncio.gather(*map(users.recipients.find, wanted))
-    assert [len(one.body["recipients"]) for one in remote.asked] == [MOST_REGISTERED] * 4
+    assert [len(one.body["recipients"]) for one in remote.asked] == [MAX_REGISTERED] * 4
 
 
 @pytest.mark.parametrize("bad", [range(6), range(90, 130), range(0, 200, 10)], ids=str)

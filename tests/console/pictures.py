@@ -39,7 +39,7 @@ Uma Patel, Viktor Horvat, Wanda Nowak, Yusuf Demir
 """
 LATE = "mail.lindqvist.example"
 """A mail server that rejects its mailboxes until the notifications fail permanently."""
-MOST = {
+TEMPLATE_SHARES = {
     "invoice": 9,
     "one-time-code": 7,
     "digest": 5,
@@ -75,7 +75,7 @@ async def fill(stack: Stack, chance: random.Random) -> None:
                 name=name, email=address.encode("ascii", "ignore").decode(), time_zone="Europe/Paris"
             )
             people.append((await tidings.users.put(f"customer-{1041 + number}", person)).id)
-        samples = {name: (await tidings.authoring.template(name)).value.sample for name in MOST}
+        samples = {name: (await tidings.authoring.template(name)).value.sample for name in TEMPLATE_SHARES}
         await stack.faults(
             {
                 "provider": "smtp",
@@ -86,7 +86,7 @@ async def fill(stack: Stack, chance: random.Random) -> None:
         )
 
         async def send(number: int) -> None:
-            template = chance.choices([*MOST], [*MOST.values()])[0]
+            template = chance.choices([*TEMPLATE_SHARES], [*TEMPLATE_SHARES.values()])[0]
             request = NewNotification(
                 channel=Channel.EMAIL,
                 user_id=str(chance.choice(people)),
@@ -109,13 +109,13 @@ def outcomes(chance: random.Random) -> Iterator[tuple[datetime, str, Status, int
         day = (hour.date() - moment.date()).days
         busy = 11 * BY_HOUR[moment.hour] * (0.55 if moment.weekday() > 4 else 1) * by_day[day]
         busy *= chance.uniform(0.85, 1.15)
-        for template, share in MOST.items():
+        for template, share in TEMPLATE_SHARES.items():
             trouble = {
                 Status.BOUNCED: MISTYPED.get(template, 1) * (8 if (day, template) == (3, "digest") else 1),
                 Status.DEAD_LETTERED: 20 if before == 5 else 1,
             }
             for status, part in OUTCOMES.items():
-                expected = busy * share / sum(MOST.values()) * part * trouble.get(status, 1)
+                expected = busy * share / sum(TEMPLATE_SHARES.values()) * part * trouble.get(status, 1)
                 if emails := int(expected + chance.random()):
                     yield moment, template, status, emails
 

@@ -15,7 +15,7 @@ from tidings.console.layout.pages import Pages
 from tidings.console.layout.words import SUPPRESSED, label_of
 from tidings.console.notifications.filters import filter_in
 from tidings.console.notifications.timeline import story, without_codes
-from tidings.console.search.lookups import Found, address_in, ids_in
+from tidings.console.search.lookups import SearchResults, address_in, ids_in
 from tidings.contracts.codes import Channel, Priority, Reason, Status, Step, Verdict
 from tidings.contracts.explaining import ExplainedStep, Explanation
 from tidings.contracts.notifications import Notification
@@ -132,7 +132,7 @@ def test_list_with_a_recipient_who_is_gone():
         for user_id in (str(ID), "erased")
     ]
     page = Pages().render(
-        "search/search.html", search="1", found=Found(notifications=sent), recipients={str(ID): rosa}
+        "search/search.html", search="1", found=SearchResults(notifications=sent), recipients={str(ID): rosa}
     )
     assert "<bdi>Rosa Parks</bdi>" in page.content
     assert "<bdi>erased</bdi>" in page.content

@@ -23,7 +23,7 @@ from tidings.console.overview.attention import (
     of_diagnosis,
     of_endpoints,
 )
-from tidings.console.overview.chart import LEAST_FAILED, draw, scale
+from tidings.console.overview.chart import MIN_FAILED, draw, scale
 from tidings.console.overview.findings import AttentionList
 from tidings.console.overview.outcomes import compared
 from tidings.console.overview.spans import CHOICES, PERIODS, day_name, span_of
@@ -206,7 +206,7 @@ def test_single_failure_is_visible_in_the_chart():
     chart = draw([*periods, last], CHOICES["day"], BERLIN)
     assert [(one.tone, one.height) for one in chart.bars[-1].segments] == [("good", 99.99), ("bad", 0.9)]
     assert (len(chart.bars), chart.bars[0].since, chart.earlier) == (24, span.since, "")
-    assert (chart.most_failed, chart.bars[-1].failures.height) == (0.01, LEAST_FAILED)
+    assert (chart.most_failed, chart.bars[-1].failures.height) == (0.01, MIN_FAILED)
 
 
 def test_problems_link_to_the_right_page():

@@ -14,7 +14,7 @@ from tidings.cli.ports import set_up
 from tidings.kit.settings import HttpSettings, load_settings
 
 UNITS = Path(__file__).parents[2] / "deploy" / "systemd"
-MOST_EXPOSED = 15
+MAX_EXPOSED = 15
 """Tenths on the scale of systemd-analyze, which ends at 100."""
 UNIT_NAMES = ("all", *SERVICES)
 SECRETS = {
@@ -45,7 +45,7 @@ def test_systemd_takes_them(tmp_path):
     services = [f"tidings@{service}.service" for service in UNIT_NAMES]
     for command in (
         ["verify", "--man=no", *services, "tidings.target"],
-        ["--offline=true", f"--threshold={MOST_EXPOSED}", "--no-pager", "security", *services],
+        ["--offline=true", f"--threshold={MAX_EXPOSED}", "--no-pager", "security", *services],
     ):
         done = subprocess.run([program, *command], cwd=tmp_path, capture_output=True, text=True, check=False)
         assert (done.returncode, "Unknown" in done.stderr) == (0, False), done.stdout + done.stderr

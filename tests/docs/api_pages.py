@@ -20,7 +20,7 @@ AREAS = {
     "Administration": ("api keys", "access tokens", "sessions", "limits", "audit log", "diagnosis", "health"),
 }
 """The pages, each with the tags of its routes."""
-MOST_VALUES = 6
+MAX_VALUES = 6
 """An enumeration with more values is a link."""
 LONGEST_EXAMPLE = 400
 FIRST_ROUTE = "POST /v1/notifications"
@@ -213,7 +213,7 @@ class _Writer:
 
     def _kind(self, schema: Node) -> str:
         if name := _name(schema):
-            if 0 < len(values := self._schemas[name].get("enum", ())) <= MOST_VALUES:
+            if 0 < len(values := self._schemas[name].get("enum", ())) <= MAX_VALUES:
                 return _values(values)
             self._linked.add(name)
             return f"[{name}](types.md#{anchor(name)})"

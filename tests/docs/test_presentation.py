@@ -6,7 +6,7 @@ from html import unescape
 from docs.markdown import ROOT
 
 PAGE = ROOT / "docs" / "presentation" / "index.html"
-MOST_BYTES = 3_000_000
+MAX_BYTES = 3_000_000
 
 
 def test_one_file() -> None:
@@ -15,4 +15,4 @@ def test_one_file() -> None:
     loaded = re.findall(r"""(?:src|href|data|poster)=["']([^"']{0,40})|url\(([^)]{0,40})|@import""", page)
     assert {(address or style)[:11] for address, style in loaded} <= {"data:image/", "#head"}
     assert "default-src 'none'" in page
-    assert len(page.encode()) < MOST_BYTES
+    assert len(page.encode()) < MAX_BYTES

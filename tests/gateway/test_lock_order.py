@@ -29,7 +29,7 @@ from tidings.gateway.notifications.secrets import SecretsStore
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
-from tidings.gateway.sending.accept.ids import MOST_OTHERS, sibling_id
+from tidings.gateway.sending.accept.ids import MAX_OTHERS, sibling_id
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, FailedMessage
@@ -154,7 +154,7 @@ async def add_broadcast(connection: Connection, user_id: UUID) -> UUID:
 
 def pair(user_id: UUID, broadcast_id: UUID) -> list[NewRow]:
     """A push notification of a broadcast, with an email as fallback."""
-    first = UUID(int=new_id().int & ~MOST_OTHERS)
+    first = UUID(int=new_id().int & ~MAX_OTHERS)
     second = sibling_id(first, 1)
     return [
         row(

@@ -17,7 +17,7 @@ from support.timeouts import LONG_TIMEOUT
 
 pytestmark = pytest.mark.journey
 
-MOST_IN_DOUBT = 20
+MAX_IN_DOUBT = 20
 """The number of emails that a killed worker may have been sending. They are sent again."""
 FEW = 100
 SEVERAL_ROUNDS = 300
@@ -116,7 +116,7 @@ async def test_broadcast_survives_kills(broadcasts: Broadcasts) -> None:
     found = await broadcasts.wait_for("finished")
     assert found["progress"]["sent"] == SEVERAL_ROUNDS
     emails = await broadcasts.emails()
-    assert (len(emails), sum(emails.values()) - SEVERAL_ROUNDS <= MOST_IN_DOUBT) == (SEVERAL_ROUNDS, True)
+    assert (len(emails), sum(emails.values()) - SEVERAL_ROUNDS <= MAX_IN_DOUBT) == (SEVERAL_ROUNDS, True)
 
 
 async def test_warm_up(broadcasts: Broadcasts) -> None:
@@ -181,4 +181,4 @@ async def test_broadcast_through_a_slow_provider_and_an_outage(broadcasts: Broad
     found = await broadcasts.wait_for("finished")
     assert found["progress"]["sent"] == MANY
     emails = await broadcasts.emails()
-    assert (len(emails), sum(emails.values()) - MANY <= MOST_IN_DOUBT) == (MANY, True)
+    assert (len(emails), sum(emails.values()) - MANY <= MAX_IN_DOUBT) == (MANY, True)

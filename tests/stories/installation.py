@@ -23,7 +23,7 @@ from support.polling import eventually
 from support.ports import free_port_base
 from support.postgres import PostgresNode
 from support.servers import ValkeyNode, create_database
-from tidings.cli.health import ask_health
+from tidings.cli.health import fetch_health
 from tidings.cli.home import Home, HomeState
 from tidings.cli.ports import TOGETHER, Ports, plan_ports
 from tidings.cli.processes.prctl import dies_with_parent
@@ -160,7 +160,7 @@ def _running(name: str, environment: Mapping[str, str], log: Path) -> Iterator[s
 async def _are_ready(process: subprocess.Popen, log: Path, ports: Ports, services: tuple[str, ...]) -> bool:
     assert process.poll() is None, await asyncio.to_thread(log.read_text)
     for service in services:
-        health = await ask_health(ports.host, ports.http[service])
+        health = await fetch_health(ports.host, ports.http[service])
         if health is None or health.status != "pass":
             return False
     return True

@@ -15,7 +15,7 @@ from stories.model.doubts import outcomes
 from stories.model.promise import Arrival, Message, State
 from stories.model.world import World
 
-MOST_WORLDS = 200
+MAX_WORLDS = 200
 
 _STATES = {
     **dict.fromkeys(["accepted", "scheduled", "queued", "retrying", "parked"], State.WAITING),
@@ -26,7 +26,7 @@ _STATES = {
 
 
 class TooManyDoubts(Exception):
-    """The story allows more than `MOST_WORLDS` outcomes. It ends, and all its verdicts count as doubted."""
+    """The story allows more than `MAX_WORLDS` outcomes. It ends, and all its verdicts count as doubted."""
 
 
 class BrokenPromise(Exception):
@@ -51,9 +51,9 @@ class Judge:
 
     def change(self, change: Callable[[World], None]) -> None:
         changed = list(
-            islice((one for world in self.worlds for one in outcomes(world, change)), MOST_WORLDS + 1)
+            islice((one for world in self.worlds for one in outcomes(world, change)), MAX_WORLDS + 1)
         )
-        if len(changed) > MOST_WORLDS:
+        if len(changed) > MAX_WORLDS:
             self.doubted = self.verdicts
             raise TooManyDoubts
         self.worlds = [world for index, world in enumerate(changed) if world not in changed[:index]]

@@ -12,7 +12,7 @@ import pytest
 from support.servers import SERVICE_SECRET, client_of
 from tidings.contracts.kept_contacts import contact_key
 from tidings.contracts.users import Contacts
-from tidings.contracts.users.destinations import MOST_DESTINATIONS, unseal_destination
+from tidings.contracts.users.destinations import MAX_DESTINATIONS, unseal_destination
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.security.standard_webhooks import new_secret
 from tidings.users.app import open_app
@@ -137,14 +137,14 @@ async def test_a_user_has_at_most_twenty_destinations(users, add_user):
     user_id, url = await add_user(), fresh_url()
     await add(users, user_id, url)
 
-    answers = await asyncio.gather(*(add(users, user_id) for _ in range(MOST_DESTINATIONS)))
+    answers = await asyncio.gather(*(add(users, user_id) for _ in range(MAX_DESTINATIONS)))
 
     assert [one.json()["code"] for one in answers if one.is_error] == ["too_many_destinations"]
     assert (await add(users, user_id, url)).status_code == 200
     path = f"/users/{user_id}/destinations"
     first = (await users.get(path, params={"limit": 15})).json()
     rest = (await users.get(path, params={"cursor": first["next_cursor"]})).json()
-    assert len({one["id"] for one in first["destinations"] + rest["destinations"]}) == MOST_DESTINATIONS
+    assert len({one["id"] for one in first["destinations"] + rest["destinations"]}) == MAX_DESTINATIONS
 
 
 async def test_a_suppressed_destination_is_left_out_of_all_contacts(users, add_user):

@@ -9,7 +9,7 @@ import asyncpg
 import httpx
 import pytest
 
-from tidings.contracts.followers import MOST_FOLLOWERS
+from tidings.contracts.followers import MAX_FOLLOWERS
 from tidings.users.settings import UsersSettings
 
 AddUser = Callable[..., Awaitable[str]]
@@ -119,7 +119,7 @@ async def test_limit(users: httpx.AsyncClient, users_settings: UsersSettings, ad
     topic, people = fresh(), [await add_user() for _ in range(4)]
     connection = await asyncpg.connect(users_settings.database_url)
     fill = "insert into users.followers select $1, gen_random_uuid() from generate_series(2, $2)"
-    await connection.execute(fill, topic, MOST_FOLLOWERS)
+    await connection.execute(fill, topic, MAX_FOLLOWERS)
     await connection.close()
     path = f"/topics/{topic}/followers"
     answers = await asyncio.gather(*(users.post(path, json={"add": [one]}) for one in people))
@@ -128,7 +128,7 @@ async def test_limit(users: httpx.AsyncClient, users_settings: UsersSettings, ad
     assert refused["code"] == "too_many_followers"
     assert "20,000" in refused["detail"]
     assert (await change(users, topic, add=[await add_user()], remove=[winner]))["added"] == 1
-    assert len(await followers(users, topic)) == MOST_FOLLOWERS
+    assert len(await followers(users, topic)) == MAX_FOLLOWERS
 
 
 async def test_export_and_erasure(users: httpx.AsyncClient, add_user: AddUser) -> None:

@@ -11,8 +11,8 @@ from xlsxwriter import Workbook
 from tidings.client.imports import Imported
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.ids import now
-from tidings.users.imports.answers import NDJSON
 from tidings.users.imports.lines import XLSX
+from tidings.users.imports.responses import NDJSON
 from tidings.users.people.rules import MAX_ATTRIBUTES_BYTES
 from users.conftest import fresh_phone
 from users.test_import_consent import fresh_address, imported, stored

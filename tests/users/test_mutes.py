@@ -17,7 +17,7 @@ from tidings.client.internal.links import (
     with_inert_links,
 )
 from tidings.contracts.codes import Channel
-from tidings.contracts.followers import MOST_MUTES
+from tidings.contracts.followers import MAX_MUTES
 from tidings.kit.security.signed_links import InvalidLink
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
@@ -87,7 +87,7 @@ async def test_mute_without_effect(users: httpx.AsyncClient, add_user: AddUser, 
 
 async def test_limit(users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser) -> None:
     """The API and the page name the limit. Mutes can still be replaced by their prefix."""
-    user_id, many = await add_user(), [{"topic": f"old/{number}"} for number in range(MOST_MUTES)]
+    user_id, many = await add_user(), [{"topic": f"old/{number}"} for number in range(MAX_MUTES)]
     assert (await change(users, user_id, add=many)).is_success
     refused = await change(users, user_id, add=[NARROW])
     page = await browser.post(mute_path(SERVICE_SECRET, UUID(user_id), TOPIC))

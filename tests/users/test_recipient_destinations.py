@@ -2,7 +2,7 @@
 
 from uuid import uuid4
 
-from tidings.contracts.users.destinations import MOST_DESTINATIONS
+from tidings.contracts.users.destinations import MAX_DESTINATIONS
 
 
 def room():
@@ -30,7 +30,7 @@ async def test_destinations_in_to_are_added_once(users):
 
 async def test_an_error_in_destinations_only_concerns_its_recipient(users):
     """It names the field, also if the user has too many."""
-    full = {"external_id": uuid4().hex, "destinations": [room() for _ in range(MOST_DESTINATIONS)]}
+    full = {"external_id": uuid4().hex, "destinations": [room() for _ in range(MAX_DESTINATIONS)]}
     await find(users, full)
 
     found = await find(

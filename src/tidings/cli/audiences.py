@@ -11,7 +11,7 @@ import msgspec
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import json_option
-from tidings.cli.output import answer, counted, exit_unless, out, table
+from tidings.cli.output import counted, exit_unless, out, print_result, table
 from tidings.cli.target import with_client
 from tidings.cli.users import change_in_parts, file_option, user_argument, users_argument
 from tidings.client.http import RemoteProblem, RemoteUnavailable
@@ -31,7 +31,7 @@ def audiences() -> None:
 @with_client(Tidings)
 async def list_(*, as_json: bool, client: Tidings) -> None:
     """List the audiences with their filters."""
-    answer([one async for one in client.audiences.find()], show_list, as_json=as_json)
+    print_result([one async for one in client.audiences.find()], show_list, as_json=as_json)
 
 
 @audiences.command()
@@ -41,7 +41,7 @@ async def list_(*, as_json: bool, client: Tidings) -> None:
 async def show(*, audience_id: str, as_json: bool, client: Tidings) -> None:
     """Show the number of users in an audience, and the newest."""
     preview = await client.audiences.preview({"field": "audience", "is": audience_id})
-    answer(preview, show_audience, as_json=as_json)
+    print_result(preview, show_audience, as_json=as_json)
 
 
 @audiences.command()
@@ -100,7 +100,7 @@ async def check(*, audience_id: str, user: str, as_json: bool, client: Tidings) 
     Exits with code 1 if the user is not in it.
     """
     membership = await client.audiences.check_member(audience_id, user)
-    answer(membership, show_membership, as_json=as_json)
+    print_result(membership, show_membership, as_json=as_json)
     exit_unless(membership.member)
 
 

@@ -6,7 +6,7 @@ import click
 import msgspec
 
 from tidings.cli.options import json_option
-from tidings.cli.output import answer, out, table
+from tidings.cli.output import out, print_result, table
 from tidings.cli.target import with_client
 from tidings.cli.users import find_user_id, user_argument
 from tidings.client.sdk import Tidings
@@ -28,7 +28,7 @@ def digests() -> None:
 @with_client(Tidings)
 async def list_(*, as_json: bool, client: Tidings) -> None:
     """List the categories that have a digest."""
-    answer([one async for one in client.categories.find() if one.digest], _show, as_json=as_json)
+    print_result([one async for one in client.categories.find() if one.digest], _show, as_json=as_json)
 
 
 @digests.command()

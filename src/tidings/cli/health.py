@@ -40,7 +40,7 @@ class Readiness(msgspec.Struct, frozen=True):
         return "; ".join(failed)
 
 
-async def ask_health(host: str, port: int, path: str = READY) -> Readiness | None:
+async def fetch_health(host: str, port: int, path: str = READY) -> Readiness | None:
     """The service's response, or None if it does not respond."""
     try:
         async with asyncio.timeout(HEALTH_TIMEOUT):
@@ -74,7 +74,7 @@ async def health(*, service: str | None, ready: bool) -> None:
     or the service's default port.
     """
     services = SERVICES if service is None else set_up(TOGETHER, os.environ) if service == ALL else (service,)
-    answers = await asyncio.gather(*(_ask(name, ready=ready) for name in services))
+    answers = await asyncio.gather(*(_check_service(name, ready=ready) for name in services))
     found = [answer for answer in answers if answer is not None]
     if service is None and not found:
         click.echo("no service responds on this machine")
@@ -85,11 +85,11 @@ async def health(*, service: str | None, ready: bool) -> None:
     exit_unless(enough and all(answer.status != "fail" for answer in found))
 
 
-async def _ask(service: str, *, ready: bool) -> Readiness | None:
+async def _check_service(service: str, *, ready: bool) -> Readiness | None:
     address = load_settings(_Address, service, os.environ)
     host = _EVERYWHERE.get(address.host, address.host)
     port = DEFAULT_PORTS[service] if address.port is None else address.port
-    answer = await ask_health(host, port, READY if ready else LIVE)
+    answer = await fetch_health(host, port, READY if ready else LIVE)
     # The service may have another port, because TIDINGS_PORT applies to any service that runs here.
     return answer if answer is not None and answer.service == service else None
 

@@ -11,7 +11,7 @@ import click
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.options import EnumChoice, json_option
-from tidings.cli.output import answer, counted, exit_unless, out, table
+from tidings.cli.output import counted, exit_unless, out, print_result, table
 from tidings.cli.target import with_client
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.imports import Imported, TableOptions
@@ -24,7 +24,7 @@ from tidings.kit.formats.spreadsheets import table_text
 
 PROGRESS_SECONDS = 1.0
 
-MOST_SHOWN = 20
+MAX_SHOWN = 20
 NO_HEADER = "The file has no header"
 
 _OPTIONS = {
@@ -107,7 +107,7 @@ async def import_(
         if error.code not in {"unreadable_import", "unknown_audience", "audience_has_filter"}:
             raise
         raise CannotContinue(_refusal(error)) from error
-    answer(result, partial(show_result, dry_run=dry_run), as_json=as_json)
+    print_result(result, partial(show_result, dry_run=dry_run), as_json=as_json)
     if rejected and result.rejected:
         _write(rejected, result)
     exit_unless(not result.failed and not result.ended_by)
@@ -208,7 +208,7 @@ def _column(column: ImportColumn) -> tuple[str, str, str]:
 
 
 def _show_faults(faults: Sequence[ImportFault], noun: str, style: str) -> None:
-    for fault in faults[:MOST_SHOWN]:
+    for fault in faults[:MAX_SHOWN]:
         out(f"Line {fault.line}, {noun}: {as_options(fault.message)}", style=style)
-    if more := len(faults[MOST_SHOWN:]):
+    if more := len(faults[MAX_SHOWN:]):
         out(f"And {counted(more, f'more {noun}')}. To see all, add --json", style=style)

@@ -20,7 +20,7 @@ from tidings.kit.postgres.urls import connected
 from tidings.kit.settings import load_settings
 from tidings.kit.telemetry.logs import configure_logging
 
-PATIENCE = 600.0
+STEP_TIMEOUT = 600.0
 """Seconds for each step. A restored database has no statistics and an empty cache."""
 
 
@@ -47,7 +47,7 @@ async def after_restore() -> None:
         )
     try:
         async with open_database(
-            url, schema="gateway", package="tidings.gateway", pool_size=1, patience=PATIENCE
+            url, schema="gateway", package="tidings.gateway", pool_size=1, patience=STEP_TIMEOUT
         ) as database:
             held = await hold_work(database)
     except Unavailable as error:

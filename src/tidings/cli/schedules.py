@@ -9,7 +9,7 @@ import msgspec
 from tidings.cli.notifications.options import schedule_options
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import EnumChoice, json_option
-from tidings.cli.output import answer, moment, out, table
+from tidings.cli.output import moment, out, print_result, table
 from tidings.cli.target import with_client
 from tidings.client.sdk import Tidings
 from tidings.contracts.contents import INLINE_ID
@@ -29,7 +29,7 @@ def schedules() -> None:
 @with_client(Tidings)
 async def add(*, wanted: NewSchedule, as_json: bool, client: Tidings) -> None:
     """Create a schedule and show its next dates."""
-    answer(await client.schedules.create(wanted), show_schedule, as_json=as_json)
+    print_result(await client.schedules.create(wanted), show_schedule, as_json=as_json)
 
 
 @schedules.command("list")
@@ -41,7 +41,7 @@ async def list_(*, status: ScheduleStatus | None, as_json: bool, client: Tidings
 
     A key with the scope `*` lists the schedules of all keys.
     """
-    answer([one async for one in client.schedules.find(status=status)], show_list, as_json=as_json)
+    print_result([one async for one in client.schedules.find(status=status)], show_list, as_json=as_json)
 
 
 @schedules.command()
@@ -50,7 +50,7 @@ async def list_(*, status: ScheduleStatus | None, as_json: bool, client: Tidings
 @with_client(Tidings)
 async def show(*, schedule_id: UUID, as_json: bool, client: Tidings) -> None:
     """Show a schedule with its content, next dates and counts."""
-    answer(await client.schedules.read(schedule_id), show_schedule, as_json=as_json)
+    print_result(await client.schedules.read(schedule_id), show_schedule, as_json=as_json)
 
 
 @schedules.command()

@@ -8,7 +8,7 @@ import click
 
 from tidings.cli.notifications.options import CHANNELS
 from tidings.cli.options import json_option
-from tidings.cli.output import answer, counted, moment, out, table
+from tidings.cli.output import counted, moment, out, print_result, table
 from tidings.cli.target import with_client
 from tidings.cli.users import change_in_parts, file_option, user_argument, users_argument
 from tidings.client.sdk import Tidings
@@ -34,7 +34,7 @@ def topics() -> None:
 @with_client(Tidings)
 async def followers(*, topic: str, as_json: bool, client: Tidings) -> None:
     """List the followers of a topic."""
-    answer([one async for one in client.topics.followers(topic)], show_followers, as_json=as_json)
+    print_result([one async for one in client.topics.followers(topic)], show_followers, as_json=as_json)
 
 
 @topics.command()
@@ -67,7 +67,9 @@ async def remove(*, topic: str, users: Sequence[str], listed: IO[bytes] | None, 
 @with_client(Tidings)
 async def followed(*, user: str, topic: str | None, as_json: bool, client: Tidings) -> None:
     """List the topics that a user follows."""
-    answer([one async for one in client.topics.followed(user, topic=topic)], show_followed, as_json=as_json)
+    print_result(
+        [one async for one in client.topics.followed(user, topic=topic)], show_followed, as_json=as_json
+    )
 
 
 @topics.command()
@@ -111,7 +113,7 @@ async def unmute(*, user: str, client: Tidings, **muted: Any) -> None:  # noqa: 
 @with_client(Tidings)
 async def mutes(*, user: str, as_json: bool, client: Tidings) -> None:
     """List the mutes of a user."""
-    answer([one async for one in client.topics.mutes(user)], show_mutes, as_json=as_json)
+    print_result([one async for one in client.topics.mutes(user)], show_mutes, as_json=as_json)
 
 
 def show_followers(followers: Sequence[Follower]) -> None:

@@ -7,7 +7,7 @@ from msgspec import Struct, structs
 _FIELDS = frozenset({"attributes", "variables"})
 _LARGEST_SAFE = 2**53 - 1
 """The largest whole number that every reader of JSON keeps exactly."""
-_MOST_DIGITS = 1_000
+_MAX_DIGITS = 1_000
 
 
 def with_numbers(value: object, *, inside: bool = False) -> object:
@@ -35,7 +35,7 @@ def _by_name(values: dict[str, object], *, inside: bool) -> dict[str, object]:
 def _number(value: Decimal) -> object:
     if not value.is_finite():
         raise ValueError(f"A variable or an attribute is {value}")
-    if abs(value.adjusted()) >= _MOST_DIGITS:
+    if abs(value.adjusted()) >= _MAX_DIGITS:
         return value
     digits = f"{value:f}"
     return int(value) if digits == str(int(value)) and abs(int(value)) <= _LARGEST_SAFE else digits

@@ -22,7 +22,7 @@ from tidings.contracts.users import TimeZone
 from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
 
-MOST_PER_SECOND: Final = 10_000
+MAX_PER_SECOND: Final = 10_000
 
 # U+0000 cannot be stored.
 BroadcastName = Annotated[
@@ -33,7 +33,7 @@ PerSecond = Annotated[
     int,
     Meta(
         ge=1,
-        le=MOST_PER_SECOND,
+        le=MAX_PER_SECOND,
         description="Maximum number of notifications per second. By default, as many as the workers can send",
     ),
 ]

@@ -10,7 +10,7 @@ from msgspec import UNSET, Meta
 
 from tidings.contracts.base import Incoming, Slug
 
-MOST_LISTED: Final = 100
+MAX_LISTED: Final = 100
 """How many events a digest lists. Its `count` includes the others."""
 BRAND: Final = "sender"
 """The variable with which a request replaces the provided sender. An object with an `id` is a brand."""

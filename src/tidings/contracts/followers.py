@@ -9,9 +9,9 @@ from msgspec import Meta
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.topics import Mute, StoredMute, Topic
 
-MOST_FOLLOWERS: Final = 20_000
+MAX_FOLLOWERS: Final = 20_000
 """A limit for each topic, because all notifications of an event are committed together."""
-MOST_MUTES: Final = 2_000
+MAX_MUTES: Final = 2_000
 """A limit for each user, because every look-up of a contact returns all mutes."""
 
 
@@ -65,8 +65,8 @@ class FollowedTopics(Outgoing, frozen=True, kw_only=True):
 class MuteChanges(Incoming, frozen=True, kw_only=True):
     """Mutes to add for a user, and to remove."""
 
-    add: Annotated[list[Mute], Meta(max_length=MOST_MUTES)] = []
-    remove: Annotated[list[Mute], Meta(max_length=MOST_MUTES)] = []
+    add: Annotated[list[Mute], Meta(max_length=MAX_MUTES)] = []
+    remove: Annotated[list[Mute], Meta(max_length=MAX_MUTES)] = []
 
 
 class ChangedMutes(Outgoing, frozen=True, kw_only=True):

@@ -11,7 +11,7 @@ from tidings.contracts.keys import MAX_TOKEN_SECONDS, TokenRecipient
 from tidings.contracts.topics import TopicOrPrefix
 from tidings.contracts.users.fields import ExternalId
 
-MOST_COUNTED = 100
+MAX_COUNTED = 100
 """The highest count. Show it as `99+`."""
 
 Selection = Literal["all", "unread", "read", "archived"]
@@ -124,7 +124,7 @@ class MarkedInbox(Outgoing, frozen=True, kw_only=True):
     counts: InboxCounts
 
 
-MOST_OWNERS = 500
+MAX_OWNERS = 500
 """How many inboxes a gateway can count with one request."""
 
 
@@ -150,7 +150,7 @@ class InboxPart(InboxOwner, frozen=True, kw_only=True, omit_defaults=True):
 class InboxOwners(Incoming, frozen=True, kw_only=True):
     """The gateway's request to count the messages of several users."""
 
-    owners: Annotated[list[InboxPart], Meta(max_length=MOST_OWNERS)]
+    owners: Annotated[list[InboxPart], Meta(max_length=MAX_OWNERS)]
 
 
 class CountedInboxes(Outgoing, frozen=True, kw_only=True):

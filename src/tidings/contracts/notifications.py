@@ -74,10 +74,10 @@ Addressee = Annotated[
         " stored as users. Required unless you give a `user_id`",
     ),
 ]
-MOST_IN_LIST: Final = 1_000
+MAX_IN_LIST: Final = 1_000
 """The length of a list in `to`, and of the lists of people in responses."""
 Addressees = Annotated[
-    To | Annotated[list[To], Meta(max_length=MOST_IN_LIST)] | None,
+    To | Annotated[list[To], Meta(max_length=MAX_IN_LIST)] | None,
     Meta(
         title="Addressees",
         description="Recipient, or a list of up to 1,000: an email address, your own id of a user, or a"
@@ -158,7 +158,7 @@ ORDERED_FIELDS: Final = (
     *("content", "category", "to", "confidential"),
 )
 """The order of these fields in stored fingerprints and in the API description. Never add a new field."""
-MOST_OF_SUBJECT: Final = 300
+MAX_OF_SUBJECT: Final = 300
 """The maximum number of characters of a subject in lists."""
 CONTENT_OPTIONS: Final = ("category", "confidential")
 """The fields that only apply to `content`, and not to a template."""

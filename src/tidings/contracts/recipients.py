@@ -8,10 +8,10 @@ from msgspec import Meta
 
 from tidings.contracts import users
 from tidings.contracts.base import Incoming, Locale, Outgoing
-from tidings.contracts.users.destinations import MOST_DESTINATIONS
+from tidings.contracts.users.destinations import MAX_DESTINATIONS
 from tidings.contracts.users.fields import OR_NUMBER
 
-MOST_RECIPIENTS = 200
+MAX_RECIPIENTS = 200
 """How many recipients one request can have. Even if all are new, it takes less than a second."""
 
 WrittenAddress = Annotated[
@@ -54,7 +54,7 @@ class Recipient(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     time_zone: users.TimeZone | None = None
     attributes: dict[str, Any] = {}
     device: users.NewPushToken | None = None
-    destinations: Annotated[list[users.NewDestination], Meta(max_length=MOST_DESTINATIONS)] = []
+    destinations: Annotated[list[users.NewDestination], Meta(max_length=MAX_DESTINATIONS)] = []
 
 
 To = WrittenAddress | Recipient
@@ -77,7 +77,7 @@ class WantedRecipient(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 class RecipientQuery(Incoming, frozen=True, kw_only=True):
     """The gateway's request to look up recipients. In a `dry_run`, no user is stored or updated."""
 
-    recipients: Annotated[list[WantedRecipient], Meta(max_length=MOST_RECIPIENTS)]
+    recipients: Annotated[list[WantedRecipient], Meta(max_length=MAX_RECIPIENTS)]
     dry_run: bool = False
 
 

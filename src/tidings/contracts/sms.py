@@ -11,7 +11,7 @@ from tidings.contracts.codes import Channel, Reason, WhenAmbiguous
 from tidings.contracts.definitions import AddressKind, ChannelDefinition
 from tidings.kit.formats.gsm import Length, length_of, with_cheap_characters, without_typography
 
-MOST_PARTS: Final = 10
+MAX_PARTS: Final = 10
 """The highest `max_parts`. Providers accept up to 1,600 characters."""
 
 Text = Annotated[str, Meta(min_length=1, max_length=5_000)]
@@ -26,7 +26,7 @@ class SmsManner(Incoming, frozen=True, kw_only=True):
     the message. By default, the message is not sent again.
     """
 
-    max_parts: Annotated[int, Meta(ge=1, le=MOST_PARTS)] = 3
+    max_parts: Annotated[int, Meta(ge=1, le=MAX_PARTS)] = 3
     replace_characters: bool = True
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.GIVE_UP
 

@@ -9,7 +9,7 @@ import tidings
 from tidings.client.http import UNLIMITED, open_session
 from tidings.intake.certificates import open_certificates
 from tidings.intake.diagnosis import CertificateCheck
-from tidings.intake.sending import Sending
+from tidings.intake.sending import EmailSubmitter
 from tidings.intake.server import serve_smtp
 from tidings.intake.settings import IntakeSettings
 from tidings.kit.diagnosis.check_runner import Examination
@@ -31,7 +31,7 @@ async def open_app(settings: IntakeSettings) -> AsyncIterator[Litestar]:
     certificates = open_certificates(settings)
     check = None if certificates is None else CertificateCheck(certificates)
     async with open_session(connections=UNLIMITED) as session:
-        sending = Sending(session, settings.gateway_url)
+        sending = EmailSubmitter(session, settings.gateway_url)
         async with serve_smtp(settings, sending, certificates):
             yield build_app(
                 API,

@@ -27,7 +27,7 @@ EMAIL_SECONDS = 600.0
 _COMMAND_BYTES = 4_096
 _AUTH_BYTES = 12_288
 """RFC 4954, section 4."""
-_MOST_COMMENTS = 20
+_MAX_COMMENTS = 20
 
 _AUTH_PARAMETER = re.compile(r"\sAUTH=\S*", re.IGNORECASE)
 _WITHOUT_STATUS = re.compile(r"([245]\d\d) (?![245]\.\d+\.\d+ )(.*)", re.DOTALL)
@@ -204,8 +204,8 @@ class IntakeSmtp(BoundedSmtp):
 
     def _getaddr(self, arg: str) -> tuple[str | None, str | None]:
         """Python's time for comments grows with the square of their number."""
-        if arg.count("(") > _MOST_COMMENTS:
-            raise Rejected(501, "5.5.4", f"An address can have up to {_MOST_COMMENTS} comments")
+        if arg.count("(") > _MAX_COMMENTS:
+            raise Rejected(501, "5.5.4", f"An address can have up to {_MAX_COMMENTS} comments")
         return super()._getaddr(arg)
 
     def _reset_timeout(self, duration: float | None = None) -> None:

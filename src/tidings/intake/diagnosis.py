@@ -27,15 +27,15 @@ class CertificateCheck:
 
     def __init__(self, certificates: Certificates) -> None:
         self._certificates = certificates
-        self.look = DiagnosticCheck(_SUBJECT, self._examine, quick=True)
+        self.look = DiagnosticCheck(_SUBJECT, self._diagnose, quick=True)
 
     async def ping(self) -> None:
         """Raise the first problem, if there is one."""
-        for one in await self._examine():
+        for one in await self._diagnose():
             if one.severity is not Severity.OK:
                 raise ValueError(one.detail)
 
-    async def _examine(self) -> Iterable[Finding]:
+    async def _diagnose(self) -> Iterable[Finding]:
         certificates = self._certificates
         certificates.renew()
         chain = x509.load_pem_x509_certificates(certificates.chain)

@@ -30,7 +30,7 @@ EMAILS = Counter("tidings_intake_emails_total", "Emails that the SMTP intake rec
 log = structlog.get_logger(__name__)
 
 
-class Sending:
+class EmailSubmitter:
     """Sends emails with the API keys of their programs."""
 
     def __init__(self, session: aiohttp.ClientSession, gateway_url: str) -> None:

@@ -10,7 +10,7 @@ import structlog
 from tidings.intake.certificates import Certificates
 from tidings.intake.connection import IntakeSmtp, SmtpCommands
 from tidings.intake.logins import Logins
-from tidings.intake.sending import Sending
+from tidings.intake.sending import EmailSubmitter
 from tidings.intake.settings import IntakeSettings
 from tidings.intake.sizes import EmailMemory
 from tidings.kit.http.process import CannotListen
@@ -23,7 +23,7 @@ log = structlog.get_logger(__name__)
 
 @asynccontextmanager
 async def serve_smtp(
-    settings: IntakeSettings, sending: Sending, certificates: Certificates | None
+    settings: IntakeSettings, sending: EmailSubmitter, certificates: Certificates | None
 ) -> AsyncIterator[None]:
     """Accept emails for as long as the block runs.
 

@@ -11,7 +11,7 @@ from tidings.kit.diagnosis.findings import Area, Finding, Severity, Subject
 from tidings.kit.telemetry.gauges import GaugeReading
 from tidings.outbox.client import RelayClient
 from tidings.outbox.database import TableUnusable
-from tidings.outbox.inspection import Flaws, TableInspection
+from tidings.outbox.inspection import TableDefects, TableInspection
 from tidings.outbox.refusals import Step
 from tidings.outbox.store import OldestDue, OutboxStore
 
@@ -62,16 +62,16 @@ class OutboxChecks:
         self._inspection = inspection
         self._client = client
         self._table = table
-        self.looks = [DiagnosticCheck(_TABLE, self._examine_table), DiagnosticCheck(_KEY, self._examine_key)]
+        self.looks = [DiagnosticCheck(_TABLE, self._check_table), DiagnosticCheck(_KEY, self._check_key)]
         self.reading = GaugeReading(self._read_gauges, self._forget_gauges)
 
     async def ping_table(self) -> None:
-        _raise_problem(await self._examine_table())
+        _raise_problem(await self._check_table())
 
     async def ping_gateway(self) -> None:
-        _raise_problem(await self._examine_key())
+        _raise_problem(await self._check_key())
 
-    async def _examine_table(self) -> Iterable[Finding]:
+    async def _check_table(self) -> Iterable[Finding]:
         found: list[Finding] = []
         try:
             flaws = await self._inspection.flaws()
@@ -94,7 +94,7 @@ class OutboxChecks:
                 break
         return found or [_TABLE.ok(f"No row of {self._table} is overdue")]
 
-    def _judge_access(self, flaws: Flaws) -> Iterator[Finding]:
+    def _judge_access(self, flaws: TableDefects) -> Iterator[Finding]:
         if flaws.rights:
             message = f"The relay cannot use {self._table}: Its role lacks {', '.join(flaws.rights)}"
             yield _TABLE.error(message, _CHECK_TABLE)
@@ -102,7 +102,7 @@ class OutboxChecks:
             message = f"The row-level security of {self._table} may hide rows, which are then not sent"
             yield _TABLE.error(message, _ADD_POLICY.format(self._table))
 
-    def _judge_structure(self, flaws: Flaws) -> Iterator[Finding]:
+    def _judge_structure(self, flaws: TableDefects) -> Iterator[Finding]:
         if columns := ", ".join(flaws.columns):
             message = f"{self._table} needs {columns}. Rows may be sent early, late or never"
             yield _TABLE.error(message, _COMPARE)
@@ -123,7 +123,7 @@ class OutboxChecks:
                 remedy = f"Give the key that permission, or edit the rows whose `reason` is {oldest.reason}"
         return [(_TABLE.warning if oldest.seconds < STUCK_SECONDS else _TABLE.error)(message, remedy)]
 
-    async def _examine_key(self) -> Iterable[Finding]:
+    async def _check_key(self) -> Iterable[Finding]:
         try:
             missing = await self._client.missing_scopes()
         except RemoteProblem as error:

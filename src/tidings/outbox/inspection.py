@@ -44,7 +44,7 @@ select exists (select from (
 
 
 @dataclass(frozen=True, slots=True)
-class Flaws:
+class TableDefects:
     """The rights, the columns with their types, and the indexes that are missing."""
 
     rights: list[str]
@@ -60,10 +60,10 @@ class TableInspection:
         self._database = database
         self._table = quoted(table)
 
-    async def flaws(self) -> Flaws:
+    async def flaws(self) -> TableDefects:
         [(rights, may_hide_rows, columns, indexes)] = await self._database.fetch(_CATALOGUE, self._table)
         types = {name: _EQUIVALENT.get(kind, kind) for name, kind in columns}
-        return Flaws(
+        return TableDefects(
             rights,
             may_hide_rows,
             [f"`{name} {kind}`" for name, kind in COLUMNS.items() if types.get(name) != kind],

@@ -26,7 +26,7 @@ class DueRow:
 
 
 @dataclass(frozen=True, slots=True)
-class Turn:
+class RowSelection:
     """The `best` rows have the highest `priority` found. They wait if a backlog may hide better ones."""
 
     best: list[UUID]
@@ -35,7 +35,7 @@ class Turn:
     to_sort: list[DueRow]
 
 
-def next_turn(due: Sequence[DueRow], above: int, *, has_unread: bool) -> Turn:
+def select_rows(due: Sequence[DueRow], above: int, *, has_unread: bool) -> RowSelection:
     """What to do with `due`, which is ordered by priority and age. Only priorities above `above` are sent."""
     priority = due[0].priority
     best: list[UUID] = []
@@ -45,8 +45,8 @@ def next_turn(due: Sequence[DueRow], above: int, *, has_unread: bool) -> Turn:
         best += [row.id for row, before in zip(rows, bytes_before, strict=False) if before < BATCH_BYTES]
     unsorted = [row for row in due if not row.is_sorted]
     if len(unsorted) < ROWS and not has_unread:
-        return Turn(best, priority, must_wait=False, to_sort=[])
+        return RowSelection(best, priority, must_wait=False, to_sort=[])
     # If a priority is common in a backlog, the rest of the backlog probably has older rows of it.
     must_wait = sum(row.priority == priority for row in unsorted) > len(unsorted) / 10
     sent = set() if must_wait else set(best)
-    return Turn(best, priority, must_wait, [row for row in unsorted if row.id not in sent])
+    return RowSelection(best, priority, must_wait, [row for row in unsorted if row.id not in sent])

@@ -10,18 +10,18 @@ from uuid import UUID
 import structlog
 
 from tidings.outbox.database import Refused
-from tidings.outbox.rules import LONGEST_RETRY_SECONDS, Answer, Outcome
+from tidings.outbox.rules import LONGEST_RETRY_SECONDS, AttemptResult, Outcome
 
 Step = Literal["claim", "record", "remove", "sort", "follow", "delete"]
 
 REPORT_SECONDS: Final = 600.0
 """For how long the doctor reports a refusal, unless its row allows the change earlier."""
-MOST_ATTEMPTS: Final = 40
+MAX_ATTEMPTS: Final = 40
 """If this many transactions fail before one succeeds, about 16 single rows have refused. So will the rest."""
-MOST_ASIDE: Final = 2_000
+MAX_ASIDE: Final = 2_000
 _ASIDE_SECONDS: Final = {"claim": LONGEST_RETRY_SECONDS, "sort": 60, "follow": 600, "delete": 3600}
 
-Item = TypeVar("Item", bound=UUID | Answer | Outcome)
+Item = TypeVar("Item", bound=UUID | AttemptResult | Outcome)
 Result = TypeVar("Result")
 
 log = structlog.get_logger(__name__)
@@ -51,7 +51,7 @@ class Refusals:
         refused: list[Item] = []
         causes: list[str] = []
         parts, has_succeeded = [list(items)] if items else [], False
-        while parts and (has_succeeded or len(causes) < MOST_ATTEMPTS):
+        while parts and (has_succeeded or len(causes) < MAX_ATTEMPTS):
             part = parts.pop()
             try:
                 results += await change(part)
@@ -72,9 +72,9 @@ class Refusals:
         """Report rows, and keep them out of the step for a while, so that other rows get their turn."""
         log.warning("change_refused", step=step, rows=len(ids), row=str(ids[0]), error=cause)
         causes = self._causes[step] | dict.fromkeys(ids, (cause, monotonic() + REPORT_SECONDS))
-        self._causes[step] = dict(list(causes.items())[-MOST_ASIDE:])
+        self._causes[step] = dict(list(causes.items())[-MAX_ASIDE:])
         rows = self._aside[step] | dict.fromkeys(ids, monotonic() + _ASIDE_SECONDS.get(step, 0))
-        self._aside[step] = dict(list(rows.items())[-MOST_ASIDE:])
+        self._aside[step] = dict(list(rows.items())[-MAX_ASIDE:])
 
     def aside(self, step: Step) -> list[UUID]:
         self._aside[step] = {row: until for row, until in self._aside[step].items() if monotonic() < until}

@@ -66,7 +66,7 @@ class ClaimedRow:
         return found.accepted_at.timestamp() >= self.earliest - clock_seconds
 
 
-class Answer(Struct, frozen=True):
+class AttemptResult(Struct, frozen=True):
     """The result of an attempt. After `delay` seconds, the row is tried again or followed."""
 
     id: UUID
@@ -80,7 +80,7 @@ class Answer(Struct, frozen=True):
 
 
 @dataclass(frozen=True, slots=True)
-class Followed:
+class FollowedRow:
     """An accepted row. `left_out` is the reason why some of its recipients got no notification."""
 
     id: UUID
@@ -123,18 +123,20 @@ def waits_for_upgrade(item: BatchItem) -> bool:
     return code == "upgrade_in_progress" or not unknown.isdisjoint(("$.written_at", "$.to.followers"))
 
 
-def accepted(claim: ClaimedRow, notification_id: UUID, problem: dict[str, object] | None = None) -> Answer:
+def accepted(
+    claim: ClaimedRow, notification_id: UUID, problem: dict[str, object] | None = None
+) -> AttemptResult:
     delay = FIRST_LOOK_SECONDS
-    return Answer(
+    return AttemptResult(
         claim.id, claim.attempts, "accepted", None, problem, notification_id, delay, is_acceptance=True
     )
 
 
-def rejected(claim: ClaimedRow, problem: BatchProblem) -> Answer:
-    return Answer(claim.id, claim.attempts, "rejected", problem.code, problem)
+def rejected(claim: ClaimedRow, problem: BatchProblem) -> AttemptResult:
+    return AttemptResult(claim.id, claim.attempts, "rejected", problem.code, problem)
 
 
-def postponed(claim: ClaimedRow, problem: BatchProblem, *, called: bool = True) -> Answer:
+def postponed(claim: ClaimedRow, problem: BatchProblem, *, called: bool = True) -> AttemptResult:
     """Try again later. The row is only `waiting` again if it is certain that it was never accepted.
 
     The delays differ, so that a row that makes its whole batch fail is soon in a batch of its own.
@@ -143,10 +145,10 @@ def postponed(claim: ClaimedRow, problem: BatchProblem, *, called: bool = True) 
     status = "waiting" if claim.was_waiting and refused else "sending"
     delay = min(max(2.0 ** min(claim.attempts - 1, 10), problem.retry_after or 0), LONGEST_RETRY_SECONDS)
     delay *= random.uniform(1, 1.5)  # noqa: S311 - not a secret
-    return Answer(claim.id, claim.attempts, status, problem.code, problem, delay=delay)
+    return AttemptResult(claim.id, claim.attempts, status, problem.code, problem, delay=delay)
 
 
-def answer_to(claim: ClaimedRow, item: BatchItem) -> Answer:
+def attempt_result(claim: ClaimedRow, item: BatchItem) -> AttemptResult:
     """The answer for a row, from its item in the response to a batch."""
     if (problem := item.problem) is not None:
         passing = (
@@ -160,7 +162,9 @@ def answer_to(claim: ClaimedRow, item: BatchItem) -> Answer:
     given = {"code": missed, "left_out": left_out, "warnings": item.warnings}
     notes: dict[str, object] = {name: value for name, value in given.items() if value}
     if any(one.code == OTHER_RECIPIENT for one in item.warnings):  # the id is another person's notification
-        return Answer(claim.id, claim.attempts, Status.SUPPRESSED, OTHER_RECIPIENT, notes, is_acceptance=True)
+        return AttemptResult(
+            claim.id, claim.attempts, Status.SUPPRESSED, OTHER_RECIPIENT, notes, is_acceptance=True
+        )
     return accepted(claim, item.id, notes or None)
 
 
@@ -188,7 +192,7 @@ def too_large() -> BatchProblem:
     return BatchProblem(status=HTTPStatus.REQUEST_ENTITY_TOO_LARGE, code="body_too_large", detail=detail)
 
 
-def outcome_of(row: Followed, found: LookedUp | None) -> Outcome:
+def outcome_of(row: FollowedRow, found: LookedUp | None) -> Outcome:
     """The state of a row, by all notifications of its request. `found` is None if Tidings has none."""
     if found is None:
         status, reason = (row.status, row.reason) if row.finished_for else ("unknown", "unknown_notification")

@@ -15,14 +15,14 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.digests import NEVER_HELD
 from tidings.kit.postgres.database import Connection
 from tidings.outbox.database import ApplicationDatabase, Refused
-from tidings.outbox.order import BULK, CRITICAL, NORMAL, PRIORITIES, ROWS, DueRow, next_turn
+from tidings.outbox.order import BULK, CRITICAL, NORMAL, PRIORITIES, ROWS, DueRow, select_rows
 from tidings.outbox.refusals import Refusals
 from tidings.outbox.rules import (
     MAX_REQUEST_BYTES,
     REQUEST_ID_PREFIX,
-    Answer,
+    AttemptResult,
     ClaimedRow,
-    Followed,
+    FollowedRow,
     Outcome,
     written_at,
 )
@@ -212,7 +212,7 @@ class OutboxStore:
     def __init__(self, database: ApplicationDatabase, table: str) -> None:
         self._database = database
         self._table = quoted(table)
-        self._skipped: list[Answer] = []
+        self._skipped: list[AttemptResult] = []
         self.refusals = Refusals()
 
     async def claim(self, lease: timedelta, above: int) -> Claim:
@@ -226,7 +226,7 @@ class OutboxStore:
                 found = await connection.fetch(statement, self.refusals.aside("claim"))
                 if not (due := [DueRow(*row) for row in found if row["priority"] is not None]):
                     return Claim([])
-                turn = next_turn(due, above, has_unread=len(due) < len(found))
+                turn = select_rows(due, above, has_unread=len(due) < len(found))
                 sorting = [row.id for row in turn.to_sort if may_sort]
                 values = sorting, [row.priority for row in turn.to_sort]
                 has_sorted = bool(sorting and await connection.fetch(self._sql(_SORT), *values))
@@ -266,13 +266,13 @@ class OutboxStore:
         """
         return {row["id"]: row for row in await self._fetch(_READ, ids)}
 
-    async def record(self, answers: Sequence[Answer]) -> None:
+    async def record(self, answers: Sequence[AttemptResult]) -> None:
         """Store the answers. Those of locked rows are kept until `record_skipped`.
 
         A row that refuses its answer stays `sending`. After its lease, its notification is looked up.
         """
 
-        async def store(some: Sequence[Answer], *, removes_values: bool) -> list[asyncpg.Record]:
+        async def store(some: Sequence[AttemptResult], *, removes_values: bool) -> list[asyncpg.Record]:
             skipped = await self._fetch(_RECORD, _json(some), _MAY_BE_SECRET, removes_values)
             stored = {answer.id for answer in some} - {row["id"] for row in skipped}
             self.refusals.forget("record", stored)
@@ -289,9 +289,9 @@ class OutboxStore:
         skipped, self._skipped = self._skipped, []
         await self.record(skipped)
 
-    async def to_follow(self) -> list[Followed]:
+    async def to_follow(self) -> list[FollowedRow]:
         """Accepted rows whose outcome should be read now."""
-        return [Followed(*row) for row in await self._fetch(_TO_FOLLOW, self.refusals.aside("follow"))]
+        return [FollowedRow(*row) for row in await self._fetch(_TO_FOLLOW, self.refusals.aside("follow"))]
 
     async def record_outcomes(self, outcomes: Sequence[Outcome]) -> None:
         """Store the outcomes, except where another relay was faster."""

@@ -19,7 +19,7 @@ from tidings.outbox import rules
 from tidings.outbox.client import CALL_FAILED, RelayClient, problem_in
 from tidings.outbox.database import UnreadableData
 from tidings.outbox.order import BATCH_BYTES, BULK, CRITICAL, ROWS
-from tidings.outbox.rules import Answer, ClaimedRow
+from tidings.outbox.rules import AttemptResult, ClaimedRow
 from tidings.outbox.store import OutboxStore
 
 SENDERS: Final = 2
@@ -61,7 +61,7 @@ class OutboxRelay:
         self._store = store
         self._client = client
         self._lease = lease
-        self._is_answered = False
+        self._gateway_responds = False
         self._under_way: list[int] = []
 
     async def overtake(self) -> bool:
@@ -81,11 +81,11 @@ class OutboxRelay:
 
     async def _send_due(self, above: int) -> bool:
         await self._store.record_skipped()
-        if not self._is_answered:
+        if not self._gateway_responds:
             # During an outage, rows stay `waiting`, so that deleting them still cancels them for certain.
             if missing := await self._client.missing_scopes():
                 raise RemoteUnavailable(f"The API key does not have the scope {missing[0]}")
-            self._is_answered = True
+            self._gateway_responds = True
         claim = await self._store.claim(self._lease, above)
         if not claim.rows:
             return claim.has_sorted
@@ -93,7 +93,7 @@ class OutboxRelay:
         try:
             await _Attempt(self._store, self._client, claim.rows).run()
         except CALL_FAILED:
-            self._is_answered = False
+            self._gateway_responds = False
             raise
         finally:
             self._under_way.remove(claim.priority)
@@ -134,7 +134,7 @@ class _Attempt:
             await self._record([rules.postponed(claim, problem, called=False) for claim in left])
             raise
 
-    async def _look_up(self, claims: Sequence[ClaimedRow], clock_seconds: float) -> list[Answer]:
+    async def _look_up(self, claims: Sequence[ClaimedRow], clock_seconds: float) -> list[AttemptResult]:
         """Answers for the rows that Tidings has accepted before."""
         named = {claim.request_id: claim for claim in claims}
         found = [(named[one.request_id], one) for one in await self._client.look_up("request_ids", [*named])]
@@ -188,7 +188,7 @@ class _Attempt:
             if one.written_at and not one.is_own_time and rules.waits_for_upgrade(item):
                 again.append(one._replace(written_at=None))
             else:
-                answers[one.claim] = rules.answer_to(one.claim, item)
+                answers[one.claim] = rules.attempt_result(one.claim, item)
         reused = [claim for claim, answer in answers.items() if answer.reason == rules.KEY_REUSED]
         await self._record([answer for claim, answer in answers.items() if claim not in reused])
         # These rows were edited after a failover made them `waiting` again, or have the id of another row.
@@ -200,7 +200,7 @@ class _Attempt:
         if again:
             await self._send(again)
 
-    async def _record(self, answers: Sequence[Answer]) -> None:
+    async def _record(self, answers: Sequence[AttemptResult]) -> None:
         await self._store.record(answers)
         for answer in answers:
             del self._unanswered[answer.id]

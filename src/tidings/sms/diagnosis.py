@@ -19,7 +19,7 @@ from tidings.sms.providers.config import DEFAULT, SmsProviderFields
 WITHOUT_NAMES: Final = ("CA", "CN", "US")
 _NAME: Final = re.compile(r"(?=.*[A-Za-z])[A-Za-z0-9 ]{1,11}")
 """Ids of number pools are longer."""
-MOST_NAMED: Final = 5
+MAX_NAMED: Final = 5
 
 
 class UnlistedCountries:
@@ -38,7 +38,7 @@ class UnlistedCountries:
                 self._critical.note(country)
 
     async def _examine(self) -> Iterable[Finding]:
-        countries = self._every.recent()[:MOST_NAMED]
+        countries = self._every.recent()[:MAX_NAMED]
         if not countries:
             return []
         critical = sum(one.count for one in self._critical.recent())

@@ -41,7 +41,7 @@ LONGEST_WAIT: Final = float(HOUR)
 """Waiting messages look again after this time, because an operator may have raised the limit."""
 BLOCK_DIGITS: Final = 3
 """Numbers are neighbours if they differ only in this many of their last digits."""
-MOST_NAMED: Final = 5
+MAX_NAMED: Final = 5
 MANY_NEIGHBOURS: Final = 10
 
 NEIGHBOURS = Counter(
@@ -183,7 +183,7 @@ class SmsGuard:
         if recipients <= left:
             return []
         ranked = sorted(others, key=lambda one: (-others[one], one))
-        named = ", ".join(f"{one or 'satellite phones'}: {others[one]:,}" for one in ranked[:MOST_NAMED])
+        named = ", ".join(f"{one or 'satellite phones'}: {others[one]:,}" for one in ranked[:MAX_NAMED])
         detail = (
             f"TIDINGS_SMS_COUNTRIES does not list the country of {recipients:,} of the recipients ({named})."
         )

@@ -8,7 +8,7 @@ from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.templates.catalogue.store import TemplateStore
 
-MOST_NAMED: Final = 10
+MAX_NAMED: Final = 10
 _SECRET: Final = re.compile(
     r"(?:^|_)(?:otp|passcode|password|magic_link|(?:login|reset|sign_?in|verification)_(?:code|link|token|url))$"
 )
@@ -30,7 +30,7 @@ def look_at_secrets(store: TemplateStore) -> DiagnosticCheck:
         found = [name for name, variables in unmarked.items() if _lets_someone_in(name, variables)]
         if not found:
             return [subject.ok("Templates mark their codes and links as secret")]
-        names, more = ", ".join(found[:MOST_NAMED]), len(found) - MOST_NAMED
+        names, more = ", ".join(found[:MAX_NAMED]), len(found) - MAX_NAMED
         names += f" and {more} more" if more > 0 else ""
         message = f"Everyone who may read notifications can read the codes or links of {names}"
         return [subject.warning(message, _REMEDY)]

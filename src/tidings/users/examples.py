@@ -87,4 +87,4 @@ SUPPRESSED_CSV = """email,reason
 bob@example.com,hard_bounce
 eve@example.com,unsubscribe
 """
-IMPORT_ANSWER = users.ImportEvent(summary=users.ImportSummary(lines=2, created=1, failed=1))
+IMPORT_RESPONSE = users.ImportEvent(summary=users.ImportSummary(lines=2, created=1, failed=1))

@@ -8,8 +8,8 @@ from phonenumbers import country_code_for_region, supported_calling_codes
 from tidings.kit.formats.phone_numbers import bare_phone, normal_phone
 
 _PART = re.compile(r"[*•]{0,15}(?P<plus>\(?\+)?[0-9()./\u2010-\u2015\u2212-]{3,30}")
-_FEWEST_LAST = 4
-_FEWEST_NATIONAL = 6
+_MIN_LAST = 4
+_MIN_NATIONAL = 6
 """With fewer digits, a zero in front is more likely one of the last digits."""
 _TRUNK = re.compile(r"^(0|8(?=\d{10}$))")
 """What people dial first within their own country."""
@@ -38,7 +38,7 @@ class PhoneNumbers:
         if not digits or digits.startswith(("+", "00")):
             return [re.sub("^00", "+", digits)] if digits else []
         codes = [country_code_for_region(self.country)] if self.country else []
-        if not codes and digits.startswith("0") and len(digits) >= _FEWEST_NATIONAL:
+        if not codes and digits.startswith("0") and len(digits) >= _MIN_NATIONAL:
             codes = sorted(supported_calling_codes())
         return [f"+{digits}", *(f"+{code}{digits.removeprefix('0')}" for code in codes)]
 
@@ -46,9 +46,9 @@ class PhoneNumbers:
 def endings(text: str) -> list[str]:
     """The digits with which the stored number may end, whatever its country is."""
     digits = _digits(text)
-    if digits.startswith("+") or len(digits) < _FEWEST_LAST:
+    if digits.startswith("+") or len(digits) < _MIN_LAST:
         return []
-    return sorted({digits, _TRUNK.sub("", digits) if len(digits) >= _FEWEST_NATIONAL else digits})
+    return sorted({digits, _TRUNK.sub("", digits) if len(digits) >= _MIN_NATIONAL else digits})
 
 
 def _digits(text: str) -> str:

@@ -22,7 +22,7 @@ from tidings.email.settings import EmailSettings
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
 
-AT_THE_DOOR = {Step.PROVIDER, Step.CLAIM}
+SENDING_STEPS = {Step.PROVIDER, Step.CLAIM}
 FOUND = {Status.SENT: Would.SEND, Status.PARKED: Would.WAIT}
 FAILURES = 5
 
@@ -46,8 +46,8 @@ async def kept_by_workers(redis: Redis) -> dict[bytes, bytes | None]:
         return dict(zip(keys, await pipeline.execute(), strict=True))
 
 
-def before_the_door(decisions: list[Decision]) -> list[Decision]:
-    return [one for one in decisions if one.step not in AT_THE_DOOR]
+def before_sending(decisions: list[Decision]) -> list[Decision]:
+    return [one for one in decisions if one.step not in SENDING_STEPS]
 
 
 @pytest.mark.parametrize("situation", SITUATIONS.values(), ids=SITUATIONS)
@@ -76,7 +76,7 @@ async def test_dry_run_predicts_delivery(
 
     assert (event.status, event.reason) == situation.ends
     assert situation.decides in [(one.step, one.verdict) for one in prediction.decisions]
-    assert before_the_door(event.trace) == prediction.decisions[: len(before_the_door(event.trace))]
+    assert before_sending(event.trace) == prediction.decisions[: len(before_sending(event.trace))]
     assert (prediction.would, prediction.reason) == (FOUND.get(event.status, Would.NOT_SEND), event.reason)
     assert prediction.detail == (None if event.status is Status.SENT else event.detail)
     if prediction.until is not None:

@@ -12,7 +12,7 @@ NAMES = {
 WIDEST = 68
 WIDTH, HEIGHT = 1240, 300
 """Size of the chart of a proof."""
-MOST_BARS = 120
+MAX_BARS = 120
 
 
 def loss_of(report: dict[str, Any]) -> dict[str, Any]:
@@ -24,7 +24,7 @@ def loss_of(report: dict[str, Any]) -> dict[str, Any]:
     if not report["proven"]:
         raise ValueError(f"This run proves nothing: {report['verdict']}")
     seconds, arrived = report["seconds"], report["arrived_per_second"]
-    wide, step = WIDTH / seconds, ceil(seconds / MOST_BARS)
+    wide, step = WIDTH / seconds, ceil(seconds / MAX_BARS)
     counts = {second: sum(arrived[second : second + step]) for second in range(0, len(arrived), step)}
     bars = [
         {"x": second * wide, "width": step * wide * 0.85, "height": HEIGHT * count / max(counts.values())}

@@ -13,7 +13,7 @@ from support.email_providers import config_of, outbound, sending
 from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.delivery.channel import Send
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
-from tidings.delivery.providers.batches import MOST_BYTES
+from tidings.delivery.providers.batches import MAX_BYTES
 from tidings.email.composed_email import AttachedFile, OutboundEmail
 
 KINDS = ("resend", "postmark")
@@ -160,9 +160,7 @@ async def test_batch_without_a_key_is_not_repeated(status: int, body: str) -> No
 async def test_email_that_fills_a_batch_goes_alone_with_its_own_key() -> None:
     """The other emails still share a request."""
     large = bulk()
-    content = replace(
-        large.content, email=msgspec.structs.replace(large.content.email, text="a" * MOST_BYTES)
-    )
+    content = replace(large.content, email=msgspec.structs.replace(large.content.email, text="a" * MAX_BYTES))
     async with answering(http(429)) as server:
         await send_batch("resend", server.url, [bulk(), replace(large, content=content), bulk()])
     batch, alone = sorted(server.requests, key=len)

@@ -7,7 +7,7 @@ from time import thread_time
 import msgspec
 import pytest
 
-from tidings.kit.http.json_bodies import MOST_FRACTIONS, MOST_VALUES, decode_json
+from tidings.kit.http.json_bodies import MAX_FRACTIONS, MAX_VALUES, decode_json
 
 
 @pytest.mark.parametrize(
@@ -27,10 +27,10 @@ def test_large_numbers_are_read_quickly():
 @pytest.mark.parametrize(
     ("body", "words"),
     [
-        (b"[" + b"1e300," * (MOST_FRACTIONS + 1) + b"1]", "More than 1,000 numbers"),
-        (b"[" + b"{}," * MOST_VALUES + b"{}]", "more than 250,000 values"),
-        (b"[" + b'"\\\\",' * MOST_VALUES + b"1]", "more than 250,000 values"),
-        (b"[" + b'"\\"",' * MOST_VALUES + b"1]", "more than 250,000 values"),
+        (b"[" + b"1e300," * (MAX_FRACTIONS + 1) + b"1]", "More than 1,000 numbers"),
+        (b"[" + b"{}," * MAX_VALUES + b"{}]", "more than 250,000 values"),
+        (b"[" + b'"\\\\",' * MAX_VALUES + b"1]", "more than 250,000 values"),
+        (b"[" + b'"\\"",' * MAX_VALUES + b"1]", "more than 250,000 values"),
         (b'["\\ud83d", "\0\0"]', "malformed"),
         (b"[" + b"1," * 1_000 + b"1e400]", "Number out of range"),
         (b"[" + b"1," * 1_000 + b"1", "truncated"),
@@ -45,7 +45,7 @@ def test_json_beyond_limits_is_rejected(body, words):
 
 def test_commas_in_texts_are_not_counted():
     """A body with the most values is read, whatever its texts contain."""
-    values = ['\\",' * MOST_VALUES, *[","] * (MOST_VALUES - 1)]
+    values = ['\\",' * MAX_VALUES, *[","] * (MAX_VALUES - 1)]
     assert decode_json(json.dumps(values).encode()) == values
 
 

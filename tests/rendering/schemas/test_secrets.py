@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tidings.rendering.schemas.secrets import MOST_PATHS, MOST_VALUES, secret_paths
+from tidings.rendering.schemas.secrets import MAX_PATHS, MAX_VALUES, secret_paths
 
 SECRET = {"writeOnly": True}
 
@@ -44,7 +44,7 @@ def test_secret_values_are_found(
 
 def test_many_values_are_secret_by_variable() -> None:
     """Long lists are not searched value by value: their variable is secret if anything in it may be."""
-    codes, names = ["1234"] * (MOST_PATHS + 1), ["Ada"] * MOST_VALUES
+    codes, names = ["1234"] * (MAX_PATHS + 1), ["Ada"] * MAX_VALUES
     schema = of(codes={"items": SECRET}, names={"items": {"type": "string"}})
     assert secret_paths(schema, {"codes": codes}) == [["codes"]]
     assert secret_paths(schema, {"codes": codes, "names": names}) == [["codes"]]

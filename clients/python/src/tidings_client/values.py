@@ -13,7 +13,7 @@ from tidings_client.errors import invalid
 _IDENTIFYING = re.compile(r"(.+_)?id")
 _LARGEST_SAFE = 2**53 - 1
 """The largest whole number that every reader of JSON keeps exactly."""
-_MOST_DIGITS = 1_000
+_MAX_DIGITS = 1_000
 
 
 def as_id(value: object) -> str:
@@ -93,7 +93,7 @@ def _with_numbers(value: object, *, inside: bool) -> object:
         }
     if isinstance(value, list | tuple | set | frozenset):
         return [_with_numbers(one, inside=inside) for one in value]
-    if inside and isinstance(value, Decimal) and value.is_finite() and abs(value.adjusted()) < _MOST_DIGITS:
+    if inside and isinstance(value, Decimal) and value.is_finite() and abs(value.adjusted()) < _MAX_DIGITS:
         digits = f"{value:f}"
         return int(value) if digits == str(int(value)) and abs(int(value)) <= _LARGEST_SAFE else digits
     return value

@@ -27,7 +27,7 @@ Moved = Callable[[OutboundChat, str], Awaitable[bool]]
 TEXT_UNITS = 4_096
 TITLE_UNITS, BUTTON_CHARS, BUTTON_URL_CHARS = 500, 64, 2_048
 """Telegram documents no such limits. They leave room for the body, and keep the buttons small."""
-MOST_MENTIONS = 45
+MAX_MENTIONS = 45
 """Telegram ignores the entities of a message after the first 100. A name in the title needs two."""
 _MENTION = re.compile(rf"{BARE_URL}|(?P<mention>(?<![a-zA-Z0-9_])@[a-zA-Z0-9_]+)")
 _NAME_IN_LINK = re.compile(r"(?<![a-zA-Z0-9])@")
@@ -160,8 +160,8 @@ def _link_line(label: str, url: str) -> str:
 def _entities(text: str, title: str) -> list[object]:
     """Makes the title bold, and each `@name` code: anywhere else, Telegram would notify that user."""
     names = [found.span() for found in _MENTION.finditer(text) if found["mention"]]
-    if len(names) > MOST_MENTIONS:
-        names[MOST_MENTIONS:] = [(names[MOST_MENTIONS][0], names[-1][1])]
+    if len(names) > MAX_MENTIONS:
+        names[MAX_MENTIONS:] = [(names[MAX_MENTIONS][0], names[-1][1])]
     # Code cannot be a part of another entity, so only the text between the names is bold.
     edges = [0, *(min(edge, len(title)) for name in names for edge in name), len(title)]
     bold = zip(edges[::2], edges[1::2], strict=True)

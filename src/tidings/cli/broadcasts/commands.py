@@ -25,7 +25,7 @@ from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE
 from tidings.cli.notifications.options import parse_variables, variable_options
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import EnumChoice, json_option, wanted_options
-from tidings.cli.output import answer, out, warn
+from tidings.cli.output import out, print_result, warn
 from tidings.cli.target import Target, target_options, with_client
 from tidings.client.api.broadcasts import BroadcastsClient
 from tidings.client.http import RemoteProblem
@@ -34,7 +34,7 @@ from tidings.contracts.broadcast_changes import BroadcastPatch
 from tidings.contracts.broadcast_dry_runs import DryRunStatus
 from tidings.contracts.broadcasts import (
     EXPORTED,
-    MOST_PER_SECOND,
+    MAX_PER_SECOND,
     Broadcast,
     BroadcastNotification,
     BroadcastOutcome,
@@ -44,7 +44,7 @@ from tidings.contracts.broadcasts import (
 )
 from tidings.kit.formats.spreadsheets import as_csv
 
-ASK_EVERY: Final = 1.0
+POLL_SECONDS: Final = 1.0
 NEWEST: Final = "newest"
 OVER: Final = {BroadcastStatus.STOPPED, BroadcastStatus.FINISHED}
 
@@ -101,12 +101,12 @@ def start(
         count = _count_all if complete else BroadcastsClient.plan
         plan = target.call(Tidings, lambda client: count(client.broadcasts, wanted))
         if dry_run:
-            answer(plan, show_plan, as_json=as_json)
+            print_result(plan, show_plan, as_json=as_json)
             return
         show_warnings(plan.warnings)
         click.confirm(f"{plan_words(plan)}. Send it?", abort=True, err=True)
     started = target.call(Tidings, lambda client: client.broadcasts.send(wanted))
-    answer(started, show_broadcast, as_json=as_json)
+    print_result(started, show_broadcast, as_json=as_json)
 
 
 @broadcasts.command("list")
@@ -118,7 +118,7 @@ async def list_(*, status: BroadcastStatus | None, as_json: bool, client: Tiding
 
     A key with the scope `broadcasts:read` lists the broadcasts of all keys.
     """
-    answer([one async for one in client.broadcasts.find(status=status)], show_list, as_json=as_json)
+    print_result([one async for one in client.broadcasts.find(status=status)], show_list, as_json=as_json)
 
 
 @broadcasts.command()
@@ -131,7 +131,7 @@ async def show(*, broadcast_id: UUID, wait: bool, as_json: bool, client: Tidings
     found = await client.broadcasts.read(broadcast_id)
     if wait:
         found = await _follow(client.broadcasts, found)
-    answer(found, show_broadcast, as_json=as_json)
+    print_result(found, show_broadcast, as_json=as_json)
 
 
 @broadcasts.command()
@@ -165,7 +165,7 @@ async def _count_all(client: BroadcastsClient, broadcast: NewBroadcast) -> Broad
     dry_run = await client.start_dry_run(broadcast)
     with Console(stderr=True).status("Counting…") as line:
         while dry_run.status is DryRunStatus.RUNNING:
-            await asyncio.sleep(ASK_EVERY)
+            await asyncio.sleep(POLL_SECONDS)
             dry_run = await client.read_dry_run(dry_run.id)
             line.update(f"{dry_run.counted:,} counted")
     if dry_run.status is DryRunStatus.FAILED:
@@ -181,7 +181,7 @@ async def _follow(client: BroadcastsClient, broadcast: Broadcast) -> Broadcast:
             progress = broadcast.progress
             done = progress.people - progress.waiting - progress.on_hold
             bar.update(task, description=broadcast.status, completed=done, total=progress.people)
-            await asyncio.sleep(ASK_EVERY)
+            await asyncio.sleep(POLL_SECONDS)
             broadcast = await client.read(broadcast.id)
     return broadcast
 
@@ -194,7 +194,7 @@ _EDIT_OPTIONS: Final = [
     *INLINE_OPTIONS,
     click.option(
         "--per-second",
-        type=click.IntRange(0, MOST_PER_SECOND),
+        type=click.IntRange(0, MAX_PER_SECOND),
         metavar="N",
         help="Maximum number of notifications per second. 0 removes the limit.",
     ),
@@ -246,7 +246,7 @@ async def edit(
             patch = replace(
                 patch, notification=_corrected(found.notification, parts), revision=found.revision
             )
-    answer(await client.broadcasts.edit(broadcast_id, patch), show_broadcast, as_json=as_json)
+    print_result(await client.broadcasts.edit(broadcast_id, patch), show_broadcast, as_json=as_json)
 
 
 def _corrected(old: BroadcastNotification, parts: dict[str, Any]) -> BroadcastNotification:
@@ -282,6 +282,6 @@ async def retry(*, broadcast_id: UUID, dry_run: bool, as_json: bool, client: Tid
     Users are left out after a hard bounce, and if their notification may have arrived.
     """
     found = await client.broadcasts.retry(broadcast_id, dry_run=dry_run)
-    answer(found, lambda one: out(retry_words(one, "would" if dry_run else "will")), as_json=as_json)
+    print_result(found, lambda one: out(retry_words(one, "would" if dry_run else "will")), as_json=as_json)
     if not as_json:
         show_warnings(found.warnings)

@@ -9,7 +9,7 @@ from msgspec.structs import asdict
 from tidings.cli.notifications import options
 from tidings.cli.options import EnumChoice, wanted_options
 from tidings.contracts.broadcasts import (
-    MOST_PER_SECOND,
+    MAX_PER_SECOND,
     BroadcastNotification,
     LateRecipients,
     NewBroadcast,
@@ -107,7 +107,7 @@ _OPTIONS: Final = [
     ),
     click.option(
         "--per-second",
-        type=click.IntRange(1, MOST_PER_SECOND),
+        type=click.IntRange(1, MAX_PER_SECOND),
         metavar="N",
         help="Maximum number of notifications per second. [default: as many as possible]",
     ),

@@ -15,7 +15,7 @@ from tidings.cli.dead_letters.options import filter_options, patch_of
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.options import current_address_option
 from tidings.cli.options import Option, json_option
-from tidings.cli.output import answer, counted, out
+from tidings.cli.output import counted, out, print_result
 from tidings.cli.target import Target, target_options, with_client
 from tidings.client.api.dead_letters import DeadLettersClient
 from tidings.contracts.dead_letters import (
@@ -27,7 +27,7 @@ from tidings.contracts.dead_letters import (
     is_narrow,
 )
 
-ASK_EVERY = 0.5
+POLL_SECONDS = 0.5
 PAGE = 200
 
 
@@ -61,7 +61,7 @@ async def list_(*, wanted: DeadLetterFilter, limit: int, as_json: bool, client: 
         cursor = page.next_cursor
         if cursor is None:
             break
-    answer(found, partial(tables.show_list, more=cursor is not None), as_json=as_json)
+    print_result(found, partial(tables.show_list, more=cursor is not None), as_json=as_json)
 
 
 @dead_letters.command()
@@ -72,7 +72,7 @@ async def list_(*, wanted: DeadLetterFilter, limit: int, as_json: bool, client: 
 async def groups(*, wanted: DeadLetterFilter, limit: int, as_json: bool, client: DeadLettersClient) -> None:
     """Group dead letters by cause, largest group first."""
     found = await client.groups(wanted, limit=limit)
-    answer(found.groups, partial(tables.show_groups, more=found.more), as_json=as_json)
+    print_result(found.groups, partial(tables.show_groups, more=found.more), as_json=as_json)
 
 
 @dead_letters.command()
@@ -81,7 +81,7 @@ async def groups(*, wanted: DeadLetterFilter, limit: int, as_json: bool, client:
 @with_client(DeadLettersClient.open)
 async def show(*, letter_id: UUID, as_json: bool, client: DeadLettersClient) -> None:
     """Show a dead letter with its message, attempts and replays."""
-    answer(await client.read(letter_id), tables.show_letter, as_json=as_json)
+    print_result(await client.read(letter_id), tables.show_letter, as_json=as_json)
 
 
 @dead_letters.command()
@@ -112,7 +112,7 @@ async def show(*, letter_id: UUID, as_json: bool, client: DeadLettersClient) -> 
 @with_client(DeadLettersClient.open)
 async def edit(*, letter_id: UUID, as_json: bool, client: DeadLettersClient, **changes: Any) -> None:  # noqa: ANN401 - click's options
     """Edit what a replay will send. The original is kept too."""
-    answer(await client.edit(letter_id, patch_of(**changes)), tables.show_letter, as_json=as_json)
+    print_result(await client.edit(letter_id, patch_of(**changes)), tables.show_letter, as_json=as_json)
 
 
 @dead_letters.command()
@@ -156,7 +156,7 @@ async def replay(
         raise click.UsageError("Add ids, a filter or --everything.")
     if len(ids) == 1 and not (is_narrow(wanted) or dry_run or expired):
         replayed = await client.replay(ids[0], again=again, to_current_address=to_current_address)
-        answer(replayed, lambda one: out(str(one.notification_id)), as_json=as_json)
+        print_result(replayed, lambda one: out(str(one.notification_id)), as_json=as_json)
         return
     if to_current_address:
         raise click.UsageError(
@@ -166,12 +166,12 @@ async def replay(
         filter=replace(wanted, ids=list(ids) or None), rate=rate, skip_expired=not expired, again=again
     )
     if dry_run:
-        answer(await client.plan(new_job), tables.show_plan, as_json=as_json)
+        print_result(await client.plan(new_job), tables.show_plan, as_json=as_json)
         return
     started = await client.start(new_job)
     if not as_json:
         click.echo(f"replay job {started.id}", err=True)
-    answer(started if no_wait else await _follow(client, started), tables.show_job, as_json=as_json)
+    print_result(started if no_wait else await _follow(client, started), tables.show_job, as_json=as_json)
 
 
 @dead_letters.command()
@@ -182,7 +182,7 @@ async def replay(
 async def job(*, job_id: UUID, cancel: bool, as_json: bool, client: DeadLettersClient) -> None:
     """Show the progress of a replay."""
     found = await client.cancel(job_id) if cancel else await client.job(job_id)
-    answer(found, tables.show_job, as_json=as_json)
+    print_result(found, tables.show_job, as_json=as_json)
 
 
 @dead_letters.command()
@@ -217,7 +217,7 @@ async def _follow(client: DeadLettersClient, job: ReplayJob) -> ReplayJob:
         with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
             task = bar.add_task("replaying", total=job.matched)
             while job.state is ReplayState.RUNNING:
-                await asyncio.sleep(ASK_EVERY)
+                await asyncio.sleep(POLL_SECONDS)
                 job = await client.job(job.id)
                 bar.update(task, completed=job.matched - job.remaining)
     except asyncio.CancelledError:

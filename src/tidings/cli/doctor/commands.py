@@ -9,7 +9,7 @@ from tidings.cli.doctor.tables import exit_code, show_diagnosis
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
 from tidings.cli.options import gateway_options, json_option, run_async
-from tidings.cli.output import answer
+from tidings.cli.output import print_result
 from tidings.cli.target import Target, find_target
 from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings
@@ -45,7 +45,7 @@ async def doctor(*, as_json: bool, home: Path, url: str | None, api_key: str | N
     except CannotContinue as error:
         click.echo(f"Error: {error}", err=True)
         raise click.exceptions.Exit(COULD_NOT_CHECK) from None
-    answer(diagnosis, show_diagnosis, as_json=as_json)
+    print_result(diagnosis, show_diagnosis, as_json=as_json)
     raise click.exceptions.Exit(exit_code(diagnosis))
 
 

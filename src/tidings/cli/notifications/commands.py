@@ -18,14 +18,14 @@ from tidings.cli.notifications.options import (
     variable_options,
 )
 from tidings.cli.options import json_option, with_options
-from tidings.cli.output import answer, exit_unless, out
+from tidings.cli.output import exit_unless, out, print_result
 from tidings.cli.target import with_client
 from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Status
 from tidings.contracts.explaining import Would
 from tidings.contracts.notifications import NewNotification, Notification
 
-ASK_EVERY = 0.1
+POLL_SECONDS = 0.1
 SUCCEEDED = {Status.SENT, Status.DELIVERED}
 DELAYED = {Status.PARKED, Status.RETRYING}
 
@@ -69,17 +69,17 @@ async def send(
         raise click.UsageError("Use either --dry-run or --wait: a dry run sends nothing to wait for.")
     if dry_run:
         outlook = await client.notifications.dry_run(wanted)
-        answer(outlook, tables.show_dry_run, as_json=as_json)
+        print_result(outlook, tables.show_dry_run, as_json=as_json)
         exit_unless(outlook.would in {Would.SEND, Would.WAIT})
     elif wait:
         accepted = await client.notifications.send(wanted)
         tables.show_remarks(accepted)
         settled = await _follow(client, accepted.id, seconds)
-        answer(settled, tables.show_notification, as_json=as_json)
+        print_result(settled, tables.show_notification, as_json=as_json)
         exit_unless(settled.status in SUCCEEDED)
     else:
         accepted = await client.notifications.send(wanted)
-        answer(accepted, tables.show_accepted, as_json=as_json)
+        print_result(accepted, tables.show_accepted, as_json=as_json)
 
 
 @click.command()
@@ -88,7 +88,7 @@ async def send(
 @with_client(Tidings)
 async def status(*, notification_id: UUID, as_json: bool, client: Tidings) -> None:
     """Show the state and timeline of a notification."""
-    answer(await client.notifications.read(notification_id), tables.show_notification, as_json=as_json)
+    print_result(await client.notifications.read(notification_id), tables.show_notification, as_json=as_json)
 
 
 @click.command()
@@ -121,7 +121,9 @@ async def repeat(
 @with_client(Tidings)
 async def explain(*, notification_id: UUID, as_json: bool, client: Tidings) -> None:
     """Show every decision about a notification, in order."""
-    answer(await client.notifications.explain(notification_id), tables.show_explanation, as_json=as_json)
+    print_result(
+        await client.notifications.explain(notification_id), tables.show_explanation, as_json=as_json
+    )
 
 
 async def _follow(client: Tidings, notification_id: UUID, seconds: float) -> Notification:
@@ -146,4 +148,4 @@ async def _follow(client: Tidings, notification_id: UUID, seconds: float) -> Not
             if found.status in DELAYED and state != printed:
                 console.print(Text(printed := state))
             line.update(Text(state))
-            await asyncio.sleep(ASK_EVERY)
+            await asyncio.sleep(POLL_SECONDS)

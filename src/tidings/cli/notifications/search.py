@@ -8,7 +8,7 @@ import click
 from tidings.cli.notifications import tables
 from tidings.cli.notifications.options import CHANNELS
 from tidings.cli.options import EnumChoice, json_option, user_option, wanted_options
-from tidings.cli.output import answer, counted, exit_unless, out, warn
+from tidings.cli.output import counted, exit_unless, out, print_result, warn
 from tidings.cli.target import with_client
 from tidings.cli.users import find_user_id
 from tidings.client.sdk import Tidings
@@ -64,7 +64,7 @@ async def search(*, wanted: dict[str, Any], limit: int, as_json: bool, client: T
             click.echo("There are more. Raise --limit, or add a filter.", err=True)
             break
         found.append(one)
-    answer(found, tables.show_list, as_json=as_json)
+    print_result(found, tables.show_list, as_json=as_json)
 
 
 @click.command()

@@ -26,7 +26,7 @@ _LEFT_OUT = {
     "unknown_user": "is not a stored user",
     "rate_limited": "has reached the limit for one recipient",
 }
-MOST_LEFT_OUT = 20
+MAX_LEFT_OUT = 20
 """How many of the people who were left out are listed."""
 _STYLES = {Verdict.STOPPED: "red", Verdict.WAITS: "yellow", Verdict.UNKNOWN: "magenta"}
 AT_WIDTH = len("2026-01-31T12:00:00.000Z")
@@ -128,7 +128,7 @@ def _row(one: Notification) -> tuple[str, ...]:
 
 
 def _show_left_out(people: Sequence[LeftOut], count: int) -> None:
-    shown = people[:MOST_LEFT_OUT]
+    shown = people[:MAX_LEFT_OUT]
     for one in shown:
         place = None if one.index is None else f"recipient {one.index + 1}"
         who = f"{place} ({one.user_id})" if place and one.user_id else place or one.user_id

@@ -75,13 +75,13 @@ class Forks:
         while True:
             number = next(self._numbers)
             request = StartService(id=number, service=service, environment=dict(environment), log=str(log))
-            fork = await self._ask(request)
+            fork = await self._request_fork(request)
             if await asyncio.shield(fork.started) != NEVER_FORKED:
                 return fork
 
     async def run(self, job: Job, log: Path) -> str | None:
         """Run a job and return its result. Its output is appended to `log`."""
-        fork = await self._ask(RunJob(id=next(self._numbers), job=job, log=str(log)))
+        fork = await self._request_fork(RunJob(id=next(self._numbers), job=job, log=str(log)))
         ends: list[asyncio.Future[Any]] = [fork.result, fork.code]
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         if not fork.result.done():
@@ -100,7 +100,7 @@ class Forks:
             await self._zygote.wait()
             await self._listener
 
-    async def _ask(self, request: Request) -> Fork:
+    async def _request_fork(self, request: Request) -> Fork:
         zygote = await self.open()
         fork = self._forks[request.id] = Fork()
         if zygote.stdin:

@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 import asyncpg
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.setup.jobs import LOOK_EVERY, LOOKS, DatabaseSetup
+from tidings.cli.setup.jobs import MAX_POLLS, POLL_SECONDS, DatabaseSetup
 from tidings.cli.setup.provision import provision
 from tidings.cli.setup.roles import role_name, without_login
 from tidings.kit.postgres.urls import connect as open_connection
@@ -49,11 +49,11 @@ async def prepare(preparation: DatabaseSetup) -> None:
 
 async def _check_database_is_free(connection: asyncpg.Connection, url: str, ours: list[str]) -> None:
     """Reject a database that another installation uses: each would send the other's notifications."""
-    for _ in range(LOOKS):
+    for _ in range(MAX_POLLS):
         others = await connection.fetch(_AT_WORK, ours)
         if not others:
             return
-        await asyncio.sleep(LOOK_EVERY)
+        await asyncio.sleep(POLL_SECONDS)
     raise CannotContinue(
         f"Another installation works on {without_login(url)} now, as {others[0]['role']} from "
         f"{others[0]['machine']}. This one would take the notifications of the other and send them to the "

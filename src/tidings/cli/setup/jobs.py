@@ -2,8 +2,8 @@
 
 import msgspec
 
-LOOKS = 20
-LOOK_EVERY = 0.25
+MAX_POLLS = 20
+POLL_SECONDS = 0.25
 """Seconds between two checks, because a server may notice the end of a killed process a moment later."""
 
 

@@ -21,7 +21,7 @@ _USER = """
         current_database() as database, current_setting('server_version_num')::int as version
     from pg_roles where rolname = current_user
 """
-_PLACES = """
+_SCHEMA_STATES = """
     select schema, role, owner.rolname as owner, ours.oid is not null as has_role,
         coalesce(owner.rolsuper or owner.rolname = current_user, false) as is_ours_to_give,
         coalesce(pg_has_role(owner.oid, 'member with admin option'), false) as grants_owner,
@@ -64,7 +64,7 @@ class _User:
 
 
 @dataclass(frozen=True, slots=True)
-class _Place:
+class _SchemaState:
     """A schema, and the role that will use it. `owner` is None if the schema does not exist."""
 
     schema: str
@@ -98,8 +98,8 @@ async def provision(connection: asyncpg.Connection, logins: Mapping[str, tuple[s
     async with connection.transaction():
         await connection.execute("select pg_advisory_xact_lock(hashtext('tidings-provision'))")
         [user] = [_User(**dict(row)) for row in await connection.fetch(_USER)]
-        rows = await connection.fetch(_PLACES, list(logins), [role for role, _ in logins.values()])
-        places = [place for row in rows if not (place := _Place(**dict(row))).is_settled]
+        rows = await connection.fetch(_SCHEMA_STATES, list(logins), [role for role, _ in logins.values()])
+        places = [place for row in rows if not (place := _SchemaState(**dict(row))).is_settled]
         if not user.superuser:
             lacking = list(dict.fromkeys(right for place in places for right in _lacking_rights(user, place)))
             if lacking:
@@ -111,7 +111,7 @@ async def provision(connection: asyncpg.Connection, logins: Mapping[str, tuple[s
             await _settle(connection, user, place, logins[place.schema][1])
 
 
-def _lacking_rights(user: _User, place: _Place) -> Iterator[str]:
+def _lacking_rights(user: _User, place: _SchemaState) -> Iterator[str]:
     """The commands with which an administrator grants the missing permissions."""
     me = _quoted(user.name)
     if not user.creates_roles:
@@ -125,7 +125,7 @@ def _lacking_rights(user: _User, place: _Place) -> Iterator[str]:
             yield f"GRANT {_quoted(place.role)} TO {me} WITH ADMIN OPTION;"
 
 
-async def _settle(connection: asyncpg.Connection, user: _User, place: _Place, password: str) -> None:
+async def _settle(connection: asyncpg.Connection, user: _User, place: _SchemaState, password: str) -> None:
     role, schema = _quoted(place.role), _quoted(place.schema)
     if not place.has_role:
         # This statement takes no parameters. Our password only contains letters, digits, - and _.

@@ -9,7 +9,7 @@ from aio_pika.exceptions import CONNECTION_EXCEPTIONS, ChannelNotFoundEntity
 from tidings.cli.errors import CannotContinue
 from tidings.cli.setup.database import prepare
 from tidings.cli.setup.first_data import ensure_seeded, usable_relay_key
-from tidings.cli.setup.jobs import LOOK_EVERY, LOOKS, BrokerCheck, DatabaseSetup, Job, RelayKey
+from tidings.cli.setup.jobs import MAX_POLLS, POLL_SECONDS, BrokerCheck, DatabaseSetup, Job, RelayKey
 from tidings.contracts.queues import STATUS_QUEUE, WORK_QUEUES
 
 CONNECT_TIMEOUT = 5.0
@@ -39,10 +39,10 @@ async def check_broker_is_free(check: BrokerCheck) -> None:
     except (OSError, TimeoutError, *CONNECTION_EXCEPTIONS):
         return  # the services report this, and wait
     async with connection:
-        for _ in range(LOOKS):
+        for _ in range(MAX_POLLS):
             if not await _is_consumed(connection):
                 return
-            await asyncio.sleep(LOOK_EVERY)
+            await asyncio.sleep(POLL_SECONDS)
     raise CannotContinue(
         "Another installation uses the broker in --broker. The two would take notifications from each other "
         "and could not send them. Stop the other one, or use a separate virtual host: "

@@ -5,7 +5,7 @@ from importlib.resources import as_file, files
 
 import msgspec
 
-from tidings.cli.templates.files.faults import Faulty
+from tidings.cli.templates.files.faults import InvalidFiles
 from tidings.cli.templates.files.folder import Contents, Folder
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import RemoteProblem
@@ -50,5 +50,5 @@ def ready_made() -> Contents:
     with as_file(files("tidings.templates") / "ready_made") as root:
         contents = Folder(root).read()
     if contents.faults:
-        raise Faulty(*contents.faults)
+        raise InvalidFiles(*contents.faults)
     return contents

@@ -6,7 +6,7 @@ from pathlib import Path
 import click
 
 from tidings.cli.output import counted, exit_unless
-from tidings.cli.templates.files.faults import Faulty, FileFault
+from tidings.cli.templates.files.faults import FileFault, InvalidFiles
 from tidings.cli.templates.files.folder import Contents, Folder, folder_option, only_argument
 from tidings.cli.templates.files.names import ABOUT
 from tidings.cli.templates.local_template import LocalTemplate, fault_of
@@ -36,7 +36,7 @@ def lint(*, only: tuple[str, ...], folder: Path) -> None:
             try:
                 template = LocalTemplate.compile(template_id, contents)
                 warnings += dict.fromkeys([*_missing(template), *_tried(template)])
-            except Faulty as found:
+            except InvalidFiles as found:
                 # A broken partial is one error, however many templates use the partial.
                 faults |= dict.fromkeys(fault for fault in found.faults if fault.path not in broken)
             advance()

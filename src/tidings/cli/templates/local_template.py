@@ -4,9 +4,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from tidings.cli.templates.files.faults import Faulty, FileFault
+from tidings.cli.templates.files.faults import FileFault, InvalidFiles
 from tidings.cli.templates.files.folder import Contents
-from tidings.cli.templates.files.places import fault_at
+from tidings.cli.templates.files.locations import fault_at
 from tidings.contracts.contents import Rendered
 from tidings.contracts.templates import CompiledTemplate, TemplateContent
 from tidings.kit.errors import FieldFault, Unprocessable
@@ -53,9 +53,9 @@ class LocalTemplate:
             raise _faulty(self.id, self.folder, error.errors) from error
 
 
-def _faulty(template_id: str, folder: Contents, errors: Sequence[FieldFault]) -> Faulty:
+def _faulty(template_id: str, folder: Contents, errors: Sequence[FieldFault]) -> InvalidFiles:
     places = ((error.field.replace("$.variables", "$.sample", 1), error.message) for error in errors)
-    return Faulty(*(fault_at(folder, template_id, path, message) for path, message in places))
+    return InvalidFiles(*(fault_at(folder, template_id, path, message) for path, message in places))
 
 
 def fault_of(template: LocalTemplate, path: str, message: str) -> FileFault:

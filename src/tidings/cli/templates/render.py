@@ -11,7 +11,7 @@ from tidings.cli.home import Home
 from tidings.cli.notifications.options import parse_variables, variable_options
 from tidings.cli.options import gateway_options, run_async, with_options
 from tidings.cli.target import find_target
-from tidings.cli.templates.files.faults import Faulty
+from tidings.cli.templates.files.faults import InvalidFiles
 from tidings.cli.templates.files.folder import Folder, folder_option
 from tidings.cli.templates.local_template import LocalTemplate
 from tidings.cli.templates.printer import Printer
@@ -90,7 +90,7 @@ def _from_files(
     if not faults:
         try:
             return LocalTemplate.compile(template_id, contents).render(locale, variables)
-        except Faulty as found:
+        except InvalidFiles as found:
             faults = list(found.faults)
     raise CannotContinue("\n".join(map(str, faults)))
 

@@ -12,7 +12,7 @@ from typing import Protocol
 import psutil
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.health import ask_health
+from tidings.cli.health import fetch_health
 from tidings.cli.home import Home
 from tidings.cli.ports import Ports
 from tidings.cli.processes.entry_point import EXIT_SETTINGS
@@ -28,7 +28,7 @@ REPORT_EVERY = 30.0
 """Seconds between two lines that say why a process is not ready yet."""
 WARN_SECONDS = 5.0
 """How long a service waits for optional dependencies, such as one of several providers."""
-ASK_EVERY = 0.1
+POLL_SECONDS = 0.1
 KILL_AFTER = STOP_TIMEOUT + 2.0
 ENGINE_KILL_AFTER = 15.0
 FIRST_TRIES = 3
@@ -104,7 +104,7 @@ class Stack:
 
         async def passes() -> bool:
             nonlocal patient_until
-            health = await ask_health(self._ports.host, self._ports.http[name])
+            health = await fetch_health(self._ports.host, self._ports.http[name])
             if health is None or health.status not in {"pass", "warn"}:
                 return False
             self._starting.discard(name)
@@ -199,7 +199,7 @@ class Stack:
     async def _works(self, name: str) -> bool:
         if name in self._engines:
             return await self._engines[name][1].answers()
-        health = await ask_health(self._ports.host, self._ports.http[name])
+        health = await fetch_health(self._ports.host, self._ports.http[name])
         return health is not None and health.status != "fail"
 
     async def _until_ready(self, name: str, ready: Callable[[], Awaitable[bool]]) -> None:
@@ -216,7 +216,7 @@ class Stack:
         try:
             async with background(report()), asyncio.timeout(READY_TIMEOUT):
                 while not await ready():  # noqa: ASYNC110 - only its response shows that another process is ready
-                    await asyncio.sleep(ASK_EVERY)
+                    await asyncio.sleep(POLL_SECONDS)
         except TimeoutError:
             log = self._home.last_lines(name)
             raise CannotContinue(f"{await why_not()}. The end of its log:\n{log}") from None
@@ -224,7 +224,7 @@ class Stack:
 
     async def _fault(self, name: str) -> str:
         health = (
-            await ask_health(self._ports.host, self._ports.http[name]) if name in self._services else None
+            await fetch_health(self._ports.host, self._ports.http[name]) if name in self._services else None
         )
         return health.faults if health else "it is not responding"
 

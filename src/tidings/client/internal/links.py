@@ -43,7 +43,7 @@ _TEST_USER_BYTES = TEST_USER.bytes
 ENGAGEMENT_LIFETIME = timedelta(days=30)
 """A push service keeps a message for at most 28 days. Later clicks are of no interest."""
 
-_MOST_PREFIX_BYTES = 100
+_MAX_PREFIX_BYTES = 100
 """A longer prefix could make `List-Unsubscribe` too long for a line of a header."""
 
 # One letter each, and ids of 22 characters, so that links stay short.
@@ -123,7 +123,7 @@ def unsubscribe_path(
     off only for the topic's first prefix, and results count the unsubscription for `notification_id`.
     """
     prefix = next(iter(prefixes_of(topic)), None) if topic and channel is Channel.EMAIL else None
-    if prefix and len(prefix.encode()) > _MOST_PREFIX_BYTES:
+    if prefix and len(prefix.encode()) > _MAX_PREFIX_BYTES:
         prefix = None
     if notification_id and user_id == TEST_USER:
         notification_id = TEST_USER  # an inert link is as long as the real one

@@ -9,7 +9,7 @@ from cachetools import TTLCache
 
 from tidings.client.http import BUG, REPEATS, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.recipients import (
-    MOST_RECIPIENTS,
+    MAX_RECIPIENTS,
     FoundRecipient,
     FoundRecipients,
     Recipient,
@@ -19,13 +19,13 @@ from tidings.contracts.recipients import (
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.fair_queuing import Flow, current_flow
 
-MOST_REGISTERED = 16
+MAX_REGISTERED = 16
 """The limit for the devices and destinations in one call, because the service stores new ones one by one."""
-MOST_FAILURES = 16
+MAX_FAILURES = 16
 """After so many bugs without any success, the service is to blame, and not some of the recipients."""
 LOCK_PAUSES = (0.05, 0.1, 0.2, 0.4, 0.75, 0.75, 0.75)
 """The seconds between the attempts to change a locked user."""
-MOST_FLOWS = 500
+MAX_FLOWS = 500
 
 _Unconfirmed = tuple[FoundRecipient, float]
 
@@ -37,9 +37,9 @@ class RecipientsClient:
 
     def __init__(self, http: ServiceHttp) -> None:
         self._http = http
-        self._waited_in_vain: TTLCache[Flow, bool] = TTLCache(MOST_FLOWS, sum(LOCK_PAUSES))
-        self._recipients = Batcher(self._find_shared, max_size=MOST_RECIPIENTS, isolating=True)
-        self._registering = Batcher(self._find_shared, max_size=MOST_REGISTERED, isolating=True)
+        self._waited_in_vain: TTLCache[Flow, bool] = TTLCache(MAX_FLOWS, sum(LOCK_PAUSES))
+        self._recipients = Batcher(self._find_shared, max_size=MAX_RECIPIENTS, isolating=True)
+        self._registering = Batcher(self._find_shared, max_size=MAX_REGISTERED, isolating=True)
 
     async def find(self, wanted: WantedRecipient, *, dry_run: bool = False) -> FoundRecipient:
         """Find the recipient of a notification. New users are stored, and changed details are updated.
@@ -75,7 +75,7 @@ class RecipientsClient:
     async def _find(
         self, wanted: list[WantedRecipient], *, dry_run: bool = False, attempts: int = REPEATS
     ) -> Sequence[_Unconfirmed]:
-        if not dry_run and sum(map(_registered, wanted)) > MOST_REGISTERED and (half := len(wanted) // 2):
+        if not dry_run and sum(map(_registered, wanted)) > MAX_REGISTERED and (half := len(wanted) // 2):
             first = await self._find(wanted[:half], attempts=attempts)
             return [*first, *await self._find(wanted[half:], attempts=attempts)]
         query = RecipientQuery(recipients=wanted, dry_run=dry_run)
@@ -98,7 +98,7 @@ class RecipientsClient:
         parts, failures, works = [whole := range(len(wanted))], 0, False
         while parts:
             part = parts.pop(0)
-            if not works and failures >= MOST_FAILURES // 2 and len(part) > 1:
+            if not works and failures >= MAX_FAILURES // 2 and len(part) > 1:
                 part, parts = part[:1], [*parts, part[1:]]  # each longer part may contain a bad recipient
             try:
                 # Halves get no retries, because other requests wait for the search.
@@ -108,7 +108,7 @@ class RecipientsClient:
             except (RemoteProblem, RemoteUnavailable) as error:
                 code = error.problem and error.problem.code
                 failures += code == BUG and not works
-                if code not in {BUG, "invalid_request"} or failures == MOST_FAILURES:
+                if code not in {BUG, "invalid_request"} or failures == MAX_FAILURES:
                     raise
                 if half := len(part) // 2:
                     parts += [part[:half], part[half:]]

@@ -53,7 +53,7 @@ from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 MAX_IDS = 500
 SOURCE_CHARACTERS = 500
-MOST_EXISTING = 100_000
+MAX_EXISTING = 100_000
 EXISTING_SECONDS = 60
 NEW_SECONDS = 5.0
 """How long a new category may be missing in the look-ups of contacts."""
@@ -88,7 +88,7 @@ class UsersClient:
         self._new_categories: TTLCache[str, Category] = TTLCache(MAX_IDS, NEW_SECONDS)
         self._unknown_categories: TTLCache[str, bool] = TTLCache(MAX_IDS, LEASE_SECONDS)
         self._senders: dict[str, Sender] = {}
-        self._existing: TTLCache[str, bool] = TTLCache(MOST_EXISTING, EXISTING_SECONDS)
+        self._existing: TTLCache[str, bool] = TTLCache(MAX_EXISTING, EXISTING_SECONDS)
         self._lookups = Batcher(self._look_up, isolating=True)
         self._details: Batcher[Sequence[str], dict[str, Details]] = Batcher(self._look_up_details)
 

@@ -39,7 +39,7 @@ INVALID: Final = {HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStat
 AT_ONCE: Final = 10
 """How many addresses are looked up at the same time."""
 
-MOST_BROADCASTS: Final = 50
+MAX_BROADCASTS: Final = 50
 
 routes = Routes()
 
@@ -267,7 +267,7 @@ async def broadcast_names(context: RequestContext, filters: object) -> dict[str,
     """The names of the newest broadcasts, by id. Empty unless a condition in the `filters` is about one."""
     if not _names_broadcast(filters) or not context.may(Scope.NOTIFICATIONS_READ):
         return {}
-    page = await context.tidings.broadcasts.find().page(limit=MOST_BROADCASTS)
+    page = await context.tidings.broadcasts.find().page(limit=MAX_BROADCASTS)
     live = [(one, one.created_at.astimezone(context.zone)) for one in page.broadcasts if not one.sandbox]
     return {str(one.id): f"{one.name or f'To {one.audience}'}, {at:%-d %b %H:%M}" for one, at in live}
 

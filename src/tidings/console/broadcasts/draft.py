@@ -120,7 +120,7 @@ def _has_passed(local: datetime, zone: tzinfo) -> bool:
     return local.replace(tzinfo=zone) < now()
 
 
-def place_of(field: str) -> tuple[str, str]:
+def locate_field(field: str) -> tuple[str, str]:
     """The step and the form field for the JSONPath in an error of the API."""
     if field.startswith("$.notification"):
         return "what", content_field(field)

@@ -8,7 +8,7 @@ from litestar.params import FromPath
 from msgspec import UNSET
 
 from tidings.console.broadcasts.content import BroadcastContent, content_field, content_fields, content_of
-from tidings.console.broadcasts.new import NO_ACCESS, REQUIRED, Shown, send_test
+from tidings.console.broadcasts.new import NO_ACCESS, REQUIRED, StepView, send_test
 from tidings.console.broadcasts.pace import PACE_FIELDS, pace_fields, pace_of
 from tidings.console.broadcasts.preview import writing_values
 from tidings.console.broadcasts.words import shown
@@ -45,7 +45,7 @@ async def ask_for_correction(broadcast_id: FromPath[UUID], context: SignedIn) ->
     fields = {"name": broadcast.name or "", "revision": str(broadcast.revision)}
     form = Form.of(fields | pace_fields(broadcast) | await content_fields(context, broadcast))
     content = await content_of(context, form, broadcast.notification)
-    return await _page(context, broadcast, form, content, Shown("what"))
+    return await _page(context, broadcast, form, content, StepView("what"))
 
 
 @routes.post()
@@ -58,7 +58,7 @@ async def correct_broadcast(broadcast_id: FromPath[UUID], context: SignedIn) -> 
         return await _page(context, broadcast, form, content, await send_test(context, content))
     if form.text("do") == "save" and not (faults := await _save(context, broadcast, content)):
         return redirect(f"/broadcasts/{broadcast_id}" + ("/retry" if shown(broadcast)["over"] else ""))
-    return await _page(context, broadcast, form, content, Shown("what", faults))
+    return await _page(context, broadcast, form, content, StepView("what", faults))
 
 
 async def _save(context: RequestContext, broadcast: Broadcast, content: BroadcastContent) -> dict[str, str]:
@@ -92,7 +92,7 @@ async def _page(
     broadcast: Broadcast,
     form: Form,
     content: BroadcastContent,
-    result: Shown,
+    result: StepView,
 ) -> Response[str]:
     template, faults = content.draft.template, result.faults
     newest = await context.tidings.authoring.template(template.id) if template else None

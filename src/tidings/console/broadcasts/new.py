@@ -10,7 +10,7 @@ from litestar import Response
 from litestar.params import FromPath
 
 from tidings.console.broadcasts.content import BroadcastContent
-from tidings.console.broadcasts.draft import STEPS, BroadcastDraft, belongs_to, draft_of, place_of
+from tidings.console.broadcasts.draft import STEPS, BroadcastDraft, belongs_to, draft_of, locate_field
 from tidings.console.broadcasts.preview import writing_values
 from tidings.console.broadcasts.words import LATE, skipped_in, wall_clock
 from tidings.console.layout.forms import Form, kept_fields
@@ -35,7 +35,7 @@ routes = Routes("/broadcasts")
 
 
 @dataclass(frozen=True, slots=True)
-class Shown:
+class StepView:
     """The contents of a page besides the typed values.
 
     `tested` is the id of the test notification, and `counting` that of the complete dry run.
@@ -53,7 +53,7 @@ class Shown:
 async def ask_for_broadcast(context: SignedIn) -> Response[str]:
     """The first step, with the values from the address: `audience` and `template`."""
     context.require(Scope.NOTIFICATIONS_WRITE)
-    return await _page(context, await draft_of(context, Form.of(context.query)), Shown("who"))
+    return await _page(context, await draft_of(context, Form.of(context.query)), StepView("who"))
 
 
 @routes.post("/new")
@@ -71,7 +71,7 @@ async def write_broadcast(context: SignedIn) -> Response[Any]:
         case "send":
             return await _send(context, draft)
         case _:
-            shown = Shown(step)
+            shown = StepView(step)
     return await _page(context, draft, shown)
 
 
@@ -85,7 +85,7 @@ async def show_count(count_id: FromPath[UUID], context: SignedIn) -> Response[st
     return context.render("broadcasts/count.html", run=run, skipped=skipped_in(run.plan))
 
 
-async def _with_count(context: RequestContext, draft: BroadcastDraft, shown: Shown) -> Shown:
+async def _with_count(context: RequestContext, draft: BroadcastDraft, shown: StepView) -> StepView:
     """The same page, with a complete dry run if the quick one has not counted everyone."""
     if shown.plan is None or shown.plan.exact:
         return shown
@@ -94,22 +94,22 @@ async def _with_count(context: RequestContext, draft: BroadcastDraft, shown: Sho
     return replace(shown, counting=str(run.id)) if run else shown
 
 
-async def _go(context: RequestContext, draft: BroadcastDraft, wanted: str) -> Shown:
+async def _go(context: RequestContext, draft: BroadcastDraft, wanted: str) -> StepView:
     """The wanted step, or the first earlier step that is not complete."""
     for step in STEPS[: STEPS.index(wanted)]:
         if faults := draft.faults_at(step):
-            return Shown(step, faults)
-    return await _planned(context, draft) if wanted == "check" else Shown(wanted)
+            return StepView(step, faults)
+    return await _planned(context, draft) if wanted == "check" else StepView(wanted)
 
 
-async def _planned(context: RequestContext, draft: BroadcastDraft) -> Shown:
+async def _planned(context: RequestContext, draft: BroadcastDraft) -> StepView:
     """The confirmation with the number of recipients, or the step with a value that the API rejects."""
     required, client = "", context.tidings.broadcasts
     plan = await submit(client.plan(draft.request(confirm_required=False)), unless=NO_ACCESS)
     if isinstance(plan, Rejection) and plan.code == REQUIRED:
         required = draft.content.category
         plan = await submit(client.plan(draft.request(confirm_required=True)), unless=NO_ACCESS)
-    return _rejected(plan) if isinstance(plan, Rejection) else Shown("check", plan=plan, required=required)
+    return _rejected(plan) if isinstance(plan, Rejection) else StepView("check", plan=plan, required=required)
 
 
 async def _send(context: RequestContext, draft: BroadcastDraft) -> Response[Any]:
@@ -131,32 +131,32 @@ async def _send(context: RequestContext, draft: BroadcastDraft) -> Response[Any]
     return await _page(context, draft, shown)
 
 
-async def send_test(context: RequestContext, content: BroadcastContent) -> Shown:
+async def send_test(context: RequestContext, content: BroadcastContent) -> StepView:
     """Send a test to the typed address or person."""
     if faults := content.faults:
-        return Shown("what", {**faults, "user": "Complete the notification first"})
+        return StepView("what", {**faults, "user": "Complete the notification first"})
     person, address = content.draft.person, content.draft.new_address
     if person is None and address is None:
         several = "Several users match. Enter the ID of one user"
         fault = several if content.draft.people else "No user has this address or ID"
-        return Shown("what", {"user": fault})
+        return StepView("what", {"user": fault})
     test = NewBroadcastTest(
         notification=content.notification(), to=address, user_id=str(person.id) if person else None
     )
     accepted = await submit(context.tidings.broadcasts.test(test), unless=NO_ACCESS)
     if isinstance(accepted, Rejection):
-        return Shown("what", {**_rejected(accepted).faults, "user": accepted.detail})
-    return Shown("what", tested=str(accepted.id))
+        return StepView("what", {**_rejected(accepted).faults, "user": accepted.detail})
+    return StepView("what", tested=str(accepted.id))
 
 
-def _rejected(rejection: Rejection) -> Shown:
+def _rejected(rejection: Rejection) -> StepView:
     """The first step that has an error, with the errors by field."""
-    found = [(*place_of(one.field), one.message) for one in rejection.errors]
+    found = [(*locate_field(one.field), one.message) for one in rejection.errors]
     step = min((one for one, _, _ in found), key=STEPS.index, default="check")
-    return Shown(step, {name: message for _, name, message in found} or {"": rejection.detail})
+    return StepView(step, {name: message for _, name, message in found} or {"": rejection.detail})
 
 
-async def _page(context: RequestContext, draft: BroadcastDraft, shown: Shown) -> Response[str]:
+async def _page(context: RequestContext, draft: BroadcastDraft, shown: StepView) -> Response[str]:
     form, step = draft.form, shown.step
     values: dict[str, Any] = {"faults": shown.faults}
     if step in {"what", "check"}:

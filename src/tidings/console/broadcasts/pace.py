@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from tidings.console.layout.forms import Form, whole_number
-from tidings.contracts.broadcasts import MOST_PER_SECOND, Broadcast
+from tidings.contracts.broadcasts import MAX_PER_SECOND, Broadcast
 from tidings.contracts.warm_up import MAX_GROWTH, MAX_LIMIT, WarmUp, WarmUpPeriod
 
 PACE_FIELDS: Final = {
@@ -16,7 +16,7 @@ PACE_FIELDS: Final = {
     "$.warm_up.max_limit": "max_limit",
 }
 """The form fields, by their paths in a request."""
-_LARGEST: Final = {"speed": MOST_PER_SECOND, "limit": MAX_LIMIT, "max_limit": MAX_LIMIT}
+_LARGEST: Final = {"speed": MAX_PER_SECOND, "limit": MAX_LIMIT, "max_limit": MAX_LIMIT}
 
 
 @dataclass(frozen=True, slots=True)

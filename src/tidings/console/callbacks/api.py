@@ -27,7 +27,7 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
 
 EVENTS: Final = [event.value for event in EventType if event not in {EventType.EVERY, EventType.TEST}]
-MOST_KEYS: Final = 200
+MAX_KEYS: Final = 200
 
 routes = Routes("/callbacks")
 
@@ -217,5 +217,5 @@ async def _keys(context: RequestContext) -> list[ApiKey]:
     """The API keys whose notifications the endpoint can get events about, if the person can choose."""
     if not context.may(Scope.EVERYTHING) or context.session.sandbox:
         return []
-    page = await context.tidings.api_keys.find().page(limit=MOST_KEYS)
+    page = await context.tidings.api_keys.find().page(limit=MAX_KEYS)
     return [key for key in page.api_keys if key.revoked_at is None]

@@ -16,7 +16,7 @@ from tidings.contracts.callbacks import (
 from tidings.contracts.codes import Status
 from tidings.kit.ids import now
 
-MOST_COUNTED: Final = 5_000
+MAX_COUNTED: Final = 5_000
 """The API counts up to this number for each state."""
 DELIVERY_MARKS: Final = {
     DeliveryStatus.PENDING: WAITING,
@@ -54,14 +54,14 @@ def mark_of_endpoint(endpoint: CallbackEndpoint) -> StateLabel:
 def undone(backlog: CallbackBacklog) -> str | None:
     """The number of events that would be sent again, "all" if there are too many to count, or None."""
     counts = (backlog.failed, backlog.missed, backlog.waiting)
-    if max(counts) >= MOST_COUNTED:
+    if max(counts) >= MAX_COUNTED:
         return "all"
     return f"{sum(counts):,}" if any(counts) else None
 
 
 def arrived(again: int, backlog: CallbackBacklog) -> int | None:
     """How many of the repeated events were delivered. None while there are too many to count."""
-    return None if backlog.pending >= MOST_COUNTED else max(0, again - backlog.pending)
+    return None if backlog.pending >= MAX_COUNTED else max(0, again - backlog.pending)
 
 
 def not_taken(backlog: CallbackBacklog) -> str:
@@ -78,7 +78,7 @@ def not_taken(backlog: CallbackBacklog) -> str:
 
 
 def _counted(count: int) -> str:
-    return f"more than {MOST_COUNTED:,}" if count >= MOST_COUNTED else f"{count:,}"
+    return f"more than {MAX_COUNTED:,}" if count >= MAX_COUNTED else f"{count:,}"
 
 
 def answer(endpoints: Sequence[CallbackEndpoint]) -> str:

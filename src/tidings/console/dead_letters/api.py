@@ -6,8 +6,8 @@ from typing import Any, Final
 from litestar import Response
 
 from tidings.console.dead_letters.causes import causes_of
-from tidings.console.dead_letters.filters import Chosen, chosen_by
-from tidings.console.dead_letters.replays import Terms, plan_of
+from tidings.console.dead_letters.filters import ChosenFilter, read_filter
+from tidings.console.dead_letters.replays import ReplayChoices, plan_of
 from tidings.console.dead_letters.words import CAUSES, cause_of
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import names_of
@@ -28,7 +28,7 @@ routes = Routes("/dead-letters")
 async def dead_letters(context: SignedIn) -> Response[str]:
     """The dead letters that match the address, and what a replay of all of them would do."""
     asked = context.query
-    chosen = await chosen_by(context, asked)
+    chosen = await read_filter(context, asked)
     if chosen.fault:
         return _page(context, chosen)
     each = asked.get("view", "each" if chosen.wanted.group else "causes") == "each"
@@ -36,7 +36,7 @@ async def dead_letters(context: SignedIn) -> Response[str]:
     groups, page, plan, jobs = await asyncio.gather(
         letters.groups(chosen.wanted, limit=GROUPS),
         letters.find(chosen.wanted).page(cursor=asked.get("cursor"), limit=LETTERS) if each else _nothing(),
-        plan_of(context, chosen, Terms()) if context.may(WRITE) else _nothing(),
+        plan_of(context, chosen, ReplayChoices()) if context.may(WRITE) else _nothing(),
         letters.jobs().page(limit=1),
     )
     shown = [letter.user_id for letter in page.dead_letters if letter.user_id] if page else []
@@ -59,7 +59,7 @@ async def dead_letters(context: SignedIn) -> Response[str]:
 async def filter_dead_letters(context: SignedIn) -> Response[Any]:
     """Open the list with the filter of a form. The address then names a person by their id."""
     form = context.form
-    chosen = await chosen_by(context, form.typed())
+    chosen = await read_filter(context, form.typed())
     if chosen.fault:
         return _page(context, chosen)
     return redirect(address_of("/dead-letters", **chosen.typed, view=form.text("view")))
@@ -68,28 +68,28 @@ async def filter_dead_letters(context: SignedIn) -> Response[Any]:
 @routes.get("/discard")
 async def ask_before_discarding(context: SignedIn) -> Response[str]:
     """Ask for confirmation, with the number of dead letters that would be deleted."""
-    return await _discard_page(context, (await chosen_by(context, context.query)).frozen)
+    return await _discard_page(context, (await read_filter(context, context.query)).frozen)
 
 
 @routes.post("/discard")
 async def discard(context: SignedIn) -> Response[Any]:
     """Delete all matching dead letters, if the word was typed."""
     form = context.form
-    chosen = (await chosen_by(context, form.typed())).frozen
+    chosen = (await read_filter(context, form.typed())).frozen
     if chosen.fault or form.text("word").strip().lower() != WORD:
         return await _discard_page(context, chosen, fault=chosen.fault or f"Type “{WORD}” to confirm.")
     gone = await context.tidings.dead_letters.discard(chosen.wanted)
     return redirect(f"/dead-letters?discarded={gone.discarded}")
 
 
-async def _discard_page(context: RequestContext, chosen: Chosen, fault: str = "") -> Response[str]:
+async def _discard_page(context: RequestContext, chosen: ChosenFilter, fault: str = "") -> Response[str]:
     plan = await context.tidings.dead_letters.plan(NewReplayJob(filter=chosen.wanted))
     return context.render_form(
         "dead_letters/discard.html", chosen=chosen, count=plan.matched, word=WORD, fault=fault
     )
 
 
-def _page(context: RequestContext, chosen: Chosen, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
+def _page(context: RequestContext, chosen: ChosenFilter, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
     return context.render(
         "dead_letters/dead_letters.html",
         status=422 if chosen.fault else 200,

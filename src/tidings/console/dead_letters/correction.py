@@ -31,7 +31,7 @@ _MAY_BE_MISSING: Final = ("text", "html", "link")
 
 
 @dataclass(frozen=True, slots=True)
-class Saved:
+class SavedCorrection:
     """The saved values for a replay. No `version` means the newest, and no `locale` the recipient's."""
 
     variables: Mapping[str, Any]
@@ -138,11 +138,11 @@ def with_numbers(typed: object, saved: object) -> object:
     return typed
 
 
-def saved_of(message: DeliveryMessage, letter: DeadLetterDetail) -> Saved:
+def saved_of(message: DeliveryMessage, letter: DeadLetterDetail) -> SavedCorrection:
     """The original values of the message, with the saved edits."""
     edits = letter.edits or DeadLetterEdits()
     version = message.template_version if letter.broadcast_id else None
-    return Saved(
+    return SavedCorrection(
         variables=message.variables if edits.variables is UNSET else edits.variables,
         version=version if edits.template_version is UNSET else edits.template_version,
         locale=message.locale if edits.locale is UNSET else edits.locale,

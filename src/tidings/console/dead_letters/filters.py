@@ -21,7 +21,7 @@ FIELDS: Final = (*PLAIN, "person", *TIMES, "replayed")
 
 
 @dataclass(frozen=True, slots=True)
-class Chosen:
+class ChosenFilter:
     """A filter as it was `typed`, and as the API expects it.
 
     `fault` says why the filter is invalid. In that case, `wanted` only contains its times.
@@ -37,16 +37,16 @@ class Chosen:
         return urlencode(self.typed)
 
     @property
-    def frozen(self) -> "Chosen":
+    def frozen(self) -> "ChosenFilter":
         """The same filter without later dead letters, so that an action affects only those it counted."""
         if self.wanted.until is not None:
             return self
         moment = now()
         typed = {**self.typed, "until": moment.isoformat()}
-        return Chosen(typed, msgspec.structs.replace(self.wanted, until=moment), self.fault)
+        return ChosenFilter(typed, msgspec.structs.replace(self.wanted, until=moment), self.fault)
 
 
-async def chosen_by(context: RequestContext, asked: Mapping[str, str]) -> Chosen:
+async def read_filter(context: RequestContext, asked: Mapping[str, str]) -> ChosenFilter:
     """The filter in an address or a form. Times without an offset are in the person's time zone."""
     typed = {name: asked[name].strip() for name in FIELDS if asked.get(name, "").strip()}
     values: dict[str, Any] = {name: typed[name] for name in PLAIN if name in typed}
@@ -60,13 +60,13 @@ async def chosen_by(context: RequestContext, asked: Mapping[str, str]) -> Chosen
         if "person" in typed:
             # From here on, their id names the person, so that no address becomes part of a page's address.
             values["user_id"] = typed["person"] = await _person(context, typed["person"])
-        return Chosen(typed, msgspec.convert(values | times, DeadLetterFilter))
+        return ChosenFilter(typed, msgspec.convert(values | times, DeadLetterFilter))
     except msgspec.ValidationError as error:
         name = str(error).rpartition("`$.")[2].rstrip("`")
         fault = f"“{typed.get(name, '')}” is not a valid {in_words(name)}"
     except ValueError as error:
         fault = str(error)
-    return Chosen(typed, DeadLetterFilter(since=times.get("since"), until=times.get("until")), fault)
+    return ChosenFilter(typed, DeadLetterFilter(since=times.get("since"), until=times.get("until")), fault)
 
 
 def _moment(text: str, context: RequestContext) -> datetime:

@@ -10,7 +10,7 @@ from litestar import Response
 from litestar.params import FromPath
 from litestar.response import Redirect
 
-from tidings.console.dead_letters.filters import Chosen, chosen_by
+from tidings.console.dead_letters.filters import ChosenFilter, read_filter
 from tidings.console.dead_letters.words import lasting, why_skipped
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import redirect
@@ -38,7 +38,7 @@ routes = Routes("/dead-letters/replays")
 
 
 @dataclass(frozen=True, slots=True)
-class Terms:
+class ReplayChoices:
     """Options of a replay. `again` includes dead letters that were already replayed or delivered."""
 
     rate: float = DEFAULT_RATE
@@ -46,7 +46,7 @@ class Terms:
     expired: bool = False
 
     @classmethod
-    def typed(cls, form: Form) -> "Terms":
+    def typed(cls, form: Form) -> "ReplayChoices":
         """The options in a form. An unknown rate becomes the default."""
         rates = {str(rate): float(rate) for rate in RATES}
         return cls(
@@ -55,7 +55,7 @@ class Terms:
             expired=bool(form.text("expired")),
         )
 
-    def job(self, chosen: Chosen) -> NewReplayJob:
+    def job(self, chosen: ChosenFilter) -> NewReplayJob:
         """The replay job for these dead letters."""
         return NewReplayJob(
             filter=chosen.wanted, rate=self.rate, again=self.again, skip_expired=not self.expired
@@ -66,8 +66,8 @@ class Terms:
 class Plan:
     """The preview of replaying the `chosen` dead letters. `key` prevents a second job after two clicks."""
 
-    chosen: Chosen
-    terms: Terms
+    chosen: ChosenFilter
+    terms: ReplayChoices
     counts: ReplayPlan
     key: str
     broadcasts: list[tuple[str, Broadcast | None]]
@@ -94,7 +94,7 @@ async def titled(context: RequestContext, ids: Iterable[UUID]) -> list[tuple[str
     return [(title_of(broadcast) if broadcast else str(one), broadcast) for one, broadcast in found]
 
 
-async def plan_of(context: RequestContext, chosen: Chosen, terms: Terms) -> Plan:
+async def plan_of(context: RequestContext, chosen: ChosenFilter, terms: ReplayChoices) -> Plan:
     """Preview a replay of the dead letters that exist now, without later ones."""
     frozen = chosen.frozen
     counts = await context.tidings.dead_letters.plan(terms.job(frozen))
@@ -105,7 +105,7 @@ async def plan_of(context: RequestContext, chosen: Chosen, terms: Terms) -> Plan
 async def start(context: SignedIn) -> Response[Any]:
     """Start a job, or preview it with other options. A form starts one job, however often it is sent."""
     form = context.form
-    chosen, terms = await chosen_by(context, form.typed()), Terms.typed(form)
+    chosen, terms = await read_filter(context, form.typed()), ReplayChoices.typed(form)
     if chosen.fault or form.text("do") != "replay":
         return await _plan_page(context, chosen, terms, chosen.fault)
     job = await submit(
@@ -160,6 +160,8 @@ def _fail_again(items: Sequence[ReplayItem]) -> bool:
     return 2 * sum(status in FAILED for status in over) > len(over)
 
 
-async def _plan_page(context: RequestContext, chosen: Chosen, terms: Terms, fault: str) -> Response[str]:
+async def _plan_page(
+    context: RequestContext, chosen: ChosenFilter, terms: ReplayChoices, fault: str
+) -> Response[str]:
     plan = await plan_of(context, chosen, terms)
     return context.render_form("dead_letters/plan.html", plan=plan, fault=fault)

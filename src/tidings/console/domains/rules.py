@@ -28,7 +28,7 @@ MARKS: Final = {
     Severity.OK: StateLabel("OK", "✓", "good"),
 }
 SILENT: Final = "Could not check: the DNS is not responding."
-MOST_NAMED: Final = 3
+MAX_NAMED: Final = 3
 AREAS: Final = {Area.DNS: "DNS"}
 
 
@@ -119,5 +119,5 @@ def _which(records: Sequence[Finding], severity: Severity, *, several: bool) -> 
     if not several:
         return f"for {listed('the return path' if one.kind == 'MX' else one.kind for one in found)}"
     names = list(dict.fromkeys(map(domain_of, found)))
-    more = len(names) - MOST_NAMED
-    return f"of {listed([*names[:MOST_NAMED], f'{more} more'] if more > 0 else names)}"
+    more = len(names) - MAX_NAMED
+    return f"of {listed([*names[:MAX_NAMED], f'{more} more'] if more > 0 else names)}"

@@ -34,7 +34,7 @@ MAX_MIB: Final = 64
 NEW_LIST: Final = "+"
 SAMPLE: Final = 2_000
 """The rows that are checked after each change. A check of all rows can take as long as their import."""
-MOST_SHOWN: Final = 10
+MAX_SHOWN: Final = 10
 PROGRESS_SECONDS: Final = 0.25
 INTERRUPTED: Final = (
     "The import was interrupted, because Tidings is not responding. Some users may be stored. Import the "
@@ -195,10 +195,10 @@ def _shown(result: Imported, file: str, *, is_sample: bool) -> dict[str, Any]:
         "adjusted": result.adjusted,
         "is_sample": is_sample,
         "ended": ended and not is_sample and f"Line {ended.line:,}: {advice(ended.message)}",
-        "errors": [{"line": one.line, "message": advice(one.message)} for one in errors[:MOST_SHOWN]],
-        "more_errors": len(errors[MOST_SHOWN:]),
-        "warnings": [advice(one.message) for one in warnings[:MOST_SHOWN]],
-        "more_warnings": len(warnings[MOST_SHOWN:]),
+        "errors": [{"line": one.line, "message": advice(one.message)} for one in errors[:MAX_SHOWN]],
+        "more_errors": len(errors[MAX_SHOWN:]),
+        "warnings": [advice(one.message) for one in warnings[:MAX_SHOWN]],
+        "more_warnings": len(warnings[MAX_SHOWN:]),
         "rejected": "" if is_sample else b64encode(rejected.encode()).decode(),
         "rejected_name": f"{PurePath(file).stem}-rejected.csv",
     }

@@ -3,7 +3,7 @@
 "use strict";
 
 /** Longer texts have no colours, and only the visible line numbers are drawn. */
-const MOST_COLOURED = 150_000;
+const MAX_COLOURED = 150_000;
 const SPACES = "  ";
 /** Text areas with at least this many rows are for sources. */
 const LONG = 10;
@@ -53,7 +53,7 @@ class Source {
     });
   }
 
-  get large() { return this.area.value.length > MOST_COLOURED; }
+  get large() { return this.area.value.length > MAX_COLOURED; }
 
   /** Say immediately that a pasted text is too long. */
   measure() {
@@ -234,7 +234,7 @@ function markFaults(form) {
 }
 
 /** Loading a large frame takes the browser a moment, so wait for a pause in the typing. */
-const patience = () => (document.querySelector("#shown textarea.html")?.value.length > MOST_COLOURED ? 1_500 : 250);
+const patience = () => (document.querySelector("#shown textarea.html")?.value.length > MAX_COLOURED ? 1_500 : 250);
 
 /** Whether the person has typed since the form was last sent, so there are unsaved changes. Null before the first
     change. */

@@ -13,7 +13,7 @@ from tidings.kit.errors import ContentTooLarge, Forbidden
 
 SAFE = frozenset({"GET", "HEAD", "OPTIONS"})
 
-MOST_FIELDS: Final = 1_000
+MAX_FIELDS: Final = 1_000
 SIGNED_OUT_BYTES: Final = 1024 * 1024
 """Enough to offer the typed text again after a session has expired."""
 AT_ONCE_BYTES: Final = 64 * 1024
@@ -52,8 +52,8 @@ async def _is_signed_in(request: AnyRequest) -> bool:
 
 async def _decoded(body: bytes) -> list[tuple[str, str]]:
     """The fields of a form, with empty ones (URL Standard, "application/x-www-form-urlencoded parsing")."""
-    if body.count(b"&") >= MOST_FIELDS:
-        raise ContentTooLarge(f"A form can have up to {MOST_FIELDS:,} fields", code="body_too_large")
+    if body.count(b"&") >= MAX_FIELDS:
+        raise ContentTooLarge(f"A form can have up to {MAX_FIELDS:,} fields", code="body_too_large")
     fields = []
     for field in filter(None, body.split(b"&")):
         name, _, value = field.partition(b"=")

@@ -8,7 +8,7 @@ import msgspec
 from litestar import Request
 from litestar.datastructures import MultiDict
 
-MOST_DIGITS: Final = 10
+MAX_DIGITS: Final = 10
 UNKEPT: Final = "unkept_"
 """The beginning of the names of fields that no page may contain again, not even an error page."""
 
@@ -46,7 +46,7 @@ class Form:
 
 def whole_number(text: str) -> int | None:
     """A whole number of up to nine digits; None for anything else."""
-    return int(text) if text.isascii() and text.isdigit() and len(text) < MOST_DIGITS else None
+    return int(text) if text.isascii() and text.isdigit() and len(text) < MAX_DIGITS else None
 
 
 def state_of(record: msgspec.Struct) -> str:

@@ -20,7 +20,7 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.spreadsheets import download
 from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, submit
 from tidings.console.layout.words import address_or_note
-from tidings.console.notifications.filters import LINKED, ListFilter, asked_in
+from tidings.console.notifications.filters import LINKED, ListFilter, read_list_filter
 from tidings.console.notifications.one import RefusedForm, show_one
 from tidings.console.notifications.secrets import deleted_secrets
 from tidings.console.variables.fields import by_field
@@ -68,7 +68,7 @@ routes = Routes("/notifications")
 @routes.get()
 async def list_notifications(context: SignedIn, cursor: FromQuery[str | None] = None) -> Response[str]:
     """The notifications that match the filter in the address, newest first."""
-    return await _list(context, await asked_in(context.query, context), cursor)
+    return await _list(context, await read_list_filter(context.query, context), cursor)
 
 
 @routes.post()
@@ -77,7 +77,7 @@ async def filter_notifications(context: SignedIn) -> Response[Any]:
 
     A person can be named by their address, which does not become part of the page's address.
     """
-    wanted = await asked_in(context.form.query(), context)
+    wanted = await read_list_filter(context.form.query(), context)
     person = wanted.given.get("user_id")
     if wanted.faults or (person and not is_id(person)):
         return await _list(context, wanted)
@@ -105,7 +105,7 @@ async def _list(context: RequestContext, wanted: ListFilter, cursor: str | None 
 @routes.get(".csv")
 async def download_notifications(context: SignedIn) -> Response[Any]:
     """All notifications that match the filter, as a file."""
-    wanted = await asked_in(context.query, context)
+    wanted = await read_list_filter(context.query, context)
     if wanted.faults:
         return redirect(wanted.address("/notifications"))
     columns = {name: _column(name) for name in COLUMNS}

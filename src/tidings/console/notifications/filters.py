@@ -49,7 +49,7 @@ class ListFilter:
         return address_of(path, **{**self.given, **more})
 
 
-async def asked_in(query: MultiDict[Any], context: RequestContext) -> ListFilter:
+async def read_list_filter(query: MultiDict[Any], context: RequestContext) -> ListFilter:
     """The filter in an address or a form. A person can be named by an address or any id."""
     wanted = filter_in(query, context.zone)
     name = wanted.given.get("user_id")

@@ -10,7 +10,7 @@ from litestar.response import Redirect
 
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import SignedIn
-from tidings.console.notifications.filters import GROUPS, ListFilter, asked_in
+from tidings.console.notifications.filters import GROUPS, ListFilter, read_list_filter
 from tidings.contracts.cancels import MAX_LEFT, NewCancels
 from tidings.contracts.notifications import NotificationFilter
 from tidings.kit.http.routes import Routes
@@ -31,7 +31,7 @@ class StopProgress:
 @routes.get()
 async def ask_first(context: SignedIn) -> Response[Any]:
     """Ask for confirmation, with the number of notifications that would be cancelled."""
-    wanted = await asked_in(context.query, context)
+    wanted = await read_list_filter(context.query, context)
     if wanted.faults:
         return _back(wanted)
     planned = await context.tidings.notifications.cancel_many(
@@ -46,7 +46,7 @@ async def ask_first(context: SignedIn) -> Response[Any]:
 async def stop_some(context: SignedIn) -> Response[Any]:
     """Cancel the next thousand. The page continues automatically while there are any."""
     form = context.form
-    wanted = await asked_in(form.query(), context)
+    wanted = await read_list_filter(form.query(), context)
     before, reason = uuid_of(form.text("before")), form.text("note").strip()
     if wanted.faults:
         return _back(wanted)

@@ -24,7 +24,7 @@ from tidings.kit.formats.datetimes import written
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
-MOST_TEMPLATES: Final = 6
+MAX_TEMPLATES: Final = 6
 
 routes = Routes()
 
@@ -78,7 +78,7 @@ async def overview(
         ],
         templates=[
             {"id": one.name, "count": one.counts.total, "link": _listed(context, span, template_id=one.name)}
-            for one in templates.groups[:MOST_TEMPLATES]
+            for one in templates.groups[:MAX_TEMPLATES]
         ],
         needs=needs,
     )

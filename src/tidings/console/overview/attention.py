@@ -10,7 +10,7 @@ from tidings.console.dead_letters.words import cause_of
 from tidings.console.layout.measures import COMPLAINED
 from tidings.console.layout.words import in_words, listed, plural
 from tidings.console.overview.spans import PERIODS
-from tidings.console.providers.rules import standing_of
+from tidings.console.providers.rules import provider_mark
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.callbacks import CallbackEndpoint, EndpointStatus
 from tidings.contracts.channels import MISSING_ADDRESS
@@ -35,7 +35,7 @@ _HEADINGS: Final = {
 _ORDINARY: Final = {*MISSING_ADDRESS, Reason.RECIPIENT_REFUSED}
 """Reasons that concern single people, not the installation."""
 _OF_TEMPLATES: Final = {Reason.RENDER_FAILED, Reason.UNKNOWN_TEMPLATE, Reason.TEMPLATE_LACKS_CHANNEL}
-MOST_NAMED: Final = 2
+MAX_NAMED: Final = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +84,7 @@ def of_providers(states: ProviderStates) -> Iterable[AttentionItem]:
     for one in (provider for channel in states.channels for provider in channel.providers):
         if one.state in {BreakerState.OPEN, BreakerState.PAUSED}:
             yield AttentionItem(
-                f"{one.name} {standing_of(one).does or 'is paused'}",
+                f"{one.name} {provider_mark(one).does or 'is paused'}",
                 link="/providers",
                 detail=in_words(one.reason),
                 since=one.since,
@@ -120,7 +120,7 @@ def _templates_of(cause: DeadLetterCause) -> str:
     names = sorted({one.template_id for one in cause.groups if one.template_id})
     if cause.reason not in _OF_TEMPLATES or not names:
         return ""
-    if len(names) > MOST_NAMED:
+    if len(names) > MAX_NAMED:
         return f" from {names[0]} and {len(names) - 1} other templates"
     return f" from the template{'s' if names[1:] else ''} {listed(names)}"
 

@@ -13,10 +13,10 @@ from tidings.contracts.statistics import Interval, Period
 LINES: Final = 4
 """The highest number of horizontal lines above the axis."""
 GAP: Final = 0.22
-LEAST: Final = 0.9
+MIN_FAILURE_HEIGHT: Final = 0.9
 """A minimum height, so that one failure among ten thousand is still visible."""
-LEAST_FAILED: Final = 4.0
-MOST_TIMES: Final = 8
+MIN_FAILED: Final = 4.0
+MAX_TIMES: Final = 8
 ROOM_FOR_LABEL: Final = 10
 SHARES: Final = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
 """The scales for the share of failures."""
@@ -121,7 +121,7 @@ def _bar(period: Period, earlier: Period, place: float, slot: float, top: int) -
     segments, ground = [], 100.0
     for outcome, count in zip(OUTCOMES, counts, strict=True):
         if count:
-            height = max(LEAST if outcome.tone == "bad" else 0, 100 * count / top)
+            height = max(MIN_FAILURE_HEIGHT if outcome.tone == "bad" else 0, 100 * count / top)
             ground -= height
             segments.append(Segment(outcome.tone, round(ground, 3), round(height, 3)))
     return Bar(
@@ -139,7 +139,7 @@ def _bar(period: Period, earlier: Period, place: float, slot: float, top: int) -
 
 def _failures(part: float) -> Segment | None:
     """The bar in the strip below, which is this part of its height."""
-    height = max(LEAST_FAILED, 100 * part) if part else 0
+    height = max(MIN_FAILED, 100 * part) if part else 0
     return Segment("bad", round(100 - height, 3), round(height, 3)) if height else None
 
 
@@ -159,7 +159,7 @@ def _path(bars: Sequence[Bar], slot: float, top: int) -> str:
 
 def _times(bars: Sequence[Bar], choice: TimeChoice, zone: ZoneInfo) -> Iterable[Label]:
     """Labels at Mondays, midnights or some hours, in the reader's time zone."""
-    whole, hours = bars[-1].until - bars[0].since, -(-len(bars) // MOST_TIMES)
+    whole, hours = bars[-1].until - bars[0].since, -(-len(bars) // MAX_TIMES)
     for bar in bars:
         local = bar.since.astimezone(zone)
         if bar.slot > 100 - ROOM_FOR_LABEL:

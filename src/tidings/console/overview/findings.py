@@ -22,7 +22,7 @@ from tidings.kit.ids import now
 
 LETTERS_OF: Final = timedelta(days=7)
 GROUPS: Final = 20
-MOST_CAUSES: Final = 3
+MAX_CAUSES: Final = 3
 FRESH_SECONDS: Final = 4.0
 GOOD_SECONDS: Final = 10.0
 """Older results cannot show that all is well, because an outage may have begun since."""
@@ -46,7 +46,7 @@ async def _providers(context: RequestContext) -> Iterable[attention.AttentionIte
 async def _dead_letters(context: RequestContext) -> Iterable[attention.AttentionItem]:
     recent = DeadLetterFilter(since=now() - LETTERS_OF, replayed=False)
     return attention.of_dead_letters(
-        await context.tidings.dead_letters.groups(recent, limit=GROUPS), most=MOST_CAUSES
+        await context.tidings.dead_letters.groups(recent, limit=GROUPS), most=MAX_CAUSES
     )
 
 
@@ -66,7 +66,7 @@ async def _backlog(context: RequestContext) -> Iterable[Backlog]:
 
 
 DiagnosticCheck = Callable[[RequestContext], Awaitable[Iterable[attention.AttentionItem]]]
-Look = Callable[[RequestContext], Awaitable[Iterable[Any]]]
+FindingSource = Callable[[RequestContext], Awaitable[Iterable[Any]]]
 _LOOKS: Final[dict[DiagnosticCheck, str]] = {
     _installation: "metrics:read",
     _providers: "metrics:read",
@@ -80,7 +80,7 @@ _QUICK: Final = (_providers, _dead_letters, _endpoints)
 
 
 @dataclass(slots=True)
-class _Answer:
+class _CachedFindings:
     """The latest response. `found` is None until the first one arrives. `lacking`: the request failed."""
 
     found: list[Any] | None = None
@@ -108,7 +108,7 @@ class Findings:
     """The latest results for each signed-in person. They are renewed while the person has the page open."""
 
     def __init__(self) -> None:
-        self._answers: TTLCache[object, _Answer] = TTLCache(10_000, KEPT_SECONDS)
+        self._answers: TTLCache[object, _CachedFindings] = TTLCache(10_000, KEPT_SECONDS)
 
     async def newest(self, context: RequestContext) -> AttentionList:
         """The results so far, after a short wait."""
@@ -141,15 +141,17 @@ class Findings:
         answer = await self._answer(context, _backlog)
         return None if answer.found is None or answer.is_older_than(GOOD_SECONDS) else answer.found[0]
 
-    def _begin(self, context: RequestContext, look: Look, seconds: float = FRESH_SECONDS) -> _Answer:
+    def _begin(
+        self, context: RequestContext, look: FindingSource, seconds: float = FRESH_SECONDS
+    ) -> _CachedFindings:
         """The latest response. If it is older than this, it is requested again."""
         key = context.session.id, look
-        answer = self._answers[key] = self._answers.get(key) or _Answer()
+        answer = self._answers[key] = self._answers.get(key) or _CachedFindings()
         if answer.asking is None and answer.is_older_than(seconds):
             answer.asking = asyncio.create_task(_ask(answer, look, context))
         return answer
 
-    async def _answer(self, context: RequestContext, look: Look) -> _Answer:
+    async def _answer(self, context: RequestContext, look: FindingSource) -> _CachedFindings:
         answer = self._begin(context, look)
         if answer.asking is not None and answer.is_older_than(GOOD_SECONDS):
             await asyncio.wait([answer.asking], timeout=PATIENCE)
@@ -163,7 +165,7 @@ class Findings:
         await asyncio.gather(*asking, return_exceptions=True)
 
 
-async def _ask(answer: _Answer, look: Look, context: RequestContext) -> None:
+async def _ask(answer: _CachedFindings, look: FindingSource, context: RequestContext) -> None:
     try:
         answer.found, answer.lacking = list(await look(context)), False
     except (RemoteProblem, RemoteUnavailable) as error:

@@ -24,11 +24,11 @@ from tidings.contracts.notifications import Notifications
 from tidings.contracts.users import Users
 from tidings.kit.http.routes import Routes
 
-MOST_FOUND: Final = 100
-MOST_CHARACTERS: Final = 254
+MAX_FOUND: Final = 100
+MAX_CHARACTERS: Final = 254
 BROADCASTS: Final = 5
 
-MOST_TOPICS: Final = 3
+MAX_TOPICS: Final = 3
 
 SELECTIONS: Final = ("unread", "read", "archived")
 
@@ -56,9 +56,9 @@ async def find_people(context: SignedIn) -> Response[str]:
     text, locale = form.text("text").strip(), form.text("locale").strip()
     if not text:
         return await _listed(context, {"locale": locale})
-    users = await context.tidings.users.search(text[:MOST_CHARACTERS], limit=MOST_FOUND)
+    users = await context.tidings.users.search(text[:MAX_CHARACTERS], limit=MAX_FOUND)
     people = [one for one in users if not locale or (one.locale or "").casefold() == locale.casefold()]
-    more = len(users) == MOST_FOUND
+    more = len(users) == MAX_FOUND
     return context.render(
         "people/list.html", people=people, asked={"text": text, "locale": locale}, more=more
     )
@@ -171,8 +171,8 @@ async def _topics_of(context: RequestContext, user_id: UUID) -> dict[str, SomeTo
     """The followed and the muted topics by their label. Lists that are empty or unavailable are left out."""
     topics = context.tidings.topics
     followed, muted = await asyncio.gather(
-        optional(topics.followed(user_id).page(limit=MOST_TOPICS), None),
-        optional(topics.mutes(user_id).page(limit=MOST_TOPICS), None),
+        optional(topics.followed(user_id).page(limit=MAX_TOPICS), None),
+        optional(topics.mutes(user_id).page(limit=MAX_TOPICS), None),
     )
     found = {}
     if followed and followed.topics:

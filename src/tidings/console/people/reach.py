@@ -9,7 +9,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Category, Contact, SuppressionReason, User
 
-MOST_SHOWN: Final = 3
+MAX_SHOWN: Final = 3
 """How many categories are named before the others are only counted."""
 
 Why = Literal["absent", "refused", "off", "suppressed"]
@@ -55,8 +55,8 @@ def reach_of(
     return Reach(
         gets=[channel for channel in channels if channel not in lacks],
         lacks=lacks,
-        off=off[:MOST_SHOWN],
-        more=len(off[MOST_SHOWN:]),
+        off=off[:MAX_SHOWN],
+        more=len(off[MAX_SHOWN:]),
     )
 
 

@@ -4,7 +4,7 @@ from litestar import Response
 
 from tidings.console.layout.request_context import SignedIn
 from tidings.console.layout.words import percent
-from tidings.console.providers.rules import answer, standing_of
+from tidings.console.providers.rules import answer, provider_mark
 from tidings.contracts.providers import ProviderState
 from tidings.kit.http.routes import Routes
 
@@ -27,7 +27,7 @@ async def providers(context: SignedIn) -> Response[str]:
 
 
 def _row(provider: ProviderState) -> dict[str, object]:
-    recent, standing = provider.recent, standing_of(provider)
+    recent, standing = provider.recent, provider_mark(provider)
     return {
         "of": provider,
         "mark": standing,

@@ -12,7 +12,7 @@ from tidings.contracts.providers import BreakerState, ChannelStates, ProviderSta
 FEW = 3
 """Up to this number, failures can be chance."""
 MANY = 0.05
-MOST_NAMED = 3
+MAX_NAMED = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +43,7 @@ NO_SENDER: Final = ProviderMark("Sender rejected", "✕", "bad", OURS, "rejects 
 _WORST_FIRST: Final = [*BY_REASON.values(), NO_SENDER, PROBED, SHAKY, UNUSED, GOOD]
 
 
-def standing_of(provider: ProviderState) -> ProviderMark:
+def provider_mark(provider: ProviderState) -> ProviderMark:
     """The state of a provider."""
     if provider.reason is not None and provider.until is None and provider.state is BreakerState.HALF_OPEN:
         return PROBED
@@ -62,14 +62,14 @@ def answer(channels: Sequence[ChannelStates]) -> str:
     if away := [channel.gap for channel in channels if channel.workers == 0 and channel.gap]:
         gap = f"{away[0][0].lower()}{away[0][1:]}"
         return f"The problem is on your side: {gap}, so the state of its providers is unknown."
-    every = [(standing_of(one), one, channel) for channel in channels for one in channel.providers]
+    every = [(provider_mark(one), one, channel) for channel in channels for one in channel.providers]
     ill = sorted((one for one in every if one[0].whose), key=lambda one: _WORST_FIRST.index(one[0]))
     if not ill:
         return "All providers are healthy."
     worst = [one for one in ill if one[0].tone == ill[0][0].tone]
     whose = {standing.whose for standing, _, _ in worst}
-    named = "; ".join(f"{provider.name} {standing.does}" for standing, provider, _ in worst[:MOST_NAMED])
-    more = f"; {len(worst) - MOST_NAMED} more have problems" if len(worst) > MOST_NAMED else ""
+    named = "; ".join(f"{provider.name} {standing.does}" for standing, provider, _ in worst[:MAX_NAMED])
+    more = f"; {len(worst) - MAX_NAMED} more have problems" if len(worst) > MAX_NAMED else ""
     lead = whose.pop() if len(whose) == 1 else "There are problems on both sides"
     return f"{lead}: {named}{more}. {_meanwhile(*worst[0])}"
 
@@ -93,4 +93,4 @@ def _meanwhile(standing: ProviderMark, provider: ProviderState, channel: Channel
 
 def _takes_over(provider: ProviderState) -> bool:
     in_use = any(place.lane is Priority.NORMAL for place in provider.lanes)
-    return in_use and standing_of(provider) in {GOOD, UNUSED, SHAKY}
+    return in_use and provider_mark(provider) in {GOOD, UNUSED, SHAKY}

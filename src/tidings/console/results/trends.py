@@ -15,9 +15,9 @@ from tidings.contracts.statistics import Interval
 
 STEPS: Final = 10_000
 """The scale of a share is a whole number of such parts."""
-LEAST_SHARE: Final = 0.004
+MIN_SHARE: Final = 0.004
 """The lowest top of a scale. It is above the limits for complaints."""
-LEAST_HEIGHT: Final = 1.5
+MIN_HEIGHT: Final = 1.5
 WEEK: Final = 7
 TIMES: Final = 4
 
@@ -78,7 +78,7 @@ def trend_of(results: Results, measures: Sequence[Measure], by: Interval, zone: 
 
 def highest(periods: Iterable[ResultPeriod], measures: Sequence[Measure]) -> float:
     """The height of the highest bar. It is never zero."""
-    least = LEAST_SHARE if measures[0].is_share else 1
+    least = MIN_SHARE if measures[0].is_share else 1
     return max([least, *(_sum(period, measures) for period in periods)])
 
 
@@ -100,7 +100,7 @@ def _segments(period: ResultPeriod, measures: Sequence[Measure], top: float) -> 
     ground = 100.0
     for one in measures:
         if value := one.value(period):
-            height = max(LEAST_HEIGHT, 100 * value / top)
+            height = max(MIN_HEIGHT, 100 * value / top)
             ground -= height
             yield Segment(one.tone, round(ground, 2), round(height, 2))
 

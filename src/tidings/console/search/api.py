@@ -17,17 +17,17 @@ from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, optional, submit
 from tidings.console.search.destinations import Destination, DestinationFinder
-from tidings.console.search.lookups import Found, address_in, ids_in, is_correlation_id, look_up
+from tidings.console.search.lookups import SearchResults, address_in, ids_in, is_correlation_id, look_up
 from tidings.contracts.scopes import Scope
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
 from tidings.contracts.users import User
 from tidings.kit.http.routes import Routes
 
-MOST_CHARACTERS: Final = 254
-MOST_PEOPLE: Final = 6
-MOST_DESTINATIONS: Final = 5
+MAX_CHARACTERS: Final = 254
+MAX_PEOPLE: Final = 6
+MAX_DESTINATIONS: Final = 5
 
-MOST_SUBJECTS: Final = 50
+MAX_SUBJECTS: Final = 50
 OLDER_SECONDS: Final = 3.0
 """How long one click on "Search older notifications" continues while nothing matches."""
 
@@ -51,21 +51,21 @@ async def search_for(context: SignedIn, destination_finder: Finder) -> Response[
 @routes.post("/suggestions")
 async def suggest(context: SignedIn, destination_finder: Finder) -> Response[str]:
     """The best results for a text that is still being typed."""
-    text = context.form.text("q").strip()[:MOST_CHARACTERS]
+    text = context.form.text("q").strip()[:MAX_CHARACTERS]
     people, destinations = await asyncio.gather(
         _people(context, text), destination_finder.find(context, text)
     )
     ids = [Destination("ID", str(one), f"/search?q={one}") for one in ids_in(text)]
     return context.render(
-        "search/suggestions.html", people=people, destinations=[*ids, *destinations[:MOST_DESTINATIONS]]
+        "search/suggestions.html", people=people, destinations=[*ids, *destinations[:MAX_DESTINATIONS]]
     )
 
 
 async def _results(
     context: RequestContext, destination_finder: DestinationFinder, typed: str
 ) -> Response[Any]:
-    text = typed.strip()[:MOST_CHARACTERS]
-    found, destinations = Found(), list[Destination]()
+    text = typed.strip()[:MAX_CHARACTERS]
+    found, destinations = SearchResults(), list[Destination]()
     if text:
         # Reading all names again costs a fifth of a search, so addresses and numbers use the recent ones.
         is_name = address_in(text) is None and any(map(str.isalpha, text))
@@ -92,7 +92,7 @@ async def _results(
 async def _people(context: RequestContext, text: str) -> list[User]:
     if not text or not context.may(Scope.USERS_READ):
         return []
-    return await optional(context.tidings.users.search(text, limit=MOST_PEOPLE), [])
+    return await optional(context.tidings.users.search(text, limit=MAX_PEOPLE), [])
 
 
 @routes.get("/subjects")
@@ -104,11 +104,11 @@ async def ask_for_subject(context: SignedIn) -> Response[str]:
 @routes.post("/subjects")
 async def search_subjects(context: SignedIn) -> Response[str]:
     """The newest matches, or the next ones after a cursor."""
-    text, cursor = context.form.text("text").strip()[:MOST_CHARACTERS], context.form.text("cursor")
+    text, cursor = context.form.text("text").strip()[:MAX_CHARACTERS], context.form.text("cursor")
     if not text:
         return context.render("search/subjects.html", text="")
     found = await submit(
-        _next_matches(context, SubjectSearch(text=text, cursor=cursor or None, limit=MOST_SUBJECTS))
+        _next_matches(context, SubjectSearch(text=text, cursor=cursor or None, limit=MAX_SUBJECTS))
     )
     if isinstance(found, Rejection):
         return context.render("search/subjects.html", text=text, fault=found.first_error)

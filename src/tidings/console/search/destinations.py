@@ -18,7 +18,7 @@ from tidings.console.schedules.words import title_of as schedule_title
 from tidings.contracts.scopes import Scope
 
 KEPT_SECONDS: Final = 10.0
-MOST: Final = 200
+MAX_LISTED: Final = 200
 """How many of each kind can be found by name."""
 _WORD: Final = re.compile(r"[\W_]+")
 
@@ -66,7 +66,7 @@ def _fits(wanted: Iterable[str], destination: Destination) -> bool:
 async def _read(context: RequestContext) -> list[Destination]:
     async def first(listing: Listing[Any, Any], field: str, scope: Scope) -> list[Any]:
         # A service that is not responding is left out, so that the others can still be found.
-        page = await optional(listing.page(limit=MOST), None) if context.may(scope) else None
+        page = await optional(listing.page(limit=MAX_LISTED), None) if context.may(scope) else None
         return getattr(page, field) if page else []
 
     tidings = context.tidings

@@ -20,7 +20,7 @@ from tidings.kit.formats.phone_numbers import is_phone
 
 KINDS: Final = 5
 """If so many kinds cannot be searched, the gateway is down."""
-MOST: Final = 20
+MAX_RESULTS: Final = 20
 """How many results of a kind are shown."""
 _ID = re.compile(r"[0-9a-fA-F]{8}-?(?:[0-9a-fA-F]{4}-?){3}[0-9a-fA-F]{12}")
 
@@ -37,7 +37,7 @@ A = TypeVar("A")
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
+class SearchResults:
     """The results of one kind, newest first."""
 
     people: Sequence[User] = ()
@@ -85,7 +85,7 @@ def address_in(text: str) -> str | None:
     return address if "@" in address and " " not in address else None
 
 
-async def look_up(context: RequestContext, text: str) -> Found:
+async def look_up(context: RequestContext, text: str) -> SearchResults:
     """Everything that the person can see and that has this address, id, request id, topic or subject."""
     away: list[str] = []
 
@@ -104,10 +104,12 @@ async def look_up(context: RequestContext, text: str) -> Found:
 
     people = await ask("users", _people(context, text))
     if any(_is_exactly(text, one) for one in people):
-        return Found(people=people, away=away)
+        return SearchResults(people=people, away=away)
     # The other searches put the text into a URL, so they are left out if it is the name of a known person.
     if people and (_NAME.search(text) or is_phone(text)):
-        return Found(people=people, away=away, subjects=await attempt("subjects", _subjects(context, text)))
+        return SearchResults(
+            people=people, away=away, subjects=await attempt("subjects", _subjects(context, text))
+        )
     notifications, dead_letters, suppressions, changes, subjects = await asyncio.gather(
         ask("notifications", _notifications(context, text)),
         ask("dead letters", _dead_letters(context, text)),
@@ -115,7 +117,7 @@ async def look_up(context: RequestContext, text: str) -> Found:
         ask("the audit log", _changes(context, text)),
         attempt("subjects", _subjects(context, text)),
     )
-    return Found(people, notifications, dead_letters, suppressions, changes, away, subjects)
+    return SearchResults(people, notifications, dead_letters, suppressions, changes, away, subjects)
 
 
 def _is_exactly(text: str, user: User) -> bool:
@@ -132,7 +134,7 @@ async def _people(context: RequestContext, text: str) -> Sequence[User]:
     users, address = context.tidings.users, address_in(text)
     read, found = await asyncio.gather(
         _known(users.read(one) for one in ids_in(text)),
-        _known([context.tidings.users.search(address or text, limit=MOST)]),
+        _known([context.tidings.users.search(address or text, limit=MAX_RESULTS)]),
     )
     people = [*read, *(user for some in found for user in some)]
     exact = [one for one in people if text == one.external_id or _is_same(address, one.email)]
@@ -150,7 +152,7 @@ async def _notifications(context: RequestContext, text: str) -> Sequence[Notific
     read, found = await asyncio.gather(
         _known(notifications.read(one) for one in ids_in(text)),
         _known(
-            one.page(limit=MOST)
+            one.page(limit=MAX_RESULTS)
             for one in (notifications.find(request_id=text), notifications.find(topic=text))
         ),
     )
@@ -160,7 +162,7 @@ async def _notifications(context: RequestContext, text: str) -> Sequence[Notific
 async def _subjects(context: RequestContext, text: str) -> SubjectMatches | None:
     if not context.may("notifications:read") or ids_in(text):
         return None
-    return await or_none(context.tidings.notifications.search(SubjectSearch(text=text, limit=MOST)))
+    return await or_none(context.tidings.notifications.search(SubjectSearch(text=text, limit=MAX_RESULTS)))
 
 
 async def _dead_letters(context: RequestContext, text: str) -> Sequence[DeadLetterDetail]:
@@ -173,7 +175,7 @@ async def _suppressions(context: RequestContext, text: str) -> Sequence[Suppress
     named = {"phone": text} if is_phone(text) else {"email": address_in(text)}
     if not any(named.values()) or not context.may("users:read"):
         return ()
-    found = await _known([context.tidings.suppressions.find(**named).page(limit=MOST)])
+    found = await _known([context.tidings.suppressions.find(**named).page(limit=MAX_RESULTS)])
     return [one for page in found for one in page.suppressions]
 
 
@@ -181,7 +183,7 @@ async def _changes(context: RequestContext, text: str) -> Sequence[AuditEntry]:
     """Changes that the request with this correlation id made."""
     if not (is_correlation_id(text) and context.may("audit-log:read")):
         return ()
-    found = await _known([context.tidings.audit_log.find("all", correlation_id=text).page(limit=MOST)])
+    found = await _known([context.tidings.audit_log.find("all", correlation_id=text).page(limit=MAX_RESULTS)])
     return [entry for page in found for entry in page.entries]
 
 

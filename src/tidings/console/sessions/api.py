@@ -23,7 +23,7 @@ from tidings.contracts.sessions import IssuedSession
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
-MOST_DECODINGS: Final = 5
+MAX_DECODINGS: Final = 5
 
 Contexts = NamedDependency[RequestContexts]
 Console = NamedDependency[ConsoleSettings]
@@ -88,7 +88,7 @@ def own_path(path: str) -> str:
     This also holds after the path was decoded, however often.
     """
     decoded = path.partition("?")[0]
-    for _ in range(MOST_DECODINGS):
+    for _ in range(MAX_DECODINGS):
         if not decoded.startswith("/") or decoded.startswith(("//", "/\\")) or not decoded.isprintable():
             return "/"
         encoded, decoded = decoded, unquote(decoded)

@@ -11,7 +11,7 @@ from tidings.console.templates.fields import Fields
 from tidings.console.templates.languages import language_name
 from tidings.contracts.templates import FieldDifference
 
-MOST_LINES: Final = 500
+MAX_LINES: Final = 500
 """How many lines of one field a page shows."""
 AROUND: Final = 2
 """Unchanged lines before and after a change."""
@@ -84,8 +84,8 @@ def name_of(field: str) -> str:
 
 
 def _change(field: str, diff: Sequence[str]) -> FieldChange:
-    lines = list(islice(_lines(diff), MOST_LINES))
-    return FieldChange(name_of(field), lines, max(0, len(diff) - MOST_LINES))
+    lines = list(islice(_lines(diff), MAX_LINES))
+    return FieldChange(name_of(field), lines, max(0, len(diff) - MAX_LINES))
 
 
 def _lines(diff: Sequence[str]) -> Iterator[ChangedLine]:
@@ -98,7 +98,7 @@ def _lines(diff: Sequence[str]) -> Iterator[ChangedLine]:
         if gone and gone == come:
             pairs = [
                 _pair(diff[start + one][1:], diff[start + gone + one][1:])
-                for one in range(min(gone, MOST_LINES))
+                for one in range(min(gone, MAX_LINES))
             ]
             yield from (old for old, _ in pairs)
             yield from (new for _, new in pairs)

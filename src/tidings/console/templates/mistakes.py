@@ -15,16 +15,16 @@ from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
 from tidings.rendering.syntax.tags import TAGS, Statement
 
-MOST_QUOTED: Final = 80
-MOST_COMPARED: Final = 100
+MAX_QUOTED: Final = 80
+MAX_COMPARED: Final = 100
 """How many removed texts of an email are searched in its plain text."""
 _NOT_TEXT: Final = re.compile(
     r"<(?:mj-)?style\b[^<>]*+>[^<]*+|(?:<[^<>]*?\shref=\"([^\"<>]*+)\"[^<>]*+>|<[^<>]*+>)|\{%[^%]*+%\}"
 )
 """Styles, tags and statements. The address of a link is kept, because plain texts contain it too."""
 
-MOST_UNSHOWN = 40
-_HOLDERS = frozenset({"block", "macro", "set"})
+MAX_UNSHOWN = 40
+_CAPTURING_STATEMENTS = frozenset({"block", "macro", "set"})
 """Statements whose text is shown elsewhere."""
 _MARKUP = re.compile(r"<[^<>]*+>")
 
@@ -37,11 +37,11 @@ def outdated_plain_texts(old: Mapping[str, LocalContent], new: Mapping[str, Loca
             continue
         had, has = _texts(before), _texts(after)
         plain, shown = _tidy(after.text), " ".join(has)
-        removed = [text for text in had if text not in has][:MOST_COMPARED]
+        removed = [text for text in had if text not in has][:MAX_COMPARED]
         left = next((text for text in removed if text in plain and text not in shown), None)
         name = language_name(locale)
         if left is not None:
-            quoted = left if len(left) <= MOST_QUOTED else f"{left[: MOST_QUOTED - 1]}…"
+            quoted = left if len(left) <= MAX_QUOTED else f"{left[: MAX_QUOTED - 1]}…"
             yield f"{name}: the plain text still says “{quoted}”, but the email does not."
         elif had != has and before.text == after.text:
             yield f"{name}: the words or links of the email have changed, but its plain text has not."
@@ -75,12 +75,12 @@ def _text_outside(source: str) -> tuple[int, str] | None:
         if number % 2:
             tag = Statement(part)
             extends = extends or tag.word == "extends"
-            if tag.word in _HOLDERS and not (tag.word == "set" and "=" in tag.rest):
+            if tag.word in _CAPTURING_STATEMENTS and not (tag.word == "set" and "=" in tag.rest):
                 depth += 1
-            elif tag.word.removeprefix("end") in _HOLDERS and tag.word.startswith("end"):
+            elif tag.word.removeprefix("end") in _CAPTURING_STATEMENTS and tag.word.startswith("end"):
                 depth -= 1
         elif depth == 0 and found is None and (text := " ".join(_MARKUP.sub(" ", part).split())):
             line = source.count("\n", 0, position + len(part) - len(part.lstrip())) + 1
-            found = line, text[:MOST_UNSHOWN]
+            found = line, text[:MAX_UNSHOWN]
         position += len(part)
     return found if extends else None

@@ -19,7 +19,7 @@ from tidings.contracts.base import is_slug
 from tidings.contracts.templates import TemplateContent, TemplateDifference
 from tidings.kit.http.routes import Routes
 
-MOST: Final = 50
+MAX_TEMPLATES: Final = 50
 """How many templates are on a page, and published together."""
 
 routes = Routes("/partials/{name:str}/publish")
@@ -41,7 +41,7 @@ async def publish_all(name: FromPath[str], context: SignedIn) -> Response[str]:
     form = context.form
     note = form.text("note").strip() or f"With the newest version of {name}"
     failed, published = dict[str, str](), list[str]()
-    for chosen in form.texts("template")[:MOST]:
+    for chosen in form.texts("template")[:MAX_TEMPLATES]:
         template_id, _, seen = chosen.partition(" ")
         done = await submit(_publish(context, template_id, seen, note), unless=NOT_ALLOWED)
         if isinstance(done, Rejection):
@@ -78,7 +78,9 @@ async def _page(
 ) -> Response[str]:
     if not is_slug(name):
         raise NotFoundException
-    found = await context.tidings.authoring.find(partial=name).page(cursor=cursor or None, limit=MOST)
+    found = await context.tidings.authoring.find(partial=name).page(
+        cursor=cursor or None, limit=MAX_TEMPLATES
+    )
     live = [one for one in found.templates if one.version and not one.draft]
     differences = await gather(*(context.tidings.authoring.compare(one.id) for one in live))
     changed = [one for one in differences if one.fields]

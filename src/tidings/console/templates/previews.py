@@ -25,10 +25,10 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
 from tidings.rendering import TemplateReader
 
-MOST_LOOKS: Final = 5
+MAX_LOOKS: Final = 5
 QUIET: Final = frozenset({"missing_text"})
 """Warnings that the editor already shows beside the field."""
-FEWEST_WORDS: Final = 5
+MIN_WORDS: Final = 5
 """A text needs this many different words to be compared with its HTML."""
 _LONG_WORD: Final = re.compile(r"[^\W\d_]{4,}")
 _WHERE: Final = re.compile(r"the \w+ \([\w-]+\) ")
@@ -81,7 +81,7 @@ class Appearance:
 def _differs(text: str, html: str) -> bool:
     """Whether few words of the plain text are in the HTML, which happens if only one of them was replaced."""
     words, email = set(_LONG_WORD.findall(text.lower())), html.lower()
-    return len(words) >= FEWEST_WORDS and sum(word in email for word in words) < len(words) / 3
+    return len(words) >= MIN_WORDS and sum(word in email for word in words) < len(words) / 3
 
 
 async def look(context: RequestContext, template_id: str, request: RenderRequest) -> Appearance:
@@ -96,7 +96,7 @@ async def sampled(
     """The sample, with a value for each variable that the template uses in a language."""
     reader = TemplateReader((as_typed(content, locale).source or content).content)
     sample = reader.sample(content.sample)
-    for _ in range(MOST_LOOKS):  # partials have required variables, too
+    for _ in range(MAX_LOOKS):  # partials have required variables, too
         request = as_typed(msgspec.structs.replace(content, sample=sample), locale)
         found = await look(context, template_id, request)
         more = reader.sample(sample, {fault.variable for fault in found.faults if fault.variable})

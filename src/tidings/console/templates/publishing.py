@@ -28,7 +28,7 @@ from tidings.contracts.statistics import RejectedRequests
 from tidings.contracts.templates import RenderRequest, Template, TemplateContent, TemplateDifference
 from tidings.kit.http.routes import Routes
 
-MOST_LANGUAGES: Final = 10
+MAX_LANGUAGES: Final = 10
 """How many languages of a draft are checked for hints."""
 
 routes = Routes("/templates/{template_id:str}")
@@ -160,7 +160,7 @@ async def _rejections(context: RequestContext, template_id: str) -> RejectedRequ
 
 
 async def _hints_on(context: RequestContext, draft: Template) -> list[str]:
-    first, languages = draft.default_locale, [*draft.content][:MOST_LANGUAGES]
+    first, languages = draft.default_locale, [*draft.content][:MAX_LANGUAGES]
     requests = (RenderRequest(draft=True, locale=code) for code in languages)
     found = await gather(*(look(context, draft.id, request) for request in requests))
     same = [

@@ -14,7 +14,7 @@ from tidings.console.variables.shapes import shape_like
 from tidings.console.variables.typed import JSON, ROOT, typed_of
 
 SAMPLE: Final = "sample"
-MOST_CHARACTERS: Final = 20_000
+MAX_CHARACTERS: Final = 20_000
 """Longer samples are written as JSON."""
 _STEP: Final = re.compile(r"\.([^.\[\]]+)|\[(\d{1,3})\]")
 
@@ -83,7 +83,7 @@ def _at(value: Any, steps: Sequence[str | int]) -> Any:  # noqa: ANN401 - any JS
 
 
 def _read(text: str) -> dict[str, Any] | None:
-    if len(text) > MOST_CHARACTERS:
+    if len(text) > MAX_CHARACTERS:
         return None
     try:
         value = json.loads(text or "{}")

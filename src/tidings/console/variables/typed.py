@@ -15,7 +15,7 @@ from tidings.console.variables.shapes import FieldKind, Shape
 ROOT: Final = "$.variables"
 ROWS: Final = "#rows"
 JSON: Final = "#json"
-MOST_ROWS: Final = 50
+MAX_ROWS: Final = 50
 """Longer lists are typed as JSON."""
 
 YES, NO = "yes", "no"
@@ -33,7 +33,7 @@ def typed_of(shape: Shape, value: object, name: str = ROOT) -> Iterator[tuple[st
                     yield from typed_of(member, value[key], f"{name}.{key}")
             if others := {key: one for key, one in value.items() if key not in shape.members}:
                 yield name + JSON, as_json(others)
-        case FieldKind.LIST, list() if len(value) <= MOST_ROWS and shape.item is not None:
+        case FieldKind.LIST, list() if len(value) <= MAX_ROWS and shape.item is not None:
             yield name + ROWS, str(len(value))
             for number, one in enumerate(value):
                 yield from typed_of(shape.item, one, f"{name}[{number}]")
@@ -65,7 +65,7 @@ def _text(shape: Shape, value: object) -> str | None:
 
 def rows_of(typed: Typed, name: str) -> int:
     """The number of rows in a list."""
-    return min(whole_number(typed.get(name + ROWS, "")) or 0, MOST_ROWS)
+    return min(whole_number(typed.get(name + ROWS, "")) or 0, MAX_ROWS)
 
 
 def turned(typed: Typed, do: str) -> dict[str, str]:

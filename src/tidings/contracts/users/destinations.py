@@ -12,7 +12,7 @@ from msgspec import Meta
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.kit.security.encryption import seal, unseal
 
-MOST_DESTINATIONS: Final = 20
+MAX_DESTINATIONS: Final = 20
 """How many destinations a user can have."""
 REASON_CHARACTERS: Final = 200
 

@@ -19,7 +19,7 @@ from tidings.delivery.ledger.entries import (
     is_granted,
     parse_claim_response,
 )
-from tidings.delivery.ledger.store import MOST_STEPS
+from tidings.delivery.ledger.store import MAX_STEPS
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.jobs import Job, Wakeup
 
@@ -40,7 +40,7 @@ class GatewayClaims:
         self._calls = count(1)
         self._open: dict[EntryKey, NewClaim] = {}
         self._ended: dict[EntryKey, EndedClaim] = {}
-        self._requests: Batcher[_Operation, _Result] = Batcher(self._send_batch, max_size=MOST_STEPS)
+        self._requests: Batcher[_Operation, _Result] = Batcher(self._send_batch, max_size=MAX_STEPS)
         self._unsaved = Wakeup()
 
     def job(self) -> Job:
@@ -99,7 +99,7 @@ class GatewayClaims:
         # The end of an earlier claim must not arrive after a new claim of the same send.
         entry_keys = [
             *(entry_key_of(one.notification_id, one.target) for one in claims),
-            *islice(self._ended, MOST_STEPS),
+            *islice(self._ended, MAX_STEPS),
         ]
         ended = {entry_key: self._ended[entry_key] for entry_key in entry_keys if entry_key in self._ended}
         request = ClaimsRequest(

@@ -73,7 +73,7 @@ CLAIM_RETRY_SECONDS = 0.1
 """How often a send that waits for its claim checks whether Redis is back."""
 MAX_REMEMBERED_ENTRIES = 10_000
 """Entries that a process remembers, which takes 5 MB. While Redis is down, sends exist only there."""
-MOST_STEPS = 100
+MAX_STEPS = 100
 """Steps in one call. More would block Redis for too long."""
 _TIMEOUT_ERRORS = (RedisTimeoutError, TimeoutError)
 _CONNECTION_ERRORS = (RedisConnectionError, OSError)
@@ -104,9 +104,9 @@ class Ledger:
         self._owner: Final = secrets.token_hex(8)
         self._script = LedgerScript(steps_redis or redis, self._owner)
         self._steps: Batcher[Sequence[LedgerStep], Sequence[bytes]] = Batcher(
-            self._apply_batch, max_size=MOST_STEPS
+            self._apply_batch, max_size=MAX_STEPS
         )
-        self._histories: Batcher[UUID, dict[bytes, bytes]] = Batcher(self._read_hashes, max_size=MOST_STEPS)
+        self._histories: Batcher[UUID, dict[bytes, bytes]] = Batcher(self._read_hashes, max_size=MAX_STEPS)
         self._sending: set[EntryKey] = set()
         self._own_entries: OrderedDict[EntryKey, Entry] = OrderedDict()
         self._call_count = self._new_servers = 0
@@ -341,8 +341,8 @@ class Ledger:
         self._needs_restore, self._announced_at = False, -inf
         entry_keys = list(reversed(self._own_entries))
         try:
-            for start in range(0, len(entry_keys), MOST_STEPS):
-                some = entry_keys[start : start + MOST_STEPS]
+            for start in range(0, len(entry_keys), MAX_STEPS):
+                some = entry_keys[start : start + MAX_STEPS]
                 await self._run_script(
                     [
                         self._guarded_write_step(one, self._own_entries[one])

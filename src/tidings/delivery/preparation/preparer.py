@@ -13,7 +13,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Step, Verdict, WhenAmbiguous
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, ResultLabels
-from tidings.contracts.notifications import MOST_OF_SUBJECT
+from tidings.contracts.notifications import MAX_OF_SUBJECT
 from tidings.contracts.secrets import hidden, without_quoted_values
 from tidings.contracts.templates import MUTE_URL, CompiledTemplate
 from tidings.contracts.tracing import Trace
@@ -271,7 +271,7 @@ class MessagePreparer(Generic[Content, Target]):
     def _subject_for_lists(self, shown: Content | Failed | Retry) -> str | None:
         """The subject or title for lists."""
         text = None if isinstance(shown, (Failed, Retry)) else self.channel.subject(shown)
-        return with_inert_links(text)[:MOST_OF_SUBJECT] if text else None
+        return with_inert_links(text)[:MAX_OF_SUBJECT] if text else None
 
     def _no_target_failure(self, left_out: Sequence[Failed]) -> Failed:
         if not left_out:

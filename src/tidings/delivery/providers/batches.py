@@ -18,8 +18,8 @@ from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider, 
 from tidings.delivery.providers.statuses import wait_of
 from tidings.kit.telemetry.logs import mask_address
 
-MOST_MESSAGES: Final = 100
-MOST_BYTES: Final = 10 * 1024 * 1024
+MAX_MESSAGES: Final = 100
+MAX_BYTES: Final = 10 * 1024 * 1024
 """The size of a batch. Providers accept more, but a request has to be sent within its time limit."""
 REPEAT_SECONDS: Final = 600.0
 """How long a batch with an unknown outcome is repeated. No later attempt has the same key.
@@ -58,7 +58,7 @@ class BatchProvider(HttpProvider[Content, Target]):
         """The response that each message would have got alone, in their order. Empty if it cannot be read."""
 
     def batch_size(self, outbound: OutboundMessage[Content, Target], /) -> int:
-        return MOST_MESSAGES if self._batches and outbound.message.priority is Priority.BULK else 1
+        return MAX_MESSAGES if self._batches and outbound.message.priority is Priority.BULK else 1
 
     async def send_all(self, sends: Sequence[Send[Content, Target]], turn: Turn) -> None:
         members = []
@@ -174,9 +174,9 @@ def _packed(members: Sequence[_Member]) -> list[list[_Member]]:
     """The members in batches that are not too large. A member that is too large itself divides none."""
     batches: list[list[_Member]] = []
     size = 0
-    for member in sorted(members, key=lambda one: len(one.body) > MOST_BYTES):
+    for member in sorted(members, key=lambda one: len(one.body) > MAX_BYTES):
         size += len(member.body)
-        if not batches or len(batches[-1]) == MOST_MESSAGES or size > MOST_BYTES:
+        if not batches or len(batches[-1]) == MAX_MESSAGES or size > MAX_BYTES:
             batches.append([])
             size = len(member.body)
         batches[-1].append(member)

@@ -23,7 +23,7 @@ SHORTEST_PIECE, LONGEST_PIECE = 4, 8
 """Shorter pieces would also match other text by chance."""
 LONGEST_VALUE: Final = 300
 """Of a longer text, such as a confidential email, only words that look like codes or links count."""
-MOST_PIECES: Final = 1_000
+MAX_PIECES: Final = 1_000
 
 _FINGERPRINT_BYTES: Final = 4
 _UNKNOWN: Final = b"?"
@@ -50,7 +50,7 @@ class SecretRedactor:
         if not pieces:
             return
         about, key = message.notification_id, self._keys[0]
-        is_many = len(pieces) > MOST_PIECES
+        is_many = len(pieces) > MAX_PIECES
         prints = _UNKNOWN if is_many else b"".join(sorted(_fingerprint(key, about, one) for one in pieces))
         with unless_redis_fails("quoted_secrets_unavailable"):
             await self._redis.set(_redis_key(about), prints, ex=KEPT_SECONDS)

@@ -15,7 +15,7 @@ from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 FAILURES_IN_A_ROW = 5
 RECENT_CALLS = 20
 RECENT_SECONDS = 30.0
-FEWEST_CALLS = 10
+MIN_CALLS = 10
 FULL_WIDTH = 64
 RAMP_SECONDS = 30.0
 LONGEST_PAUSE = 3600.0
@@ -181,7 +181,7 @@ class Breaker:
             detail = f"a probe failed: {refused.detail}"
         elif self._in_a_row >= FAILURES_IN_A_ROW:
             detail = f"{self._in_a_row} failures in a row, the last one: {refused.detail}"
-        elif of >= FEWEST_CALLS and failed * 2 >= of:
+        elif of >= MIN_CALLS and failed * 2 >= of:
             detail = f"{failed} of the last {of} calls failed, the last one: {refused.detail}"
         else:
             return

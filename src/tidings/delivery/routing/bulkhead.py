@@ -22,7 +22,7 @@ SLOW_SECONDS: Final = 3.0
 """A provider that keeps its places for longer than this counts as slow."""
 LONGEST_TURN: Final = 300.0
 """Seconds after which a parked message asks again at the latest, because its provider may have recovered."""
-MOST_SOURCES: Final = 1_000
+MAX_SOURCES: Final = 1_000
 _NO_RESPONSE = frozenset({ErrorOwner.OUTAGE, ErrorOwner.AMBIGUOUS})
 
 current_source: ContextVar[str | None] = ContextVar("current_source", default=None)
@@ -37,7 +37,7 @@ class ReturnTimes:
 
     def __init__(self, clock: Callable[[], float] = monotonic) -> None:
         self._clock = clock
-        self._booked_until: LRUCache[str | None, float] = LRUCache(MOST_SOURCES)
+        self._booked_until: LRUCache[str | None, float] = LRUCache(MAX_SOURCES)
 
     def book(self, interval: float) -> float:
         """Seconds for which to park a message, so that it returns `interval` after the previous one."""

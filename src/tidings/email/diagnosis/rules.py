@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives.serialization import load_der_public_key
 from tidings.email.diagnosis.records import dkim_value, spf_records
 from tidings.kit.diagnosis.findings import Finding, Subject
 
-MOST_LOOKUPS = 10
+MAX_LOOKUPS = 10
 """RFC 7208, section 4.6.4."""
 _LOOKS_UP = ("include", "a", "mx", "ptr", "exists", "redirect")
 _CONSEQUENCES = {"reject": "reject them", "quarantine": "treat them as spam"}
@@ -28,8 +28,8 @@ def judge_spf(subject: Subject, domain: str, texts: Sequence[str]) -> Finding:
     terms = records[0].lower().split()[1:]
     names = [term.lstrip("+-~?").replace("=", ":").replace("/", ":").partition(":")[0] for term in terms]
     lookups = sum(name in _LOOKS_UP for name in names)
-    if lookups > MOST_LOOKUPS:
-        detail = f"The record needs {lookups} DNS lookups, and receivers stop after {MOST_LOOKUPS}"
+    if lookups > MAX_LOOKUPS:
+        detail = f"The record needs {lookups} DNS lookups, and receivers stop after {MAX_LOOKUPS}"
         return subject.error(
             detail, "Remove senders that you no longer use, or replace names by IP addresses"
         )

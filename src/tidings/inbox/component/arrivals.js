@@ -2,7 +2,7 @@
 
 import { pause } from "./connection.js";
 
-const MOST_ARRIVALS = 100;
+const MAX_ARRIVALS = 100;
 const ARRIVALS_MS = 2_000; // the least time between two requests, because all tabs share the person's limit
 
 /** Loads the messages of one person that arrive after the first counts, and passes each to `listeners` once. */
@@ -36,7 +36,7 @@ export class Arrivals {
     try {
       while (this.#isDue && !this.#hasEnded) {
         this.#isDue = false;
-        const response = await this.#connection.send(`?after=${this.#after}&limit=${MOST_ARRIVALS}`);
+        const response = await this.#connection.send(`?after=${this.#after}&limit=${MAX_ARRIVALS}`);
         const { items, counts } = await response.json();
         this.#after = counts.revision;
         for (const item of items.toReversed()) {

@@ -5,8 +5,8 @@ import { Connection, defaultUrl, pause, save } from "./connection.js";
 import { Feed, TICK_MS } from "./feed.js";
 
 const PAGE = 20;
-const MOST_IN_PAGE = 100;
-const MOST_MUTES = 200; // in a page
+const MAX_IN_PAGE = 100;
+const MAX_MUTES = 200; // in a page
 const REFRESH_MS = 1_000; // the least time between two checks of who is signed in
 
 const EMPTY = Object.freeze({
@@ -184,7 +184,7 @@ export class Inbox {
     const mutes = [];
     let cursor = null;
     do {
-      const page = await this.#ask(`/mutes?${new URLSearchParams({ limit: MOST_MUTES, ...(cursor && { cursor }) })}`);
+      const page = await this.#ask(`/mutes?${new URLSearchParams({ limit: MAX_MUTES, ...(cursor && { cursor }) })}`);
       mutes.push(...page.mutes);
       cursor = page.next_cursor;
     } while (cursor);
@@ -293,7 +293,7 @@ export class Inbox {
     const items = [];
     let [next, revision] = [null, Infinity];
     do {
-      const page = await this.#page(view, Math.min(wanted - items.length, MOST_IN_PAGE), next);
+      const page = await this.#page(view, Math.min(wanted - items.length, MAX_IN_PAGE), next);
       if (connection !== this.#connection || visit !== this.#visit) return true;
       items.push(...page.items);
       next = page.next;

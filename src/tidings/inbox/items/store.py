@@ -14,7 +14,7 @@ from tidings.client.internal.links import with_inert_links
 from tidings.contracts.codes import Reason
 from tidings.contracts.inbox import KeptInbox
 from tidings.contracts.inboxes import (
-    MOST_COUNTED,
+    MAX_COUNTED,
     ChangedItem,
     InboxButton,
     InboxCounts,
@@ -239,7 +239,7 @@ _COUNT = f"""
     select count(*) from (
         select from items
         where {_ASKED} and {{counted}} and {_VISIBLE}
-        limit {MOST_COUNTED}
+        limit {MAX_COUNTED}
     ) as counted
 )
 """

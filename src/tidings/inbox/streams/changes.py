@@ -25,7 +25,7 @@ from tidings.kit.security.auth import only_services, requires
 HEARTBEAT_SECONDS: Final = 5.0
 EXPORTED: Final = 50
 """Messages on a page of an export, each with up to 64 KiB."""
-MOST_WAITING: Final = 10_000
+MAX_WAITING: Final = 10_000
 """Lines that may wait for a slow gateway. With more, it gets one line: any inbox may have changed."""
 _ALL: Final = msgspec.json.encode(ChangedInboxes(all=True)) + b"\n"
 
@@ -40,7 +40,7 @@ class GatewayFeed:
 
     def offer(self, line: bytes) -> None:
         """Add a line."""
-        if len(self._lines) >= MOST_WAITING:
+        if len(self._lines) >= MAX_WAITING:
             self._lines, line = [], _ALL
         self._lines.append(line)
         self.woken.set()

@@ -33,7 +33,7 @@ _KEPT_PARAMETERS = ("charset", "method")
 _CHARSET = re.compile(rb"<meta[^>]{0,200}charset\s*=\s*[\"']?([A-Za-z0-9_.:-]{1,40})", re.IGNORECASE)
 _META_BYTES = 2_048
 _LONGEST_TYPE = 500
-_MOST_BYTES_PER_CHAR = 8
+_MAX_BYTES_PER_CHAR = 8
 """ISO-2022 needs so many if it switches the character set for each character."""
 
 
@@ -144,7 +144,7 @@ def _sealed() -> UnreadableEmail:
 
 def _text(part: Part) -> str:
     data, charset = part.content(), part.parameter("charset")
-    _check_length(len(data) // _MOST_BYTES_PER_CHAR)
+    _check_length(len(data) // _MAX_BYTES_PER_CHAR)
     if part.kind == "text/html" and charset is None and (named := _CHARSET.search(data[:_META_BYTES])):
         charset = named[1].decode()
     text = text_of(data, charset).replace("\0", "").replace("\r\n", "\n")

@@ -26,7 +26,7 @@ _NOT_TEXT = re.compile(rb"\0")
 _NOT_LINES = re.compile(rb"\0|\r(?!\n)|(?<!\r)\n")
 _LONGEST_NAME = 998
 _LONGEST_PARAMETERS = 8_000
-_MOST_PARAMETERS = 200
+_MAX_PARAMETERS = 200
 _FIELD = re.compile(rb"([!-9;-~]++)[ \t]*+:(?!//)([^\n]*+(?:\n[ \t][^\n]*+)*)\n?")
 _MAILBOX_LINE = re.compile(rb"(?:\xef\xbb\xbf)?(?:>?From \S+ +\w{3},? [^\n]{0,20}\d\d:\d\d[^\n]{0,80}\n)?")
 _LINE_END = re.compile(rb"\r?\n")
@@ -209,6 +209,6 @@ def split_head(
         name, value = field[1].decode(), unfolded(header_text(field[2], charset))
         if name.lower().startswith("content-"):
             # The library's time for parameters grows with the square of their number.
-            value = ";".join(value[:_LONGEST_PARAMETERS].split(";")[:_MOST_PARAMETERS])
+            value = ";".join(value[:_LONGEST_PARAMETERS].split(";")[:_MAX_PARAMETERS])
         headers[name] = value
     return headers, body, charset, position

@@ -9,8 +9,8 @@ from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import now
 
 KEPT: Final = timedelta(days=1)
-MOST_KINDS: Final = 50
-MOST_EACH: Final = 1_000
+MAX_KINDS: Final = 50
+MAX_EACH: Final = 1_000
 MANY: Final = 5
 """Fewer incidents of a kind can be chance, or the work of a stranger."""
 ENDS: Final = "This finding ends after a day, or when the service restarts"
@@ -28,7 +28,7 @@ class IncidentCount:
     @property
     def summary(self) -> str:
         """The number and the last time, to follow a colon."""
-        more = " or more" if self.count == MOST_EACH else ""
+        more = " or more" if self.count == MAX_EACH else ""
         return (
             f"{self.count:,}{more} within a day, the last at {written(self.last_at.replace(microsecond=0))}"
         )
@@ -42,10 +42,10 @@ class Incidents:
 
     def note(self, kind: str, detail: str = "") -> None:
         """Count an incident. If there are too many kinds, the least recent one is dropped."""
-        times, _ = self._kinds.pop(kind, (deque[datetime](maxlen=MOST_EACH), ""))
+        times, _ = self._kinds.pop(kind, (deque[datetime](maxlen=MAX_EACH), ""))
         times.append(now())
         self._kinds[kind] = times, detail
-        if len(self._kinds) > MOST_KINDS:
+        if len(self._kinds) > MAX_KINDS:
             del self._kinds[next(iter(self._kinds))]
 
     def recent(self) -> list[IncidentCount]:

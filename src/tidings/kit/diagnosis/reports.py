@@ -26,8 +26,8 @@ WRITTEN_EVERY = 10.0
 KEPT_SECONDS = 30
 FAILURE_KEPT_SECONDS = 600
 """How long the reason of a failed start is kept: the next start may come minutes later."""
-MOST_FINDINGS = 20
-MOST_CHARS = 500
+MAX_FINDINGS = 20
+MAX_CHARS = 500
 DATA_FORMAT = 5
 """The format of stored data and messages. Raise it if a feature needs new processes everywhere."""
 OPTIONAL_SETTINGS = ("email_sender", "gateway_url")
@@ -128,7 +128,7 @@ async def report_failed_start(service: str, settings: Settings, error: Exception
     if url is None:
         return
     # The first line only says that the service cannot start.
-    reason = mask_address(str(error).partition("\n")[2].strip() or str(error))[:MOST_CHARS]
+    reason = mask_address(str(error).partition("\n")[2].strip() or str(error))[:MAX_CHARS]
     report = ProcessReport(service=service, process=_process(), at=now(), failed_start=reason)
     with suppress(*UNREACHABLE, ValueError):
         async with open_redis(url) as redis:
@@ -163,7 +163,7 @@ class _Reporter:
         found = [await compare_redis_clock(self._redis)]
         if self._examination is not None:
             found += await self._examination.glance()
-        problems = [_short(one) for one in found if one.severity is not Severity.OK][:MOST_FINDINGS]
+        problems = [_short(one) for one in found if one.severity is not Severity.OK][:MAX_FINDINGS]
         report = msgspec.structs.replace(self._report, at=now(), findings=problems)
         await self._exchange.put(self._report.name, report)
         if self._examination is not None and self._examination.process is None:
@@ -185,7 +185,7 @@ def place_of(url: str) -> str:
 
 
 def _short(finding: Finding) -> msgspec.Raw:
-    detail = mask_address(finding.detail)[:MOST_CHARS]
+    detail = mask_address(finding.detail)[:MAX_CHARS]
     return msgspec.Raw(msgspec.json.encode(msgspec.structs.replace(finding, detail=detail)))
 
 

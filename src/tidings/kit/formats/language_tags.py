@@ -14,7 +14,7 @@ UNDETERMINED = "und"
 SAME_LANGUAGE = {"nb": "no"}
 """Pairs of codes for the same language that CLDR lists as separate languages, not as aliases."""
 
-_MOST_SUBTAGS = 10
+_MAX_SUBTAGS = 10
 _PLAIN = re.compile(r"[A-Za-z]{2,3}(?:-[A-Za-z0-9]{2,8})*")
 _JAVA = re.compile(r"([A-Za-z]{2,3})_([A-Za-z0-9]*)_(?:\w*_)?#([A-Za-z]{4}(?![A-Za-z0-9]))?.*")
 """`Locale.toString()`: `zh_TW_#Hant`, `th_TH_TH_#u-nu-thai`."""
@@ -33,7 +33,7 @@ def with_parents(tag: str) -> Iterator[str]:
     """
     if tag:
         yield tag
-    subtags = tag.split("-", _MOST_SUBTAGS)[:-1]
+    subtags = tag.split("-", _MAX_SUBTAGS)[:-1]
     while parent := "-".join(subtags):
         yield parent
         subtags.pop()

@@ -24,8 +24,8 @@ from tidings.kit.http.spellings import respelled
 
 UNNAMED = frozenset({"", "application/x-www-form-urlencoded"})
 """Content types of clients that do not name JSON: `curl -d` names a form."""
-MOST_VALUES = 250_000
-MOST_FRACTIONS = 1_000
+MAX_VALUES = 250_000
+MAX_FRACTIONS = 1_000
 """The limit for numbers with a fraction or an exponent, if `_MANY` or more of them are as large as
 `1e100`."""
 _SHORT = 1024
@@ -46,7 +46,7 @@ def decode_json(body: bytes) -> Any:  # noqa: ANN401 - any JSON
         msgspec.DecodeError: `body` is not valid JSON, or has too many values.
     """
     if _has_too_many_values(body):
-        raise msgspec.DecodeError(f"The JSON has more than {MOST_VALUES:,} values, which is the limit")
+        raise msgspec.DecodeError(f"The JSON has more than {MAX_VALUES:,} values, which is the limit")
     try:
         return _decode_numbers(body)
     except msgspec.DecodeError:
@@ -63,11 +63,11 @@ def _decode_numbers(body: bytes) -> Any:  # noqa: ANN401 - any JSON
 
 def _has_too_many_values(body: bytes) -> bool:
     """Values are counted by the commas between them, before anything is decoded."""
-    if len(body) < MOST_VALUES or _near_commas(body).count(b",") < MOST_VALUES:
+    if len(body) < MAX_VALUES or _near_commas(body).count(b",") < MAX_VALUES:
         return False
-    most_quotes = 4 * MOST_VALUES  # two for each value, and two for its name
+    most_quotes = 4 * MAX_VALUES  # two for each value, and two for its name
     parts = body.replace(b"\\\\", b"").replace(b'\\"', b"").split(b'"', most_quotes + 1)
-    return len(parts) > most_quotes + 1 or b"".join(parts[::2]).count(b",") >= MOST_VALUES
+    return len(parts) > most_quotes + 1 or b"".join(parts[::2]).count(b",") >= MAX_VALUES
 
 
 def _near_commas(body: bytes) -> bytes:
@@ -141,12 +141,12 @@ class _Fractions:
     """Reads the numbers of one body that have a fraction or an exponent."""
 
     def __init__(self) -> None:
-        self._left = MOST_FRACTIONS
+        self._left = MAX_FRACTIONS
 
     def read(self, text: str) -> float:
         self._left -= 1
         if self._left < 0:
-            raise ValueError(f"More than {MOST_FRACTIONS:,} numbers beside some as large as 1e100")
+            raise ValueError(f"More than {MAX_FRACTIONS:,} numbers beside some as large as 1e100")
         number = float(text)
         if isinf(number):
             raise ValueError("Number out of range")

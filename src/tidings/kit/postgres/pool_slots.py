@@ -9,7 +9,7 @@ from tidings.kit.concurrency.fair_queuing import ROUND, Flow
 from tidings.kit.concurrency.timeouts import steady_timeout
 
 RESERVE = 3
-FEWEST_SHARED = 4
+MIN_SHARED = 4
 Holder = tuple[Flow, bool]
 """A flow, and whether its work may take long. So a flow's long work does not keep its short work waiting."""
 
@@ -21,7 +21,7 @@ class PoolPlaces:
     """
 
     def __init__(self, size: int) -> None:
-        self._size, self._shared = size, min(size, max(FEWEST_SHARED, size - RESERVE))
+        self._size, self._shared = size, min(size, max(MIN_SHARED, size - RESERVE))
         self._turns = cycle(range(1, ROUND + 1))
         self._holders: list[Holder] = []
         self._waiting: dict[Holder, list[asyncio.Future[None]]] = {}

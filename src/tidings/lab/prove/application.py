@@ -21,7 +21,7 @@ from tidings.cli.up.environment import environment_of
 from tidings.lab.prove import shop
 from tidings.lab.prove.installation import BLOCK, OwnInstallation
 from tidings.lab.prove.orders import OUTCOMES, Order
-from tidings.lab.prove.records import LOOK_EVERY
+from tidings.lab.prove.records import POLL_SECONDS
 from tidings.outbox.table import table_sql
 
 APPLICATION, DATABASE, RELAY = "application", "application-database", "outbox"
@@ -92,7 +92,7 @@ class Application:
         """Wait until the shop has finished and each row has an outcome, or until nothing changes any more."""
         before, since = None, monotonic()
         while monotonic() - since < self._ours.patience:
-            await asyncio.sleep(LOOK_EVERY)
+            await asyncio.sleep(POLL_SECONDS)
             with suppress(CannotContinue, *shop.DATABASE_ERRORS):  # the database is also killed
                 (progress,) = await self._fetch(_PROGRESS, [*OUTCOMES, "rejected"])
                 self.accepted = progress["accepted"]

@@ -16,7 +16,7 @@ from tidings.contracts.notifications import Notification
 from tidings.lab.prove.callers import AcceptedRequest
 from tidings.lab.prove.channels import fields_of
 from tidings.lab.prove.recipients import AUDIENCE
-from tidings.lab.prove.records import LOOK_EVERY
+from tidings.lab.prove.records import POLL_SECONDS
 
 
 class BroadcastSender:
@@ -45,7 +45,7 @@ class BroadcastSender:
             try:
                 self._id = (await self._tidings.broadcasts.send(self._request)).id
             except RemoteUnavailable:
-                await asyncio.sleep(LOOK_EVERY)
+                await asyncio.sleep(POLL_SECONDS)
             except RemoteProblem as refused:
                 raise CannotContinue(f"The broadcast was rejected: {refused}") from refused
         await self.until_finished()
@@ -54,7 +54,7 @@ class BroadcastSender:
         """Wait until the broadcast is finished or stalls."""
         before, since = None, monotonic()
         while self._id and monotonic() - since < self._stall:
-            await asyncio.sleep(LOOK_EVERY)
+            await asyncio.sleep(POLL_SECONDS)
             try:
                 broadcast = await self._tidings.broadcasts.read(self._id)
             except RemoteUnavailable:

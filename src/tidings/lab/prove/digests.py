@@ -7,7 +7,7 @@ from uuid import UUID
 
 import msgspec
 
-from tidings.contracts.digests import MOST_LISTED
+from tidings.contracts.digests import MAX_LISTED
 from tidings.contracts.notifications import Notification
 from tidings.lab.prove.callers import AcceptedRequest
 from tidings.lab.prove.events import Event
@@ -21,7 +21,7 @@ ELSEWHERE: Final = "in another message than the API says"
 MISCOUNTED: Final = "with a wrong count of events"
 UNFINISHED: Final = "whose message has no final state"
 
-Place = tuple[int, str]
+EventMailbox = tuple[int, str]
 """The number of an event, and a mailbox."""
 
 
@@ -68,7 +68,7 @@ class EventComparison:
     ) -> None:
         self._events, self._responses, self._recorded, self._messages = events, responses, recorded, messages
         self._mailboxes = mailboxes
-        self._notifications: dict[Place, Notification] = {
+        self._notifications: dict[EventMailbox, Notification] = {
             (events[one.request_id].number, mailboxes.get(one.user_id, one.user_id)): one
             for one in recorded.values()
             if one.request_id in events
@@ -77,7 +77,7 @@ class EventComparison:
         for (number, _), one in self._notifications.items():
             if one.digest_id:
                 self._digested[str(one.digest_id)].append(number)
-        self._found: defaultdict[Place, list[Arrival]] = defaultdict(list)
+        self._found: defaultdict[EventMailbox, list[Arrival]] = defaultdict(list)
         for message in messages:
             for number in (*message.events, *self._unlisted(message)):
                 for mailbox in message.mailboxes:
@@ -115,7 +115,7 @@ class EventComparison:
 
     def _unlisted(self, message: Arrival) -> set[int]:
         """The events that a full list has no room for. Only the API knows them, and the count confirms it."""
-        if len(message.events) < MOST_LISTED:
+        if len(message.events) < MAX_LISTED:
             return set()
         return set(self._digested.get(message.id, ())) - set(message.events)
 
@@ -133,7 +133,7 @@ class EventComparison:
                 if fault:
                     yield DigestFault(what=name, mailbox=mailbox, fault=fault)
 
-    def _fault_at(self, place: Place) -> str | None:
+    def _fault_at(self, place: EventMailbox) -> str | None:
         one, messages = self._notifications.get(place), self._found.get(place, [])
         if one is None:
             return LEFT_OUT

@@ -10,13 +10,13 @@ from tidings.lab.prove.receiving import ReceivingEnd
 EVERY_SECONDS = 20.0
 """Seconds for each fault. The run is divided into parts of this length."""
 EMAILS_PER_SILENCE = 5_000
-FEWEST_SILENCES = 2
+MIN_SILENCES = 2
 """For the first server of each channel."""
 WORDS = {"stop": "away", "refuse": "refuses"}
 
 
 @dataclass(frozen=True, slots=True)
-class Trouble:
+class InjectedFault:
     """A fault: its kind, its servers, its start and its length.
 
     A server that stays silent once has no length.
@@ -36,12 +36,12 @@ class InjectedFaults:
     """
 
     def __init__(self, end: ReceivingEnd, *, notifications: int, seconds: float, seed: int) -> None:
-        self.past: list[Trouble] = []
+        self.past: list[InjectedFault] = []
         self._end = end
         self._firsts = list({server.channel: server for server in reversed(end.servers)}.values())[::-1]
         self._seconds = seconds
         self._random = random.Random(f"{seed} mail servers")  # noqa: S311 - the seed repeats it
-        self._silences = max(FEWEST_SILENCES, notifications // EMAILS_PER_SILENCE)
+        self._silences = max(MIN_SILENCES, notifications // EMAILS_PER_SILENCE)
 
     @property
     def now(self) -> list[str]:
@@ -65,7 +65,7 @@ class InjectedFaults:
             begins = (number + self._random.uniform(0.1, 0.6)) * part
             await asyncio.sleep(started + begins - monotonic())
             names = tuple(server.name for server in failing)
-            self.past.append(Trouble(WORDS[order], names, time(), lasts))
+            self.past.append(InjectedFault(WORDS[order], names, time(), lasts))
             for server in failing:
                 self._end.order(server, order)
             await asyncio.sleep(lasts)
@@ -79,4 +79,6 @@ class InjectedFaults:
             await asyncio.sleep(started + moment - monotonic())
             for server in self._firsts:
                 self._end.order(server, "drop" if number % 2 else "keep")
-            self.past.append(Trouble("silent", tuple(server.name for server in self._firsts), time(), 0.0))
+            self.past.append(
+                InjectedFault("silent", tuple(server.name for server in self._firsts), time(), 0.0)
+            )

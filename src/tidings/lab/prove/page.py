@@ -10,12 +10,12 @@ from tidings.lab.prove.application import PARTS
 from tidings.lab.prove.channels import WORKERS
 from tidings.lab.prove.report import Downtime, Report, downtime, format_seconds
 
-MOST_ROWS = 50
+MAX_ROWS = 50
 _LEFT, _RIGHT = 150.0, 990.0
 _TOP, _BOTTOM = 10.0, 100.0
 _ROW = 22
 _TICKS = (1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1200, 3600)
-_MOST_TICKS = 12
+_MAX_TICKS = 12
 
 COMPONENTS = {
     "gateway": "accepts requests and reports the outcome",
@@ -46,7 +46,7 @@ def page_of(report: Report) -> str:
         length=_length(report.seconds),
         started=report.started_at.strftime("%d %B %Y, %H:%M UTC"),
         components=COMPONENTS,
-        most=MOST_ROWS,
+        most=MAX_ROWS,
         chart=_chart(report),
     )
 
@@ -87,7 +87,7 @@ def _chart(report: Report) -> dict[str, object]:
         {"name": name, "kind": kind, "y": _BOTTOM + 14 + number * _ROW, "bars": list(bars(events))}
         for number, ((kind, name), events) in enumerate(sorted(by_name.items(), reverse=True))
     ]
-    step = next((tick for tick in _TICKS if seconds / tick <= _MOST_TICKS), _TICKS[-1])
+    step = next((tick for tick in _TICKS if seconds / tick <= _MAX_TICKS), _TICKS[-1])
     return {
         "height": int(_BOTTOM + 14 + len(rows) * _ROW + 24),
         "most": most,

@@ -14,7 +14,7 @@ from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Status
 from tidings.contracts.notifications import Notification
 
-LOOK_EVERY = 1.0
+POLL_SECONDS = 1.0
 STALL_SECONDS = 60.0
 """If nothing finishes for this long, the rest never will, because no retry in a run waits that long."""
 STALL_SECONDS_ELSEWHERE = 240.0
@@ -32,7 +32,7 @@ async def count_settled(tidings: Tidings, report: Callable[[int], None]) -> None
         with suppress(RemoteUnavailable):  # the gateway is also killed
             counts = (await tidings.statistics.read()).counts
             report(sum(count for status, count in counts.items() if status not in _OPEN))
-        await asyncio.sleep(LOOK_EVERY)
+        await asyncio.sleep(POLL_SECONDS)
 
 
 async def until_settled(tidings: Tidings, settled: Callable[[], int], *, stall: float) -> None:
@@ -46,7 +46,7 @@ async def until_settled(tidings: Tidings, settled: Callable[[], int], *, stall: 
         with suppress(RemoteUnavailable):
             if not (await tidings.notifications.find(status=_OPEN).page(limit=1)).notifications:
                 return
-        await asyncio.sleep(LOOK_EVERY)
+        await asyncio.sleep(POLL_SECONDS)
 
 
 async def find_unfinished(tidings: Tidings) -> set[UUID]:
@@ -80,7 +80,7 @@ async def _retry_read(read: Callable[[], Awaitable[Item]]) -> Item:
         except RemoteUnavailable as error:
             if monotonic() > deadline:
                 raise CannotContinue(f"Cannot read the results: {error}") from error
-        await asyncio.sleep(LOOK_EVERY)
+        await asyncio.sleep(POLL_SECONDS)
 
 
 async def for_each(items: Iterable[Item], call: Callable[[Item], Awaitable[None]]) -> None:

@@ -156,9 +156,9 @@ def show_report(report: Report) -> None:
     ):
         if lines:
             out(f"\n{title}:")
-            table([(f"  {one}", detail) for one, detail in lines[:MOST_LINES]])
-            if len(lines) > MOST_LINES:
-                out(f"  and {len(lines) - MOST_LINES:,} more, in --json and --page")
+            table([(f"  {one}", detail) for one, detail in lines[:MAX_LINES]])
+            if len(lines) > MAX_LINES:
+                out(f"  and {len(lines) - MAX_LINES:,} more, in --json and --page")
     if found.network:
         _show_outages(found.network.outages)
     if found.recoveries:
@@ -240,4 +240,4 @@ def _rows_of_the_run(found: Reconciliation) -> tuple[str, tuple[str, str, str]]:
     )
 
 
-MOST_LINES = 20
+MAX_LINES = 20

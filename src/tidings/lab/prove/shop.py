@@ -60,7 +60,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     pid_file: str
 
 
-class Fate(Enum):
+class PlannedOutcome(Enum):
     """The shop's plan for an order. A kill can change the result, which only its tables show."""
 
     COMMIT = auto()
@@ -71,11 +71,11 @@ class Fate(Enum):
     DELETE_WHEN_DUE = auto()
 
 
-_FATES: Final = (*Fate, *[Fate.COMMIT] * 4)
+_FATES: Final = (*PlannedOutcome, *[PlannedOutcome.COMMIT] * 4)
 _SECONDS: Final = {
-    Fate.SEND_LATER: (2.0, None),
-    Fate.DELETE_EARLY: (3.0, 0.5),
-    Fate.DELETE_WHEN_DUE: (1.0, 1.03),
+    PlannedOutcome.SEND_LATER: (2.0, None),
+    PlannedOutcome.DELETE_EARLY: (3.0, 0.5),
+    PlannedOutcome.DELETE_WHEN_DUE: (1.0, 1.03),
 }
 """The time until the email is due, and until the order is deleted."""
 _OVERTAKEN_BY: Final = 30
@@ -86,24 +86,24 @@ async def _run(plan: Plan) -> None:
     while True:
         try:
             async with asyncio.TaskGroup() as work:
-                work.create_task(_place_all(plan))
+                work.create_task(_run_shop(plan))
                 work.create_task(_delete_orders(plan))
         except* DATABASE_ERRORS as errors:  # the database is also killed
             sys.stderr.write(f"{errors.exceptions[0]!r}\n")
             await asyncio.sleep(PAUSE)
 
 
-async def _place_all(plan: Plan) -> None:
+async def _run_shop(plan: Plan) -> None:
     async with _connected(plan) as database:
         left = iter([row[0] for row in await database.fetch(_LEFT, plan.orders)])
         await asyncio.to_thread(Path(plan.pid_file).write_text, str(os.getpid()))
         async with asyncio.TaskGroup() as connections:
             for _ in range(CONNECTIONS):
-                connections.create_task(_place(plan, left))
+                connections.create_task(_place_orders(plan, left))
         await database.execute("insert into finished default values")
 
 
-async def _place(plan: Plan, numbers: Iterator[int]) -> None:
+async def _place_orders(plan: Plan, numbers: Iterator[int]) -> None:
     async with _connected(plan) as database:
         for number in numbers:
             await asyncio.sleep(plan.start + number / plan.rate - time())
@@ -113,8 +113,10 @@ async def _place(plan: Plan, numbers: Iterator[int]) -> None:
             request = _request(number, plan.channel)
             await database.execute(_ORDER, number, request, *_SECONDS.get(fate, (0.0, None)))
             # Every transaction stays open for a moment, so that kills interrupt some.
-            await asyncio.sleep(min((_OVERTAKEN_BY if fate is Fate.COMMIT_SLOWLY else 1) / plan.rate, 1.0))
-            await database.execute("rollback" if fate is Fate.ROLL_BACK else "commit")
+            await asyncio.sleep(
+                min((_OVERTAKEN_BY if fate is PlannedOutcome.COMMIT_SLOWLY else 1) / plan.rate, 1.0)
+            )
+            await database.execute("rollback" if fate is PlannedOutcome.ROLL_BACK else "commit")
 
 
 def _request(number: int, channel: str) -> str:

@@ -22,7 +22,7 @@ from tidings.delivery.reporting.reporter import Reporter
 from tidings.kit.ids import now
 from tidings.push.receipts.tickets import Tickets
 
-MOST_RETRIES: Final = 4
+MAX_RETRIES: Final = 4
 PATIENCE: Final = timedelta(hours=6)
 """How long a retry may be put off, for example in an outage. The receipt must still exist at the next try."""
 
@@ -41,7 +41,7 @@ class ThrottledPushes:
         Raises:
             BrokerUnavailable: the retry could not be reported.
         """
-        kept = push.message if ticket.retries < MOST_RETRIES else None
+        kept = push.message if ticket.retries < MAX_RETRIES else None
         if kept is None or not isinstance(receipt, Refused) or receipt.owner is not ErrorOwner.THROTTLE:
             return receipt
         message = decode(kept.encode(), DeliveryMessage)

@@ -60,7 +60,7 @@ _CONVERSION: Final = re.compile(r"%[-+ #.0-9]*+([a-zA-Z])")
 _BLANK: Final = re.compile(r"""(?:\(\s*+(?:(["'])(?:\s|\\[nrt])*+\1)?\s*+\))?""")
 _OF_FIELD: Final = re.compile(rf"(\(.+),\s*+(?:attribute\s*+=\s*+)?({STRING})\s*+\)", re.DOTALL)
 _MAX_DEPTH: Final = 100
-_MOST_FILTERS: Final = 1_000
+_MAX_FILTERS: Final = 1_000
 _TEST_POSITIONS: Final = {"select": 0, "reject": 0, "selectattr": 2, "rejectattr": 2}
 _OF_CELLS: Final = {"string", "number", "integer", "float", "true", "false", "lower", "upper"}
 _NO_NUMBERS: Final = {"text", "other"}
@@ -328,7 +328,7 @@ class TagRewriter:
 
     def _parse_filter_chain(self, node: Node) -> Node:
         """The value with the filters and tests that follow it."""
-        for _ in range(_MOST_FILTERS + 1):  # each one copies the code before it
+        for _ in range(_MAX_FILTERS + 1):  # each one copies the code before it
             if (sign := self._peek()) not in {"|", "is"}:
                 return node
             before = self._take() + (self._take() if self._peek() == "not" else "")

@@ -15,7 +15,7 @@ _ROMAN = (
     *((1000, "m"), (900, "cm"), (500, "d"), (400, "cd"), (100, "c"), (90, "xc"), (50, "l"), (40, "xl")),
     *((10, "x"), (9, "ix"), (5, "v"), (4, "iv"), (1, "i")),
 )
-_MOST_ROMAN = 3_999
+_MAX_ROMAN = 3_999
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +105,7 @@ def _format_as_letters(number: int) -> str:
 
 
 def _format_as_roman(number: int) -> str:
-    if not 0 < number <= _MOST_ROMAN:
+    if not 0 < number <= _MAX_ROMAN:
         return str(number)
     written = ""
     for value, letters in _ROMAN:

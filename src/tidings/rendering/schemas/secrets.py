@@ -8,9 +8,9 @@ import msgspec
 from tidings.rendering.schemas.coercion import coerce_to_schema
 from tidings.rendering.schemas.validator import compile_validator
 
-MOST_VALUES: Final = 1_000
+MAX_VALUES: Final = 1_000
 """With more values, finding the marks of each would take longer than 5 ms."""
-MOST_PATHS: Final = 200
+MAX_PATHS: Final = 200
 """With more secrets, the variables that hold them are secret as a whole."""
 _MARK: Final = b'"writeOnly":true'
 
@@ -29,7 +29,7 @@ def secret_paths(schema: Mapping[str, Any] | None, variables: Mapping[str, Any])
         return []
     marked = _write_only_paths(schema or {}, encoded, variables)
     found = dict.fromkeys(path for steps in marked for path in _leaf_paths(variables, steps))
-    if len(found) > MOST_PATHS:
+    if len(found) > MAX_PATHS:
         return [[name] for name in dict.fromkeys(path[0] for path in found)]
     return [list(path) for path in found]
 
@@ -48,7 +48,7 @@ def _write_only_paths(
     schema: Mapping[str, Any], encoded: bytes, variables: Mapping[str, Any]
 ) -> list[Sequence[str]]:
     text = msgspec.json.encode(variables)
-    if text.count(b",") + text.count(b":") > MOST_VALUES:
+    if text.count(b",") + text.count(b":") > MAX_VALUES:
         return [[name] for name in variables if _may_be_write_only(schema, name)]
     checks = compile_validator(encoded).checks
     evaluation = checks.evaluate(

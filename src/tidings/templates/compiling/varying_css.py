@@ -24,7 +24,7 @@ END_BY_THEMSELVES = VOID | name_set(
     "body colgroup dd dt head html li optgroup option p rp rt tbody td tfoot th thead tr"
 )
 
-_MOST_PARTS = 8
+_MAX_PARTS = 8
 _PROBE = "--tidings-varies-"
 _BORDER = re.compile("border-(?:top|right|bottom|left|color|style|width)")
 _COMMENT = re.compile(r"/\*.*?(?:\*/|\Z)", re.DOTALL)
@@ -108,7 +108,7 @@ def _probe(rule: re.Match[str], branch: str) -> str:
 def _widened(selector: str) -> list[str]:
     """Selectors for the elements that `selector` might select because one of its parts varies."""
     alone = _SIBLING.sub(lambda found: found[0] if found[1] is None else f"{found[1]}[{MOVES}]", selector)
-    parts = list(_PART.finditer(alone))[:_MOST_PARTS]
+    parts = list(_PART.finditer(alone))[:_MAX_PARTS]
     wider = [f"{_either(alone[: one.start()])}{_varying(one)}{_either(alone[one.end() :])}" for one in parts]
     return wider if alone == selector else [*wider, _either(alone)]
 

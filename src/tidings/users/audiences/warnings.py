@@ -15,7 +15,7 @@ from tidings.users.audiences.filters.sql import Definition, Parameters, Selectio
 from tidings.users.audiences.walk import FIRST, LAST, Span, steps
 
 SECONDS: Final = 0.5
-MOST_CHECKED: Final = 30
+MAX_CHECKED: Final = 30
 """The number of conditions on attributes that are checked."""
 
 _COUNTS = "(select json_build_array({}) from fit join users using (id))"
@@ -50,7 +50,7 @@ async def warnings_about(
     database: Database, node: Node, definitions: Mapping[str, Definition]
 ) -> list[RequestWarning]:
     """The warnings about a filter and the audiences that it names. Of many users, the newest count."""
-    checks = list(islice(_checks(node, definitions), MOST_CHECKED))
+    checks = list(islice(_checks(node, definitions), MAX_CHECKED))
     if not checks:
         return []
     seen, is_all = 0, True

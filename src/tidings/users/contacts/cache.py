@@ -34,7 +34,7 @@ BARRED_SECONDS = 30
 """How long a changed contact is barred from the cache: longer than any read that began before the change."""
 SHARED_SECONDS = 1.0
 """How long this process uses the categories and senders that it has read."""
-REST_SECONDS = 1.0
+COOLDOWN_SECONDS = 1.0
 """How long Redis is skipped after a failure, so that not every look-up waits for it."""
 
 # One script call, because a pipeline of 500 commands costs this process more than the rest of the look-up.
@@ -102,7 +102,7 @@ class ContactCache:
                 new = secrets.token_hex(8).encode()
                 return {}, new if await self._redis.set(GENERATION, new, nx=True) else None
         except UNREACHABLE as error:
-            self._rest("read", error)
+            self._start_cooldown("read", error)
             return {}, None
         pairs = zip(user_ids, values, strict=True)
         return {one: kept for one, value in pairs if (kept := kept_contact(value, generation))}, generation
@@ -114,7 +114,7 @@ class ContactCache:
             try:
                 await self._keep(self._keys(contacts), [BARRED], values)
             except UNREACHABLE as error:
-                self._rest("keep", error)
+                self._start_cooldown("keep", error)
 
     async def forget(self, connection: Connection, user_ids: Collection[UUID]) -> None:
         """Bar contacts that are about to change from the cache. Call this before `connection` commits."""
@@ -128,15 +128,15 @@ class ContactCache:
                     await self._bar(self._keys(user_ids), [BARRED])
                 return
             except UNREACHABLE as error:
-                self._rest("forget", error)
+                self._start_cooldown("forget", error)
                 self._no_bars_until = self._resting_until
         await self._pause.begin(connection)
 
     def _keys(self, user_ids: Collection[UUID]) -> list[str]:
         return [tagged(self._redis, contact_key(one), CONTACT_TAG) for one in user_ids]
 
-    def _rest(self, call: str, error: Exception) -> None:
-        self._resting_until = monotonic() + REST_SECONDS
+    def _start_cooldown(self, call: str, error: Exception) -> None:
+        self._resting_until = monotonic() + COOLDOWN_SECONDS
         count_error(call, error)
 
 

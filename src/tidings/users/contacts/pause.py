@@ -9,7 +9,7 @@ from litestar.types import ASGIApp, Message, Receive, Scope, Send
 from tidings.contracts.kept_contacts import LEASE_SECONDS
 from tidings.kit.postgres.database import Connection, Database
 
-LOOK_SECONDS = 0.1
+RECHECK_SECONDS = 0.1
 """How long a process of this service relies on its last look at the pause."""
 
 _BEGIN = "select setval('contact_cache_paused_until', extract(epoch from clock_timestamp())::bigint + $1)"
@@ -25,12 +25,15 @@ class CachePause:
     def __init__(self, database: Database, *, seconds: int) -> None:
         self._database = database
         self._seconds = seconds
-        self._applies, self._look_at = False, 0.0
+        self._applies, self._recheck_at = False, 0.0
         self._known_at = self._ends_at = 0.0
 
     async def applies(self) -> bool:
-        if (asked_at := monotonic()) >= self._look_at:
-            self._applies, self._look_at = await self._database.fetchval(_APPLIES), asked_at + LOOK_SECONDS
+        if (asked_at := monotonic()) >= self._recheck_at:
+            self._applies, self._recheck_at = (
+                await self._database.fetchval(_APPLIES),
+                asked_at + RECHECK_SECONDS,
+            )
         return self._applies
 
     async def begin(self, connection: Connection) -> None:
@@ -38,7 +41,7 @@ class CachePause:
         ends_at = monotonic() + self._seconds
         await connection.execute(_BEGIN, self._seconds + 1)  # the statement rounds the time
         if monotonic() >= self._ends_at:
-            self._known_at = monotonic() + LOOK_SECONDS + LEASE_SECONDS
+            self._known_at = monotonic() + RECHECK_SECONDS + LEASE_SECONDS
         self._ends_at = ends_at
         _waits.get([]).append(self._known_at)
 

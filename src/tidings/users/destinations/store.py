@@ -12,7 +12,7 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.users import AddedDestination, Destination, SealedDestination
-from tidings.contracts.users.destinations import MOST_DESTINATIONS, seal_destination, unseal_destination
+from tidings.contracts.users.destinations import MAX_DESTINATIONS, seal_destination, unseal_destination
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
 from tidings.kit.errors import Conflict
@@ -98,8 +98,8 @@ class DestinationStore:
         key = await destination_key(connection, new.address)
         stored = {row["key"]: row for row in await connection.fetch(_OF_USERS, [user_id])}
         known = stored.get(key)
-        if known is None and len(stored) >= MOST_DESTINATIONS:
-            detail = f"A user can have {MOST_DESTINATIONS} destinations. Remove one first"
+        if known is None and len(stored) >= MAX_DESTINATIONS:
+            detail = f"A user can have {MAX_DESTINATIONS} destinations. Remove one first"
             raise Conflict(detail, code="too_many_destinations")
         earlier = self._secret_of(known)
         is_signed = new.provider == "webhook"

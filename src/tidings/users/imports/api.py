@@ -21,16 +21,6 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
 from tidings.users.imports import suppressed
-from tidings.users.imports.answers import (
-    CSV,
-    ERRORS,
-    NDJSON,
-    RESPONSES,
-    answer_to,
-    drain,
-    refusing,
-    upload_of,
-)
 from tidings.users.imports.batches import MAX_ROWS, MAX_TABLE_ROWS, Report, Stored, import_rows
 from tidings.users.imports.columns import OtherColumns
 from tidings.users.imports.formats import Options, read_csv, read_ndjson
@@ -38,6 +28,16 @@ from tidings.users.imports.headers import outline, read_corrections
 from tidings.users.imports.lines import XLSX, Chunks, Line, csv_lines, read_lines
 from tidings.users.imports.overlaps import ImportForecast, Overlaps
 from tidings.users.imports.phones import ImportedPhones
+from tidings.users.imports.responses import (
+    CSV,
+    ERRORS,
+    NDJSON,
+    RESPONSES,
+    drain,
+    refusing,
+    stream_events,
+    upload_of,
+)
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.suppressed import SuppressionRow
 from tidings.users.imports.workbooks import SheetNeeded, Workbooks
@@ -144,7 +144,7 @@ async def import_users(
     send it again.
     """
     dry_run = dry_run or is_dry_run(request)
-    upload, report = request.stream(), Report(_most_rows(request, max_rows), {} if with_rejected else None)
+    upload, report = request.stream(), Report(_max_rows(request, max_rows), {} if with_rejected else None)
     lines = _lines(request, upload, workbooks, sheet, report)
     if audience is not None:
         await import_store.check_audience(audience)
@@ -156,7 +156,7 @@ async def import_users(
         if dry_run
         else partial(import_store.store, overlaps=Overlaps(), actor=request.user.owner, audience=audience)
     )
-    return await answer_to(upload, import_rows(rows, store, report, dry_run=dry_run))
+    return await stream_events(upload, import_rows(rows, store, report, dry_run=dry_run))
 
 
 @routes.post(
@@ -211,7 +211,7 @@ async def import_suppressions(
     `expires_at`, so you can send lists exported from providers unchanged.
     """
     dry_run = dry_run or is_dry_run(request)
-    upload, report, seen = request.stream(), Report(_most_rows(request)), set[str]()
+    upload, report, seen = request.stream(), Report(_max_rows(request)), set[str]()
     lines = _lines(request, upload, workbooks, sheet, report)
     phones = _phones(phone_country or phone_numbers.country)
 
@@ -229,7 +229,7 @@ async def import_suppressions(
         if request.content_type[0] == NDJSON
         else suppressed.read_csv(lines, phones, reason, report)
     )
-    return await answer_to(upload, import_rows(rows, store, report, dry_run=dry_run))
+    return await stream_events(upload, import_rows(rows, store, report, dry_run=dry_run))
 
 
 routes.add_dry_run(
@@ -252,7 +252,7 @@ def _phones(country: str | None) -> ImportedPhones:
     return ImportedPhones(country.upper() if country else None)
 
 
-def _most_rows(request: AuthenticatedRequest, asked: int | None = None) -> int:
+def _max_rows(request: AuthenticatedRequest, asked: int | None = None) -> int:
     most = MAX_ROWS if request.content_type[0] == NDJSON else MAX_TABLE_ROWS
     return min(most, asked or most)
 

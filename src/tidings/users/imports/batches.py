@@ -23,10 +23,10 @@ BATCH_BYTES = 1024 * 1024
 MAX_ROWS = 100_000
 MAX_TABLE_ROWS = 250_000
 """More than for NDJSON, which comes from programs that can split it."""
-MOST_GUESSES = 100
-MOST_WARNINGS = 100
+MAX_GUESSES = 100
+MAX_WARNINGS = 100
 """The number of warnings for each kind of adjustment. The summary counts the others too."""
-_MOST_WARNINGS_OF: dict[str, int] = {
+_MAX_WARNINGS_OF: dict[str, int] = {
     Adjustment.DROPPED_PHONES: MAX_TABLE_ROWS,
     Adjustment.EXPIRING_SUPPRESSIONS: 1,
 }
@@ -88,7 +88,7 @@ class Report:
         kind = str(warning.kind)
         self.adjustments[kind] += count
         self._warned[kind] += 1
-        if self._warned[kind] <= _MOST_WARNINGS_OF.get(kind, MOST_WARNINGS):
+        if self._warned[kind] <= _MAX_WARNINGS_OF.get(kind, MAX_WARNINGS):
             self.warnings.append(warning)
 
 
@@ -135,7 +135,7 @@ async def import_rows(
         )
         counted.update(name for row in kept for name in row.counted)
         guessed = (_at(row, guess) for row in good for guess in row.guesses)
-        guesses += islice(guessed, MOST_GUESSES - len(guesses))
+        guesses += islice(guessed, MAX_GUESSES - len(guesses))
         for event in _remarks(batch, stored, report):
             yield event
         if batch:

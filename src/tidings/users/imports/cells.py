@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from tidings.users.imports.lines import MAX_LINE, TOO_LONG, Line
 
-MOST_AGAIN = 100_000
+MAX_AGAIN = 100_000
 """Number of lines that are read a second time if a quotation mark is never closed."""
 UNDECODED = "\ufffd"
 """Stands for an invalid byte in the cells of a rejected row."""
@@ -73,7 +73,7 @@ async def read_rows(
     A quotation mark that is never closed only invalidates its own line; the following lines are read again.
     The same applies if a row of several lines is invalid.
     """
-    quotes, again, left = Quotes(separator), deque[Line](), MOST_AGAIN
+    quotes, again, left = Quotes(separator), deque[Line](), MAX_AGAIN
     while (first := await _next(again, lines)) is not None:
         taken, size = [first], len(first.text)
         inside = quotes.left_open(first.text)

@@ -29,8 +29,8 @@ from tidings.users.imports.names import (
 )
 
 SEPARATORS = ",;\t|"
-MOST_NAMED = 50
-MOST_ABOVE = 20
+MAX_NAMED = 50
+MAX_ABOVE = 20
 """Number of lines that can precede the header, such as a title, a date or an author."""
 IDENTIFYING = frozenset({"external_id", "email", "phone", "token"})
 IGNORED = ""
@@ -120,7 +120,7 @@ def with_fields(header: ColumnNames, others: OtherColumns) -> ColumnNames:
     }
     unknown = [place for place, warning in warnings.items() if not warning]
     uses_phone = any("phone" in (field or "").splitlines() for field in header.fields)
-    phones = phone_places(header.cells) if uses_phone else []
+    phones = phone_column_indexes(header.cells) if uses_phone else []
     return replace(header, warnings=list(filter(None, warnings.values())), unknown=unknown, phones=phones)
 
 
@@ -194,7 +194,7 @@ async def first_header(
         is_data = any(map(is_contact, cells)) and fields <= _ALSO_VALUES and not this.fields[0]
         latest = this if fields else latest
         header = header or (this if fields and not is_data else None)
-        if seen and line.number - seen[0].number >= MOST_ABOVE:
+        if seen and line.number - seen[0].number >= MAX_ABOVE:
             break
     if header is None and seen:
         raise NoHeader(seen, f"The file has no header, such as {hint}")
@@ -262,11 +262,11 @@ def _hides_refused_texts(cell: str) -> bool:
 
 def with_one_phone(cells: Sequence[str], fields: list[str | None]) -> list[str | None]:
     """The same fields, but of several phone numbers only a mobile one, or the first."""
-    others = set(phone_places(cells)[1:])
+    others = set(phone_column_indexes(cells)[1:])
     return [None if place in others else field for place, field in enumerate(fields)]
 
 
-def phone_places(cells: Sequence[str]) -> list[int]:
+def phone_column_indexes(cells: Sequence[str]) -> list[int]:
     """The places of the columns with phone numbers, mobile ones first."""
     places = [place for place, cell in enumerate(cells) if plain(cell) in PHONE_NAMES]
     return sorted(places, key=lambda place: PHONE_NAMES.index(plain(cells[place])))
@@ -300,9 +300,9 @@ def _refuse_unknown(line: int, unknown: Sequence[str], others: OtherColumns, *, 
         )
         raise UnreadableImport(line, message)
     if unknown and others is OtherColumns.REFUSE:
-        kept = ", ".join(map(attribute_named, unknown[:MOST_NAMED]))
+        kept = ", ".join(map(attribute_named, unknown[:MAX_NAMED]))
         message = (
-            f"Unknown column: {', '.join(map(repr, unknown[:MOST_NAMED]))}. To store such columns "
+            f"Unknown column: {', '.join(map(repr, unknown[:MAX_NAMED]))}. To store such columns "
             f"as attributes ({kept}), add ?other_columns=attributes to the URL. To leave them "
             f"out, add ?other_columns=ignore. {_known()}"
         )

@@ -15,7 +15,7 @@ from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.kit.formats.phone_numbers import LONGEST
 from tidings.kit.http.spellings import respelled
-from tidings.users.imports.batches import MOST_WARNINGS, Report, note
+from tidings.users.imports.batches import MAX_WARNINGS, Report, note
 from tidings.users.imports.columns import IDENTIFYING, OtherColumns, name_warning
 from tidings.users.imports.consent import Consent, cell_warning, clear_consent_in, consent_in, count_reasons
 from tidings.users.imports.headers import Corrections, find_header
@@ -185,7 +185,7 @@ def kept_note(line: int, owner: Mapping[str, str]) -> ImportFault:
 def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, warned: set[str]) -> None:
     """Warn once about each unknown key whose name or value looks like consent."""
     for key, value in others.items():
-        if key in warned or len(warned) >= MOST_WARNINGS or field_of(key):
+        if key in warned or len(warned) >= MAX_WARNINGS or field_of(key):
             continue
         if warning := name_warning(key) or cell_warning(key, value if isinstance(value, str) else ""):
             warned.add(key)

@@ -24,7 +24,7 @@ from tidings.users.imports.columns import (
 )
 from tidings.users.imports.lines import Line, UnreadableImport, chained
 from tidings.users.imports.names import CONSENT, attribute_named, field_of, is_added
-from tidings.users.imports.surveys import LONGEST_EXAMPLE, MOST_EXAMPLES
+from tidings.users.imports.surveys import LONGEST_EXAMPLE, MAX_EXAMPLES
 
 OUTLINED_LINES = 200
 
@@ -89,7 +89,7 @@ async def outline(lines: Lines) -> ImportOutline:
     examples: list[dict[str, None]] = [{} for _ in header.cells]
     async for row in read_rows(below, header.separator, lambda _: True):
         for some, cell in zip(examples, row.cells, strict=False):
-            if cell and len(some) < MOST_EXAMPLES:
+            if cell and len(some) < MAX_EXAMPLES:
                 some[cell[:LONGEST_EXAMPLE]] = None
         if row.line > header.line + OUTLINED_LINES:
             break

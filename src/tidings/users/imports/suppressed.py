@@ -18,11 +18,11 @@ from tidings.users.imports.batches import Report, note
 from tidings.users.imports.columns import (
     IDENTIFYING,
     IGNORED,
-    MOST_ABOVE,
+    MAX_ABOVE,
     SEPARATORS,
     best_split,
     first_header,
-    phone_places,
+    phone_column_indexes,
     refuse_twice,
     with_one_phone,
 )
@@ -104,7 +104,9 @@ async def read_csv(
     """
     header, lines = await first_header(_with_header(lines), _field_of, "email,reason")
     if header:
-        header = replace(header, fields=_fields(header.line, header.cells), phones=phone_places(header.cells))
+        header = replace(
+            header, fields=_fields(header.line, header.cells), phones=phone_column_indexes(header.cells)
+        )
         header = replace(header, name=lambda cell: _field_of(cell) or IGNORED)
         row_of = partial(_of_cells, phones=phones, reason=reason)
         table, rescue = Table(header, report), partial(_with_opt_out, row_of=row_of)
@@ -128,7 +130,7 @@ def _with_opt_out(
 async def _with_header(lines: AsyncIterator[Line]) -> AsyncIterator[Line]:
     """The same lines. A list that has no header gets one, from the cells of its first line."""
     first, has_header = list[Line](), False
-    while not has_header and len(first) <= MOST_ABOVE and (line := await anext(lines, None)):
+    while not has_header and len(first) <= MAX_ABOVE and (line := await anext(lines, None)):
         if line.text.strip():
             first.append(line)
             cells, _ = best_split(line, SEPARATORS, _field_of)

@@ -22,7 +22,7 @@ from tidings.users.readings.columns import ColumnReader, ColumnSurvey
 CELLS_IN_SILENCE = 50_000
 """After so many cells, the response gets a line, so that proxies keep waiting."""
 IN_MEMORY = 1024 * 1024
-MOST_EXAMPLES = 3
+MAX_EXAMPLES = 3
 LONGEST_EXAMPLE = 100
 
 _ANY_STATUS = f"{EVERYTHING}{ColumnPart.ANY_STATUS}"
@@ -65,7 +65,7 @@ class Table:
             if row and unknown:
                 unknown -= self._warn_about_cells(row.cells, unknown)
             for some, cell in zip(examples, row.cells if row else (), strict=False):
-                if cell and len(some) < MOST_EXAMPLES:
+                if cell and len(some) < MAX_EXAMPLES:
                     some[cell[:LONGEST_EXAMPLE]] = None
             yield row
 

@@ -83,7 +83,7 @@ async def read_table(
         if whole is None:
             yield None
             continue
-        for row in _joined_or_apart(whole, table, kept_of) if whole.apart else [whole]:
+        for row in _keep_or_split_row(whole, table, kept_of) if whole.apart else [whole]:
             result = _read(row, table.header, row_of, refuse)
             if result.faults:
                 table.reject(row, result.faults)
@@ -105,7 +105,7 @@ def _read(row: Cells, header: ColumnNames, row_of: RowOf[Row], refuse: Refuse[Ro
         return refuse(row.line, [shape_fault(error)])
 
 
-def _joined_or_apart(row: Cells, table: Table, kept_of: Callable[[Cells], ReadRow]) -> list[Cells]:
+def _keep_or_split_row(row: Cells, table: Table, kept_of: Callable[[Cells], ReadRow]) -> list[Cells]:
     """A row that seems to join others, with a warning. If that would lose an opt-out, its lines as errors.
 
     The lines are never accepted on their own: the file is valid CSV, and they may be the text of a note.

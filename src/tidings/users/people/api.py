@@ -41,7 +41,7 @@ UserInPath = Annotated[
     ),
 ]
 ExternalIdInPath = Annotated[str, PathParameter(min_length=1, max_length=200)]
-MOST_LINKS = 20
+MAX_LINKS = 20
 """Proxies reject a response whose headers have more than a few KiB."""
 
 IncludePaired = Annotated[bool, QueryParameter(description="Also cover the users in `paired_with`")]
@@ -245,7 +245,7 @@ async def _erase(
     user_id: UUID, store: UserStore, request: AuthenticatedRequest, *, include_paired: bool
 ) -> Response[None]:
     left = await store.erase_user(user_id, actor=request.user.owner, include_paired=include_paired)
-    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in left[:MOST_LINKS])
+    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in left[:MAX_LINKS])
     return Response(None, headers={"Link": links} if links else {})
 
 

@@ -48,7 +48,7 @@ LOCK = "select * from users where id = any($1) and erased_at is null order by id
 
 # Users may share an address, so no unique index prevents two requests from storing the same user twice. These
 # locks do, and all requests take them in the same order.
-_TAKE_TURNS = """
+_LOCK_NAMES = """
     select pg_advisory_xact_lock(hashtext(current_schema || '.recipients'), turn)
     from unnest($1::int[]) as turn
 """
@@ -121,7 +121,7 @@ async def attach_ids(
     found = await find_ids(connection, people, devices) if any(one.external_id for one in people) else {}
     known = {place for place, (_, name) in found.items() if name and name == people[place].external_id}
     others = [one for place, one in enumerate(people) if place not in known]
-    await take_turns(connection, [address for one in others for address in one.addresses.values()])
+    await lock_names(connection, [address for one in others for address in one.addresses.values()])
     if gives_way and any(one.addresses for one in others):
         await connection.execute(lock_wait(0.1))
     if not any(one.external_id for one in others):
@@ -150,10 +150,10 @@ async def attach_ids(
     return attached
 
 
-async def take_turns(connection: Connection, names: Iterable[str]) -> None:
+async def lock_names(connection: Connection, names: Iterable[str]) -> None:
     """Lock addresses or other names until the transaction ends. There are only 256 different locks."""
     if turns := {sha256(name.lower().encode()).digest()[0] for name in names}:
-        await connection.execute(_TAKE_TURNS, sorted(turns))
+        await connection.execute(_LOCK_NAMES, sorted(turns))
 
 
 async def taken_ids(connection: Connection, external_ids: Iterable[str | None]) -> set[str]:

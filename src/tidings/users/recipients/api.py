@@ -22,7 +22,7 @@ from tidings.kit.security.auth import only_services, requires
 from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.pause import take_wait
 from tidings.users.phone_numbers import PhoneNumbers
-from tidings.users.recipients.rules import Named, read_recipient
+from tidings.users.recipients.rules import NamedUser, read_recipient
 from tidings.users.recipients.store import LOCKED, NotStored, RecipientStore, Refused
 
 routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
@@ -63,7 +63,7 @@ async def find_recipients(
 
 
 async def _find(
-    read: list[tuple[Named, list[FieldFault]]], store: RecipientStore, *, dry_run: bool, for_token: bool
+    read: list[tuple[NamedUser, list[FieldFault]]], store: RecipientStore, *, dry_run: bool, for_token: bool
 ) -> tuple[FoundRecipients, set[UUID]]:
     named = [one for one, faults in read if not faults]
     contacts: Mapping[UUID, Contact] = {}
@@ -79,7 +79,7 @@ async def _find(
     if not dry_run:
         refused = await store.add_destinations(named, found)
 
-    def answer(one: Named, faults: list[FieldFault]) -> FoundRecipient:
+    def answer(one: NamedUser, faults: list[FieldFault]) -> FoundRecipient:
         if faults:
             errors = [RecipientFault(field=fault.field, message=fault.message) for fault in faults]
             return FoundRecipient(errors=errors, locked=LOCKED in faults)

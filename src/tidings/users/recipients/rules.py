@@ -33,7 +33,7 @@ Found = dict[Key, UUID | None]
 
 
 @dataclass(frozen=True, slots=True)
-class Named:
+class NamedUser:
     """A user as a request names them.
 
     `called` is the name beside an address. It is only stored if the user has no name yet. A new user without
@@ -67,7 +67,7 @@ class Named:
         return self.for_token and not self.has_address
 
 
-def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named, list[FieldFault]]:
+def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[NamedUser, list[FieldFault]]:
     """A recipient with normalised fields, and the errors in them."""
     to = wanted.to
     given = _alone(to) if isinstance(to, str) else to
@@ -86,7 +86,7 @@ def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named
         faults.append(FieldFault(field="$", message=message))
     device, wrong = _device(given)
     destinations, invalid = _destinations(given)
-    named = Named(
+    named = NamedUser(
         fitted, called or None, device, wanted.actor, wanted.id_is_enough, destinations=destinations
     )
     if wanted.written_at is not None:
@@ -96,21 +96,21 @@ def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named
     return named, faults + wrong + invalid
 
 
-def each_once(named: Iterable[Named]) -> dict[Key, Named]:
+def each_once(named: Iterable[NamedUser]) -> dict[Key, NamedUser]:
     """Merge recipients with the same key. Details that were written later replace earlier ones."""
-    known: dict[Key, Named] = {}
+    known: dict[Key, NamedUser] = {}
     for one in sorted(named, key=lambda one: max(one.times.values(), default=_LAST)):
         earlier = known.get(one.key)
         known[one.key] = one if earlier is None else _merged(earlier, one)
     return known
 
 
-def takes_over(stored: Mapping[str, Any], named: Named) -> bool:
+def takes_over(stored: Mapping[str, Any], named: NamedUser) -> bool:
     """Whether a request has a new external id for a user who is stored without one."""
     return named.person.external_id is not None and stored["external_id"] is None
 
 
-def is_up_to_date(stored: Mapping[str, Any], named: Named) -> bool:
+def is_up_to_date(stored: Mapping[str, Any], named: NamedUser) -> bool:
     """Whether nothing has to be stored for a request."""
     is_newer = any(moment != last_set(stored, name) for name, moment in newer_times(stored, named).items())
     return not (
@@ -118,20 +118,20 @@ def is_up_to_date(stored: Mapping[str, Any], named: Named) -> bool:
     )
 
 
-def claimed_details(stored: Mapping[str, Any], named: Named) -> set[str]:
+def claimed_details(stored: Mapping[str, Any], named: NamedUser) -> set[str]:
     """The details that a stored user has inherited from a guest, and that a request sets itself."""
     if not stored["inherited_details"] or not _may_change(stored, named):
         return set()
     return set(stored["inherited_details"]).intersection(details_of(named.person))
 
 
-def newer_times(stored: Mapping[str, Any], named: Named) -> dict[str, datetime]:
+def newer_times(stored: Mapping[str, Any], named: NamedUser) -> dict[str, datetime]:
     """The `times` of those details that the stored user has not got later."""
     times = named.times if _may_change(stored, named) else {}
     return {name: moment for name, moment in times.items() if moment >= (last_set(stored, name) or moment)}
 
 
-def changes(stored: Mapping[str, Any], named: Named) -> dict[str, Any]:
+def changes(stored: Mapping[str, Any], named: NamedUser) -> dict[str, Any]:
     """The details of a stored user that a request changes."""
     if not _may_change(stored, named):
         return {}
@@ -148,7 +148,7 @@ def changes(stored: Mapping[str, Any], named: Named) -> dict[str, Any]:
     return changed if attributes == stored["attributes"] else changed | {"attributes": attributes}
 
 
-def as_new(named: Named) -> NewUser:
+def as_new(named: NamedUser) -> NewUser:
     """The new user to store for a recipient."""
     person = named.person
     return person if person.name else msgspec.structs.replace(person, name=named.called)
@@ -171,7 +171,7 @@ def _given(person: NewUser) -> dict[str, Any]:
     return {name: value for name, value in msgspec.structs.asdict(person).items() if value is not None}
 
 
-def _may_change(stored: Mapping[str, Any], named: Named) -> bool:
+def _may_change(stored: Mapping[str, Any], named: NamedUser) -> bool:
     """Whether a request is about this user. Without the external id, it may mean another person."""
     return named.person.external_id is not None or stored["external_id"] is None
 
@@ -208,7 +208,7 @@ def _below(path: str, error: Unprocessable) -> list[FieldFault]:
     return [FieldFault(field=path + one.field.removeprefix("$"), message=one.message) for one in error.errors]
 
 
-def _merged(earlier: Named, later: Named) -> Named:
+def _merged(earlier: NamedUser, later: NamedUser) -> NamedUser:
     replaced = details_in(_given(later.person))
     return replace(
         later,

@@ -21,7 +21,7 @@ from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
 from tidings.users.devices.store import DeviceStore
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.people.identities import LOCK, attach_ids, find_rows, take_turns
+from tidings.users.people.identities import LOCK, attach_ids, find_rows, lock_names
 from tidings.users.people.inherited import unmark_inherited
 from tidings.users.people.placeholders import add_placeholders, placeholders_among, settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, outgrows_limit
@@ -30,7 +30,7 @@ from tidings.users.people.store import Forget, fields_given
 from tidings.users.recipients.rules import (
     Found,
     Key,
-    Named,
+    NamedUser,
     as_new,
     changes,
     claimed_details,
@@ -91,7 +91,7 @@ class RecipientStore:
     destinations: DestinationStore
     skip_locked: bool = False
 
-    async def find(self, named: Sequence[Named]) -> tuple[Found, set[UUID]]:
+    async def find(self, named: Sequence[NamedUser]) -> tuple[Found, set[UUID]]:
         """Find the ids of recipients by their keys. New users are stored, and changed ones updated.
 
         A new recipient without an address or a device is not stored, and gets None. The set has the users for
@@ -105,14 +105,14 @@ class RecipientStore:
                 stored = await self._store(connection, left)
         return found | stored, {one for key, one in found.items() if one and key not in stored}
 
-    async def add_destinations(self, named: Sequence[Named], found: Found) -> Refused:
+    async def add_destinations(self, named: Sequence[NamedUser], found: Found) -> Refused:
         """Give users who were found their destinations; returns the errors of recipients."""
         if not any(one.destinations for one in named):
             return {}
         async with self.database.connection() as connection:
             return (await _add_destinations(connection, self.destinations, named, found))[1]
 
-    async def find_for_tokens(self, named: Sequence[Named]) -> tuple[Found, set[UUID]]:
+    async def find_for_tokens(self, named: Sequence[NamedUser]) -> tuple[Found, set[UUID]]:
         """The same for tokens of inboxes, with the users who are placeholders."""
         async with self.database.transaction(by_key=True) as connection:
             found, left = await _known(connection, named, for_token=True)
@@ -120,7 +120,7 @@ class RecipientStore:
                 found |= await self._store(connection, [replace(one, for_token=True) for one in left])
             return found, await placeholders_among(connection, [one for one in found.values() if one])
 
-    async def dry_run(self, named: Sequence[Named]) -> tuple[Found, dict[UUID, Contact], Refused]:
+    async def dry_run(self, named: Sequence[NamedUser]) -> tuple[Found, dict[UUID, Contact], Refused]:
         """The result that `find` would have, with the contacts of users that it would store or update."""
         async with self.database.connection(by_key=True) as connection:
             transaction = connection.transaction()
@@ -135,10 +135,10 @@ class RecipientStore:
                 await transaction.rollback()
         return found, contacts, refused
 
-    async def _store(self, connection: Connection, named: Sequence[Named]) -> Found:
+    async def _store(self, connection: Connection, named: Sequence[NamedUser]) -> Found:
         wanted = each_once(named)
         names = [one.person.addresses.values() or [" ".join(one.key)] for one in wanted.values()]
-        await take_turns(connection, chain.from_iterable(names))
+        await lock_names(connection, chain.from_iterable(names))
         found: Found = {}
         # Users with an external id first, because they may match a user who was stored with an address alone.
         for kind in (*NAMING_TYPES, "device"):
@@ -153,8 +153,8 @@ class RecipientStore:
                 await self.devices.register(connection, user_id, one.device, actor=one.actor)
         return found
 
-    async def _settle(self, connection: Connection, wanted: Mapping[Key, Named]) -> Found:
-        known = await _look(connection, wanted)
+    async def _settle(self, connection: Connection, wanted: Mapping[Key, NamedUser]) -> Found:
+        known = await _find_rows(connection, wanted)
         if taking := [one for key, one in wanted.items() if key in known and takes_over(known[key], one)]:
             await self._take_over(connection, taking)
             return {}
@@ -179,7 +179,7 @@ class RecipientStore:
         )
         return found | added | {key: user_id for user_id, key in changed.items()}
 
-    async def _take_over(self, connection: Connection, taking: Sequence[Named]) -> None:
+    async def _take_over(self, connection: Connection, taking: Sequence[NamedUser]) -> None:
         people, devices = [one.person for one in taking], [one.device for one in taking]
         by_name = {one.person.external_id: one for one in taking}
         attached = await attach_ids(connection, people, devices)
@@ -196,7 +196,7 @@ class RecipientStore:
         await self.forget(connection, named)
 
     async def _add(
-        self, connection: Connection, new: Mapping[UUID, Key], wanted: Mapping[Key, Named]
+        self, connection: Connection, new: Mapping[UUID, Key], wanted: Mapping[Key, NamedUser]
     ) -> dict[Key, UUID]:
         if not new:
             return {}
@@ -219,7 +219,7 @@ class RecipientStore:
         connection: Connection,
         changed: Mapping[UUID, Key],
         rows: Mapping[UUID, Row],
-        wanted: Mapping[Key, Named],
+        wanted: Mapping[Key, NamedUser],
     ) -> None:
         differences = {
             user_id: one for user_id, key in changed.items() if (one := changes(rows[user_id], wanted[key]))
@@ -245,27 +245,27 @@ class RecipientStore:
 
 
 async def _known(
-    connection: Connection, named: Sequence[Named], *, for_token: bool = False
-) -> tuple[Found, list[Named]]:
+    connection: Connection, named: Sequence[NamedUser], *, for_token: bool = False
+) -> tuple[Found, list[NamedUser]]:
     """Separate the recipients that are already stored with the same details from all others."""
     wanted = each_once(named)
-    known = await _look(connection, wanted)
+    known = await _find_rows(connection, wanted)
     if not for_token and any(row["is_placeholder"] for row in known.values()):
         await settle_placeholders(connection, (one.person for one in wanted.values()))
-        known = await _look(connection, wanted)
+        known = await _find_rows(connection, wanted)
     found = _settled(known, wanted)
     lacking = {one.key for _, one in await _missing_devices(connection, named, found)}
     left = [one for one in named if one.key not in found or one.key in lacking]
     return found, left
 
 
-async def _look(connection: Connection, wanted: Mapping[Key, Named]) -> dict[Key, Row]:
+async def _find_rows(connection: Connection, wanted: Mapping[Key, NamedUser]) -> dict[Key, Row]:
     people, devices = ([getattr(one, name) for one in wanted.values()] for name in ("person", "device"))
     keys = list(wanted)
     return {keys[place]: row for place, row in (await find_rows(connection, people, devices)).items()}
 
 
-def _settled(known: Mapping[Key, Row], wanted: Mapping[Key, Named]) -> Found:
+def _settled(known: Mapping[Key, Row], wanted: Mapping[Key, NamedUser]) -> Found:
     """The recipients for whom nothing has to be stored."""
     unknown = {
         key: None
@@ -289,8 +289,8 @@ def _columns(rows: Iterable[tuple[object, ...]]) -> list[list[object]]:
 
 
 async def _missing_devices(
-    connection: Connection, named: Iterable[Named], found: Found
-) -> list[tuple[UUID, Named]]:
+    connection: Connection, named: Iterable[NamedUser], found: Found
+) -> list[tuple[UUID, NamedUser]]:
     """The users who do not have their device yet, in the order in which devices are locked."""
     asked = [(user_id, one) for one in named if one.device and (user_id := found.get(one.key))]
     if not asked:
@@ -306,7 +306,7 @@ async def _missing_devices(
 
 
 async def _add_destinations(
-    connection: Connection, store: DestinationStore, named: Sequence[Named], found: Found
+    connection: Connection, store: DestinationStore, named: Sequence[NamedUser], found: Found
 ) -> tuple[set[UUID], Refused]:
     """Add or update destinations; returns the users who have changed, and the errors of recipients.
 

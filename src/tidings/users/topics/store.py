@@ -7,8 +7,8 @@ import msgspec
 
 from tidings.contracts.audiences import MemberChanges
 from tidings.contracts.followers import (
-    MOST_FOLLOWERS,
-    MOST_MUTES,
+    MAX_FOLLOWERS,
+    MAX_MUTES,
     ChangedFollowers,
     ChangedMutes,
     FollowedTopic,
@@ -94,9 +94,9 @@ class FollowerStore(SqlStore):
             leaving = ids_of(found, changes.remove)
             added = len(await connection.fetch(_ADD, topic, ids_of(found, changes.add)))
             removed = await connection.fetchval(_REMOVE_USERS, topic, leaving) if leaving else 0
-            if added and await connection.fetchval(_COUNT, topic) > MOST_FOLLOWERS:
+            if added and await connection.fetchval(_COUNT, topic) > MAX_FOLLOWERS:
                 message = (
-                    f"A topic can have up to {MOST_FOLLOWERS:,} followers, so nothing was changed. For more "
+                    f"A topic can have up to {MAX_FOLLOWERS:,} followers, so nothing was changed. For more "
                     "users, use an audience and a broadcast"
                 )
                 raise Conflict(message, code="too_many_followers")
@@ -166,9 +166,9 @@ class MuteStore:
             pair = [user_id, *await paired_with(connection, user_id)]
             added = len(await connection.fetch(_ADD_MUTES, user_id, *_columns(changes.add)))
             removed = len(set(await connection.fetch(_REMOVE_MUTES, pair, *_columns(changes.remove))))
-            if added and await connection.fetchval(_COUNT_MUTES, user_id) > MOST_MUTES:
+            if added and await connection.fetchval(_COUNT_MUTES, user_id) > MAX_MUTES:
                 message = (
-                    f"A user can have up to {MOST_MUTES:,} mutes, so nothing was changed. Remove some, or "
+                    f"A user can have up to {MAX_MUTES:,} mutes, so nothing was changed. Remove some, or "
                     "replace them with a mute of their prefix"
                 )
                 raise Conflict(message, code="too_many_mutes")

@@ -13,7 +13,7 @@ from litestar.params import FromPath
 from tidings.client.internal.links import PREFERENCES, UNSUBSCRIBE, UNSUBSCRIBED_FROM, LinkOfTest
 from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
-from tidings.contracts.followers import MOST_MUTES, MuteChanges
+from tidings.contracts.followers import MAX_MUTES, MuteChanges
 from tidings.contracts.topics import Mute, has_name, is_prefix
 from tidings.contracts.users import Category
 from tidings.kit.errors import Conflict, Gone, NotFound
@@ -147,7 +147,7 @@ async def _mute_page(
     words, held = language.words.topics, {mute_id(one) for one in await centre.mutes(visit)}
     heading, text = words.ask, words.ask_explained
     if is_full:
-        most = format_decimal(MOST_MUTES, locale=language.tag)
+        most = format_decimal(MAX_MUTES, locale=language.tag)
         heading, text = words.full, filled(words.full_explained, most=most)
     elif any(mute_id(one) in held for one in visit.offered):
         heading, text = words.muted, words.muted_explained

@@ -13,7 +13,7 @@ import pytest
 from gateway.conftest import NewBody, OpenGateway
 from support.ports import free_port
 from support.world import World, fresh_address
-from tidings.contracts.recipients import MOST_RECIPIENTS
+from tidings.contracts.recipients import MAX_RECIPIENTS
 
 PATH = "/v1/notifications"
 
@@ -272,7 +272,7 @@ async def test_batch_stores_many_new_recipients(
     gateway: httpx.AsyncClient, world: World, to_body: NewBody
 ) -> None:
     """A repeated batch stores no more users."""
-    domain, count = f"{uuid4().hex}.example", MOST_RECIPIENTS + 50  # more than one look-up
+    domain, count = f"{uuid4().hex}.example", MAX_RECIPIENTS + 50  # more than one look-up
     items = [to_body(to=f"person{number}@{domain}") for number in range(count)]
     first, again = [
         (await gateway.post(f"{PATH}/batch", json={"notifications": items})).json() for _ in range(2)

@@ -22,7 +22,7 @@ select id, uuid_send(id), id, user_id, channel, 'email.bulk', 'content_refused',
     convert_to(whole_message(message, shared_part, id, user_id)::text, 'utf8'), '{}', now()
 from notifications where id = $1
 """
-DOORS = pytest.mark.parametrize("door", ["repeat", "replay", "job"])
+ENTRY_POINTS = pytest.mark.parametrize("entry_point", ["repeat", "replay", "job"])
 
 
 @pytest.fixture(autouse=True)
@@ -65,12 +65,14 @@ async def job(caster: Caster, ids: list[str], *, foreseen=True, **options) -> li
     return [one["notification_id"] or one["outcome"] for one in items]
 
 
-async def resend(caster: Caster, door: str, original: str, **options) -> str:
+async def resend(caster: Caster, entry_point: str, original: str, **options) -> str:
     """Send a notification again. Returns the new id, or the code of the error."""
-    if door == "job":
+    if entry_point == "job":
         return (await job(caster, [original], **options))[0]
     path = (
-        f"/v1/notifications/{original}/repeat" if door == "repeat" else f"/v1/dead-letters/{original}/replay"
+        f"/v1/notifications/{original}/repeat"
+        if entry_point == "repeat"
+        else f"/v1/dead-letters/{original}/replay"
     )
     found = (await caster.http.post(path, json=options)).json()
     return found.get("code") or found.get("id") or found["notification_id"]
@@ -85,8 +87,8 @@ async def results(caster: Caster, **wanted) -> dict:
     return {name: counts[name] for name in ("total", "sent", "failed", "skipped") if counts[name]}
 
 
-@DOORS
-async def test_correction_and_counts(caster: Caster, audience: Audience, admin, door):
+@ENTRY_POINTS
+async def test_correction_and_counts(caster: Caster, audience: Audience, admin, entry_point):
     """The corrected text is sent, also by the repeat of a replay, and the recipient counts once."""
     broadcast_id, (first,) = await failed(caster, audience, admin)
     second = await resend(caster, "replay", first)
@@ -94,7 +96,7 @@ async def test_correction_and_counts(caster: Caster, audience: Audience, admin, 
     await caster.wait_for(broadcast_id, "finished", people=1, failed=1)
     assert (await caster.http.get(f"/v1/dead-letters/{second}")).json()["broadcast_id"] == broadcast_id
     assert (await caster.edit(broadcast_id, notification=FIXED)).is_success
-    third = await resend(caster, door, second)
+    third = await resend(caster, entry_point, second)
     assert "There is news" in await admin.fetchval(MESSAGE, UUID(third))
     assert (await read(caster, third))["replay_of"] == second
     await caster.wait_for(broadcast_id, "running", people=1, waiting=1, failed=0)
@@ -106,21 +108,21 @@ async def test_correction_and_counts(caster: Caster, audience: Audience, admin, 
     assert (await caster.http.get(f"/v1/dead-letters/{second}")).json()["replayed_as"] == [third]
 
 
-@DOORS
-async def test_pause_stop_and_retention(caster: Caster, audience: Audience, admin, door):
+@ENTRY_POINTS
+async def test_pause_stop_and_retention(caster: Caster, audience: Audience, admin, entry_point):
     """A broadcast that is paused, stopped, redacted or deleted sends nothing, not even with `again`."""
     broadcast_id, (first, second) = await failed(caster, audience, admin, 2)
-    await resend(caster, door, first)
+    await resend(caster, entry_point, first)
     await caster.change(broadcast_id, "pause")
-    assert await resend(caster, door, second, again=True) == "broadcast_paused"
+    assert await resend(caster, entry_point, second, again=True) == "broadcast_paused"
     await caster.http.delete(f"/v1/broadcasts/{broadcast_id}")
-    assert await resend(caster, door, second, again=True) == "broadcast_ended"
+    assert await resend(caster, entry_point, second, again=True) == "broadcast_ended"
     await caster.wait_for(broadcast_id, "stopped", people=2, failed=1, skipped=1)
     redact = "update broadcasts set status = 'finished', message = '{}' where id = $1"
     await admin.execute(redact, UUID(broadcast_id))
-    assert await resend(caster, door, second, again=True) == "redacted_broadcast"
+    assert await resend(caster, entry_point, second, again=True) == "redacted_broadcast"
     await admin.execute("delete from broadcasts where id = $1", UUID(broadcast_id))
-    assert await resend(caster, door, second, again=True) == "broadcast_ended"
+    assert await resend(caster, entry_point, second, again=True) == "broadcast_ended"
 
 
 async def test_reason_of_a_cancelled_replay(caster: Caster, audience: Audience, admin):
@@ -159,8 +161,8 @@ async def test_template_version_and_person(caster: Caster, audience: Audience, a
     broadcast_id, (first, second, third) = await failed(caster, audience, admin, 3, notification=notification)
     content["en"]["email"]["subject"] = "June, {{ person.name }}"
     (await caster.http.put(f"/v1/templates/{template_id}", json={"content": content})).raise_for_status()
-    for door, original in (("replay", first), ("repeat", second)):
-        assert (await read(caster, await resend(caster, door, original)))["template_version"] == 1
+    for entry_point, original in (("replay", first), ("repeat", second)):
+        assert (await read(caster, await resend(caster, entry_point, original)))["template_version"] == 1
     await caster.send_all(broadcast_id)
     assert (await caster.edit(broadcast_id, template_version=None)).is_success
     message = msgspec.json.decode(await admin.fetchval(MESSAGE, UUID(await resend(caster, "replay", third))))
@@ -168,14 +170,14 @@ async def test_template_version_and_person(caster: Caster, audience: Audience, a
 
 
 @pytest.mark.parametrize(
-    ("door", "edit", "name"),
+    ("entry_point", "edit", "name"),
     [
-        *((door, None, "Ada King") for door in ("repeat", "replay", "job")),
+        *((entry_point, None, "Ada King") for entry_point in ("repeat", "replay", "job")),
         ("replay", {"month": "June"}, "Ada King"),
         ("replay", {"person": {"name": "Countess"}}, "Countess"),
     ],
 )
-async def test_present_person(*, caster: Caster, audience: Audience, admin, door, edit, name):
+async def test_present_person(*, caster: Caster, audience: Audience, admin, entry_point, edit, name):
     """The user's details are read again, unless an edit of the dead letter has changed them."""
     template_id = f"{audience.id}-news"
     content = {"en": {"email": {"subject": "{{ month }}", "text": "Hello {{ person.name }}"}}}
@@ -186,21 +188,23 @@ async def test_present_person(*, caster: Caster, audience: Audience, admin, door
     (await caster.http.patch(f"/v1/users/{user_id}", json={"name": "Ada King"})).raise_for_status()
     if edit:
         (await caster.http.patch(f"/v1/dead-letters/{first}", json={"variables": edit})).raise_for_status()
-    message = msgspec.json.decode(await admin.fetchval(MESSAGE, UUID(await resend(caster, door, first))))
+    message = msgspec.json.decode(
+        await admin.fetchval(MESSAGE, UUID(await resend(caster, entry_point, first)))
+    )
     assert message["variables"]["person"]["name"] == name
 
 
-@pytest.mark.parametrize("door", ["replay", "job"])
-async def test_edited_dead_letter(caster: Caster, audience: Audience, admin, door):
+@pytest.mark.parametrize("entry_point", ["replay", "job"])
+async def test_edited_dead_letter(caster: Caster, audience: Audience, admin, entry_point):
     """Edits are sent, unless the broadcast was corrected after the text that they change."""
     broadcast_id, (first, second) = await failed(caster, audience, admin, 2)
     edit = {"content": {"email": {"subject": "News", "text": "Edited"}}}
     for one in (first, second):
         (await caster.http.patch(f"/v1/dead-letters/{one}", json=edit)).raise_for_status()
-    assert "Edited" in await admin.fetchval(MESSAGE, UUID(await resend(caster, door, first)))
+    assert "Edited" in await admin.fetchval(MESSAGE, UUID(await resend(caster, entry_point, first)))
     await caster.send_all(broadcast_id)
     assert (await caster.edit(broadcast_id, notification=FIXED)).is_success
-    assert await resend(caster, door, second) == "broadcast_changed"
+    assert await resend(caster, entry_point, second) == "broadcast_changed"
 
 
 async def test_speed_and_warm_up(caster: Caster, audience: Audience, admin):
@@ -216,16 +220,16 @@ async def test_speed_and_warm_up(caster: Caster, audience: Audience, admin):
     assert await resend(caster, "replay", left) == "warm_up_used"
 
 
-@DOORS
-async def test_unknown_outcome(caster: Caster, audience: Audience, admin, door):
+@ENTRY_POINTS
+async def test_unknown_outcome(caster: Caster, audience: Audience, admin, entry_point):
     """You can resend a notification that may have arrived, but not an earlier one in its place."""
     await audience.fill(*people(1))
     (one,) = await caster.created(await caster.send(audience), 1)
     await fail(caster, admin, one["id"], reason=Reason.OUTCOME_UNKNOWN)
-    second = str(UUID(await resend(caster, door, one["id"])))
+    second = str(UUID(await resend(caster, entry_point, one["id"])))
     await fail(caster, admin, second, reason=Reason.OUTCOME_UNKNOWN)
     assert await resend(caster, "repeat", one["id"]) == "already_sent"
-    assert UUID(await resend(caster, door, second))
+    assert UUID(await resend(caster, entry_point, second))
 
 
 async def test_address_that_was_passed_on(caster: Caster, audience: Audience):
@@ -256,8 +260,8 @@ async def test_users_who_move_to_one_address(caster: Caster, audience, admin, wo
 async def test_simultaneous_requests(caster: Caster, audience: Audience, admin):
     """Two repeats, a replay and a retry at the same moment create one notification."""
     broadcast_id, (first,) = await failed(caster, audience, admin)
-    doors = (resend(caster, door, first) for door in ("repeat", "repeat", "replay"))
-    await asyncio.gather(*doors, caster.change(broadcast_id, "retry"))
+    entry_points = (resend(caster, entry_point, first) for entry_point in ("repeat", "repeat", "replay"))
+    await asyncio.gather(*entry_points, caster.change(broadcast_id, "retry"))
     await caster.send_all(broadcast_id)
     user_id = (await read(caster, first))["user_id"]
     assert await admin.fetchval("select count(*) from notifications where user_id = $1", user_id) == 2

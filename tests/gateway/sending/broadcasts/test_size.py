@@ -8,7 +8,7 @@ import pytest
 
 from gateway.sending.broadcasts.conftest import Audience, Caster, people
 from support.polling import eventually
-from tidings.gateway.sending.broadcasts.rules import MOST_UNTRIED
+from tidings.gateway.sending.broadcasts.rules import MAX_UNTRIED
 
 IN_ONE_IMPORT = 20_000
 IN_ONE_REPORT = 500
@@ -31,7 +31,7 @@ async def test_everyone_due_at_once(caster: Caster, audience: Audience, admin: a
     reported: set[UUID] = set()
     while len(reported) < many:
         new = await next_ones(admin, broadcast_id, reported)
-        assert len(new) <= MOST_UNTRIED
+        assert len(new) <= MAX_UNTRIED
         reported |= new
         ids = [{"id": str(one)} for one in new]
         for start in range(0, len(ids), IN_ONE_REPORT):

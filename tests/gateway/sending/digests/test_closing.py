@@ -13,9 +13,9 @@ from support.polling import eventually
 from support.ports import free_port
 from support.world import fresh_address
 from tidings.contracts.codes import Reason, Status
-from tidings.contracts.digests import MOST_LISTED
+from tidings.contracts.digests import MAX_LISTED
 from tidings.contracts.messages import DeliveryMessage
-from tidings.gateway.sending.digests.store import MOST_EVENTS
+from tidings.gateway.sending.digests.store import MAX_EVENTS
 from tidings.kit.ids import new_id
 
 TO_EMAIL = {"channel": "email", "after_seconds": 60}
@@ -173,10 +173,10 @@ async def test_count_is_exact_and_the_list_is_limited(comments):
     """A digest takes 10,000 events and lists the newest 100. The others go into the next digest."""
     [event] = await comments.send()
     await comments.make_due(event)
-    await copy(comments, event, MOST_EVENTS + 1)
+    await copy(comments, event, MAX_EVENTS + 1)
     await comments.site.gateway.drain()
     digests = [one["variables"] for one in await comments.digests()]
-    assert [(one["count"], len(one["events"])) for one in digests] == [(MOST_EVENTS, MOST_LISTED), (2, 2)]
+    assert [(one["count"], len(one["events"])) for one in digests] == [(MAX_EVENTS, MAX_LISTED), (2, 2)]
 
 
 @pytest.mark.parametrize(("size", "listed"), [(100_000, 2), (300_000, 1)])

@@ -13,7 +13,7 @@ from gateway.upkeep.retention.stored import Stored, days_ago, storing
 from support.pgbouncer import pgbouncer, through
 from support.polling import eventually
 from support.servers import provision
-from tidings.gateway.upkeep.retention.partitions import MOST_KEPT, PartitionStore, Week
+from tidings.gateway.upkeep.retention.partitions import MAX_KEPT, PartitionStore, Week
 from tidings.gateway.upkeep.retention.worker import DROP_TRIES
 from tidings.kit.postgres.database import open_database
 
@@ -269,11 +269,11 @@ async def test_failing_step_stops_no_other(opened: OpenGateway, stored: Stored, 
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("days", "left"), [(0, MOST_KEPT + 1 + FINISHED), (8, MOST_KEPT + 1)])
+@pytest.mark.parametrize(("days", "left"), [(0, MAX_KEPT + 1 + FINISHED), (8, MAX_KEPT + 1)])
 async def test_too_many_to_copy(opened: OpenGateway, stored: Stored, week: str, days: int, left: int) -> None:
     """A week waits if it can be dropped within seven days. Otherwise its old rows are deleted."""
     monday = Week.of(days_ago(90)).monday
-    await fill(stored, MOST_KEPT + 1, changed=monday + timedelta(days=7 + days, microseconds=-1))
+    await fill(stored, MAX_KEPT + 1, changed=monday + timedelta(days=7 + days, microseconds=-1))
     async with opened() as gateway:
         await gateway.run("retention")
     assert await stored.count(f"notifications_{week}") == left

@@ -10,7 +10,7 @@ import click
 from tidings.cli.output import counted, exit_unless
 from tidings.cli.templates.convert.exports import Export, ExportedText, read_exports
 from tidings.cli.templates.files.content import files_of
-from tidings.cli.templates.files.faults import Faulty, FileFault
+from tidings.cli.templates.files.faults import FileFault, InvalidFiles
 from tidings.cli.templates.files.folder import PARTIALS, Folder, folder_option
 from tidings.cli.templates.files.names import ABOUT
 from tidings.cli.templates.local_template import LocalTemplate
@@ -63,7 +63,7 @@ def convert(
     for export in read_exports(paths, partials=partials):
         try:
             files = _files(export, output, dialect or export.dialect, subject, locale)
-        except Faulty as found:
+        except InvalidFiles as found:
             faults += found.faults
             continue
         for path, text in files.items():
@@ -108,7 +108,7 @@ def _files(
             del files[f"{export.id}/{ABOUT}"]
     faults += [FileFault(path, "already exists") for path in files if (folder.root / path).exists()]
     if faults:
-        raise Faulty(*faults)
+        raise InvalidFiles(*faults)
     return files
 
 
@@ -127,7 +127,7 @@ def _subject(export: Export, given: str | None) -> ExportedText:
         return export.subject
     titles = [found[1].strip() for source in export.forms.values() if (found := _TITLE.search(source.text))]
     if not any(titles):
-        raise Faulty(FileFault(str(path), "has no subject. Add one with --subject"))
+        raise InvalidFiles(FileFault(str(path), "has no subject. Add one with --subject"))
     return ExportedText(text=unescape(next(filter(None, titles))), path=path)
 
 
@@ -141,6 +141,6 @@ def _faults(folder: Folder, template_id: str) -> Sequence[FileFault]:
         return contents.faults
     try:
         LocalTemplate.compile(template_id, contents)
-    except Faulty as found:
+    except InvalidFiles as found:
         return found.faults
     return []

@@ -52,7 +52,7 @@ def read_exports(paths: Sequence[Path], *, partials: bool = False) -> list[Expor
         if path.is_dir():
             found += _pulled(path)
         elif path.suffix.lower() == ".json":
-            found += _answered(path)
+            found += _read_api_response(path)
         else:
             field = _ENDINGS.get(path.suffix.lower())
             if field is None:
@@ -76,7 +76,7 @@ def _pulled(folder: Path) -> Iterator[Export]:
         yield _of_postmark(path, _json(path), forms)
 
 
-def _answered(path: Path) -> Iterator[Export]:
+def _read_api_response(path: Path) -> Iterator[Export]:
     """Read a response of `GET /v3/templates/{id}` (SendGrid) or `GET /templates/{id}` (Postmark)."""
     answer = _json(path)
     if "HtmlBody" in answer or "TextBody" in answer:

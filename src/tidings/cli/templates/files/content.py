@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from tidings.cli.templates.files import front_matter
-from tidings.cli.templates.files.faults import Faulty, FileFault, convert, parse
+from tidings.cli.templates.files.faults import FileFault, InvalidFiles, convert, parse
 from tidings.cli.templates.files.names import ABOUT, FORMS, forms_of, locale_of, short_channel, short_file
 from tidings.cli.templates.files.yaml_text import dump, line_of
 from tidings.contracts.base import Incoming, Locale, Slug, default_of
@@ -75,13 +75,13 @@ def content_of(files: Mapping[str, str]) -> TemplateContent:
                 content.setdefault(_locale(name), {})[channel] = _yaml(name, text, SOURCE[channel])
             elif name == _head_file(files, _locale(name)):
                 content.setdefault(_locale(name), {})["email"] = _email(files, _locale(name))
-        except Faulty as found:
+        except InvalidFiles as found:
             faults += found.faults
     if not content and not faults:
         message = "has no content beside it. Add email.en.mjml, email.en.txt or push.en.yaml"
         faults.append(FileFault(ABOUT, message))
     if faults:
-        raise Faulty(*faults)
+        raise InvalidFiles(*faults)
     local = {locale: msgspec.to_builtins(LocalContent(**forms)) for locale, forms in content.items()}
     return convert(ABOUT, {**about, "content": local}, TemplateContent, partial(line_of, files[ABOUT]))
 
@@ -95,7 +95,7 @@ def same_meaning(name: str, one: str, other: str, *, alone: bool) -> bool:
         return True
     try:
         return bool(_meaning(name, one, alone=alone) == _meaning(name, other, alone=alone))
-    except Faulty:
+    except InvalidFiles:
         return False
 
 
@@ -108,7 +108,9 @@ def _locale(name: str) -> str:
     try:
         return msgspec.convert(locale_of(name), Locale)
     except msgspec.ValidationError as error:
-        raise Faulty(FileFault(name, f"`{locale_of(name)}` is not a locale such as en or pt-BR")) from error
+        raise InvalidFiles(
+            FileFault(name, f"`{locale_of(name)}` is not a locale such as en or pt-BR")
+        ) from error
 
 
 def _head_file(files: Mapping[str, str], locale: str) -> str | None:
@@ -123,7 +125,9 @@ def _email_files(locale: str, email: EmailContent) -> dict[str, str]:
     }
     if not texts or (email.mjml is not None and email.html is not None):
         what = "both html and mjml" if texts else "no html, mjml or text"
-        raise Faulty(FileFault(f"email.{locale}.html", f"the email has {what}, which files cannot represent"))
+        raise InvalidFiles(
+            FileFault(f"email.{locale}.html", f"the email has {what}, which files cannot represent")
+        )
     head = {"subject": email.subject}
     if email.preheader is not None:
         head["preheader"] = email.preheader
@@ -134,7 +138,7 @@ def _email_files(locale: str, email: EmailContent) -> dict[str, str]:
 def _email(files: Mapping[str, str], locale: str) -> EmailContent:
     forms = forms_of(files, locale)
     if "mjml" in forms and "html" in forms:
-        raise Faulty(FileFault(forms["html"], f"exists beside {forms['mjml']}. Keep only one of them"))
+        raise InvalidFiles(FileFault(forms["html"], f"exists beside {forms['mjml']}. Keep only one of them"))
     first = next(iter(forms.values()))
     head, source = front_matter.split(first, files[first])
     sources = {field: source if name == first else files[name] for field, name in forms.items()}

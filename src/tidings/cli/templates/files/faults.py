@@ -35,7 +35,7 @@ class FileFault:
         return replace(self, path=f"{folder}/{self.path}")
 
 
-class Faulty(ValueError):
+class InvalidFiles(ValueError):
     """Files that do not make a valid template; `faults` contains all errors."""
 
     def __init__(self, *faults: FileFault) -> None:
@@ -52,7 +52,7 @@ def parse(name: str, text: str, *, first_line: int = 1) -> Any:  # noqa: ANN401 
     try:
         return load(text)
     except MalformedYaml as error:
-        raise Faulty(FileFault(name, str(error), first_line - 1 + error.line)) from error
+        raise InvalidFiles(FileFault(name, str(error), first_line - 1 + error.line)) from error
 
 
 def convert(
@@ -71,7 +71,7 @@ def convert(
         where = f"{path.removeprefix('$.')}: " if path != "$" else ""
         unknown = _UNKNOWN.search(message)
         place = (*steps(path), unknown[1]) if unknown else steps(path)
-        raise Faulty(FileFault(name, where + message, find_line(place))) from error
+        raise InvalidFiles(FileFault(name, where + message, find_line(place))) from error
 
 
 def steps(path: str) -> tuple[str | int, ...]:

@@ -8,7 +8,7 @@ import click
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.templates.files.content import content_of
-from tidings.cli.templates.files.faults import Faulty, FileFault
+from tidings.cli.templates.files.faults import FileFault, InvalidFiles
 from tidings.cli.templates.files.names import is_part
 from tidings.contracts.base import is_slug
 from tidings.contracts.templates import TemplateContent
@@ -116,7 +116,7 @@ class Folder:
         contents.files[name] = files
         try:
             content = content_of(files)
-        except Faulty as found:
+        except InvalidFiles as found:
             faults += [fault.within(name) for fault in found.faults]
         else:
             if not faults:

@@ -3,7 +3,7 @@
 import re
 from typing import Any
 
-from tidings.cli.templates.files.faults import Faulty, FileFault, parse
+from tidings.cli.templates.files.faults import FileFault, InvalidFiles, parse
 from tidings.cli.templates.files.yaml_text import dump, line_of
 
 _BLOCK = re.compile(r"---[ \t]*\n(?P<yaml>(?:.*\n)*?)---[ \t]*(?:\n|\Z)")
@@ -23,10 +23,10 @@ def split(name: str, text: str) -> tuple[dict[str, Any], str]:
     match = _BLOCK.match(text)
     if match is None:
         message = "must begin with front matter: a line ---, then `subject: …`, then a line ---"
-        raise Faulty(FileFault(name, message, 1))
+        raise InvalidFiles(FileFault(name, message, 1))
     head = parse(name, match["yaml"], first_line=2) or {}
     if not isinstance(head, dict) or not head.keys() <= {"subject", "preheader"}:
-        raise Faulty(FileFault(name, "the front matter can only contain `subject` and `preheader`", 1))
+        raise InvalidFiles(FileFault(name, "the front matter can only contain `subject` and `preheader`", 1))
     return head, text[match.end() :]
 
 

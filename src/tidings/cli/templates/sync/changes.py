@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from tidings.cli.templates.files.content import files_of, normal_lines, same_meaning
-from tidings.cli.templates.files.faults import Faulty
+from tidings.cli.templates.files.faults import InvalidFiles
 from tidings.cli.templates.files.folder import PARTIALS, Contents
 from tidings.cli.templates.files.names import stands_alone
 from tidings.cli.templates.printer import Printer
@@ -89,7 +89,7 @@ def _template(
 def _files_on_server(content: TemplateContent) -> dict[str, str]:
     try:
         return files_of(content)
-    except Faulty:
+    except InvalidFiles:
         # Files cannot express a template that was written through the API, so all of it is replaced.
         return {}
 

@@ -15,7 +15,7 @@ from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.changes import show_change
 from tidings.cli.templates.sync.pull import TemplatePull
 from tidings.cli.templates.sync.push import TemplatePush
-from tidings.cli.templates.sync.server import ServerTemplates, Synced, read_server
+from tidings.cli.templates.sync.server import ServerTemplates, SyncState, read_server
 from tidings.client.api.authoring import AuthoringClient
 
 
@@ -34,7 +34,7 @@ async def pull(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
         server = await _read(authoring, printer, only or None)
     if absent := sorted(set(only) - server.templates.keys()):
         raise CannotContinue(f"{target.url} has published no template {', '.join(absent)}.")
-    run = TemplatePull(Folder(folder), Synced(folder, target.url))
+    run = TemplatePull(Folder(folder), SyncState(folder, target.url))
     written = 0
     for line in run.run(server):
         printer.print(line)
@@ -106,7 +106,7 @@ async def _compared(
             authoring=authoring,
             contents=contents,
             server=await _read(authoring, printer, contents.files),
-            synced=Synced(root, target.url),
+            synced=SyncState(root, target.url),
             printer=printer,
             force=force,
             note=note,

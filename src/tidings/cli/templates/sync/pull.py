@@ -3,17 +3,17 @@
 from collections.abc import Iterator
 
 from tidings.cli.templates.files.content import files_of, normal_lines, same_meaning
-from tidings.cli.templates.files.faults import Faulty, FileFault
+from tidings.cli.templates.files.faults import FileFault, InvalidFiles
 from tidings.cli.templates.files.folder import PARTIALS, Folder
 from tidings.cli.templates.files.names import stands_alone
-from tidings.cli.templates.sync.server import ServerTemplates, Synced
+from tidings.cli.templates.sync.server import ServerTemplates, SyncState
 from tidings.contracts.templates import TemplateContent
 
 
 class TemplatePull:
     """A pull into a folder. Files with the same content do not change, and keep their comments."""
 
-    def __init__(self, folder: Folder, synced: Synced) -> None:
+    def __init__(self, folder: Folder, synced: SyncState) -> None:
         self._folder = folder
         self._synced = synced
         self.faults: list[FileFault] = []
@@ -26,7 +26,7 @@ class TemplatePull:
         for template_id, published in sorted(server.templates.items()):
             try:
                 yield from self._template(template_id, published.content)
-            except Faulty as found:
+            except InvalidFiles as found:
                 self.faults += [fault.within(template_id) for fault in found.faults]
             else:
                 self._synced.record(template_id, published.etag)
@@ -44,7 +44,7 @@ class TemplatePull:
     def _template(self, template_id: str, content: TemplateContent) -> Iterator[str]:
         if template_id == PARTIALS:
             message = "is the folder of the partials, so a template with this id cannot be written"
-            raise Faulty(FileFault(PARTIALS, message))
+            raise InvalidFiles(FileFault(PARTIALS, message))
         files, existing = files_of(content), self._folder.texts(template_id)
         for name, text in files.items():
             alone = stands_alone(name, files)

@@ -7,10 +7,10 @@ import msgspec
 
 from tidings.cli.templates.files.faults import FileFault
 from tidings.cli.templates.files.folder import PARTIALS, Contents
-from tidings.cli.templates.files.places import fault_at
+from tidings.cli.templates.files.locations import fault_at
 from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.changes import Change, Kind, changes, show_change
-from tidings.cli.templates.sync.server import ServerTemplates, Synced
+from tidings.cli.templates.sync.server import ServerTemplates, SyncState
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import RemoteProblem
 from tidings.contracts.templates import NewTemplate
@@ -39,7 +39,7 @@ class TemplatePush:
     authoring: AuthoringClient
     contents: Contents
     server: ServerTemplates
-    synced: Synced
+    synced: SyncState
     printer: Printer
     force: bool
     note: str | None = None

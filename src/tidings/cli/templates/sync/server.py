@@ -95,11 +95,11 @@ def _published(source: TemplateSource) -> Published:
 async def _each(read: Callable[[str], Awaitable[T | None]], names: Iterable[str]) -> dict[str, T]:
     turns = asyncio.Semaphore(AT_ONCE)
 
-    async def in_turn(name: str) -> tuple[str, T | None]:
+    async def read_with_limit(name: str) -> tuple[str, T | None]:
         async with turns:
             return name, await read(name)
 
-    found = await asyncio.gather(*map(in_turn, names))
+    found = await asyncio.gather(*map(read_with_limit, names))
     return {name: value for name, value in found if value is not None}
 
 
@@ -116,7 +116,7 @@ def _as_written(template: Template) -> TemplateContent:
     )
 
 
-class Synced:
+class SyncState:
     """Entity tags by server and path, in a file of the folder.
 
     The file belongs to one working copy and not into git. Without it, as in a fresh checkout, everything is

@@ -13,14 +13,14 @@ from typing import Final
 import msgspec
 
 from tidings.client.internal.inboxes import InboxesClient
-from tidings.contracts.inboxes import MOST_OWNERS, InboxOwner, InboxPart
+from tidings.contracts.inboxes import MAX_OWNERS, InboxOwner, InboxPart
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
 from tidings.gateway.front.proxy.forwarding import missing_service_error
 from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.errors import TooManyRequests
 from tidings.kit.jobs import Wakeup
 
-MOST_STREAMS: Final = 20
+MAX_STREAMS: Final = 20
 """Open streams of one person at one gateway."""
 DOWN_SECONDS: Final = 1.0
 
@@ -83,9 +83,9 @@ class CountFeed:
         """
         if self._inboxes is None:
             raise missing_service_error(INBOX)
-        if len(self._streams.get(owner, ())) >= MOST_STREAMS:
+        if len(self._streams.get(owner, ())) >= MAX_STREAMS:
             raise TooManyRequests(
-                f"This user already has {MOST_STREAMS} streams open. Share one among all tabs of a browser",
+                f"This user already has {MAX_STREAMS} streams open. Share one among all tabs of a browser",
                 code="too_many_streams",
                 limit="event_streams",
                 retry_after=10,
@@ -132,7 +132,7 @@ class CountFeed:
         """Send the new counts of some inboxes; returns whether there are more."""
         if self._inboxes is None or not self._due:
             return False
-        parts = [self._due.pop() for _ in range(min(MOST_OWNERS, len(self._due)))]
+        parts = [self._due.pop() for _ in range(min(MAX_OWNERS, len(self._due)))]
         try:
             found = await self._inboxes.counts(parts)
         except Exception:

@@ -29,7 +29,7 @@ from tidings.kit.ids import uuid_of
 from tidings.kit.mail.addresses import ascii_domain, normal_email
 from tidings.kit.security.auth import Principal
 
-MOST_READ_BYTES: Final = {"senders": 64 * 1024, "categories": MAX_BODY_BYTES, "audiences": MAX_BODY_BYTES}
+MAX_READ_BYTES: Final = {"senders": 64 * 1024, "categories": MAX_BODY_BYTES, "audiences": MAX_BODY_BYTES}
 """Limits for the bodies that the gateway reads itself. All other bodies are streamed."""
 
 

@@ -12,7 +12,7 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.response.base import ASGIResponse
 
 from tidings.gateway.front.proxy.categories import TemplateCategories
-from tidings.gateway.front.proxy.changes import MOST_READ_BYTES, ForwardedChangeValidator
+from tidings.gateway.front.proxy.changes import MAX_READ_BYTES, ForwardedChangeValidator
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.gateway.front.proxy.withdrawals import cancel_fallback, cancel_for_removed
@@ -88,7 +88,7 @@ def _forwarding_route(name: str) -> HTTPRouteHandler:
         guards=[authenticated],
         status_code=200,
         include_in_schema=False,
-        request_max_body_size=MOST_READ_BYTES.get(name),
+        request_max_body_size=MAX_READ_BYTES.get(name),
         opt=FORWARDS,
     )
     async def hand_on(

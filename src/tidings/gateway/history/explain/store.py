@@ -15,9 +15,9 @@ from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE
 from tidings.gateway.notifications.storage.short_rows import WHOLE_TRACE
 from tidings.kit.postgres.stores import SqlStore
 
-MOST_REPLAYS = 100
-MOST_AHEAD = 10_000
-MOST_READ = 50_000
+MAX_REPLAYS = 100
+MAX_AHEAD = 10_000
+MAX_READ = 50_000
 """How many notifications of all channels are read to count those ahead of one."""
 
 EventId = tuple[int, str, str | None, str | None]
@@ -57,7 +57,7 @@ class ExplanationStore(SqlStore):
         """The facts behind a notification; None if the id is unknown."""
         async with self._database.transaction() as connection:
             await connection.execute(PLAN_ONCE)
-            row = await connection.fetchrow(_READ, notification_id, MOST_REPLAYS)
+            row = await connection.fetchrow(_READ, notification_id, MAX_REPLAYS)
             if row is None:
                 return None
             events = await connection.fetch(_READ_TRACES, notification_id)
@@ -68,7 +68,7 @@ class ExplanationStore(SqlStore):
         """The notifications before this one in its queue or backlog, at most 10,000; 0 if that takes long."""
         statement = _AHEAD_IN_QUEUE if found.status is Status.QUEUED else _AHEAD_IN_TABLE
         count: int = await self._database.fetchval(
-            statement, found.id, found.channel, found.priority, MOST_AHEAD, MOST_READ
+            statement, found.id, found.channel, found.priority, MAX_AHEAD, MAX_READ
         )
         return count
 

@@ -7,7 +7,7 @@ from tidings.contracts.channels import CHANNELS, MISSING_ADDRESS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.history.explain.outages import Outage
-from tidings.gateway.history.explain.store import MOST_AHEAD, ExplanationFacts
+from tidings.gateway.history.explain.store import MAX_AHEAD, ExplanationFacts
 from tidings.kit.formats.datetimes import written
 from tidings.kit.ids import now
 
@@ -28,7 +28,7 @@ IN_TABLE = frozenset({Status.ACCEPTED, Status.SCHEDULED})
 FEW_AHEAD = 20
 """This many notifications are sent almost immediately."""
 _MISSES = frozenset({Status.FAILED, Status.BOUNCED, Status.RETRYING, Status.PARKED})
-_MOST_NAMED = 3
+_MAX_NAMED = 3
 _MINUTE, _HOUR = 60, 3600
 
 
@@ -124,7 +124,7 @@ def _describe_queue_position(conditions: WaitingConditions) -> str:
     ahead = conditions.ahead
     if ahead < FEW_AHEAD:
         return ""
-    least = "At least" if ahead >= MOST_AHEAD else "About"
+    least = "At least" if ahead >= MAX_AHEAD else "About"
     sentence = f" {least} {ahead:,} other notifications on this channel are ahead of it"
     if not conditions.per_second:
         return f"{sentence}."
@@ -194,9 +194,9 @@ def _describe_unreached_targets(found: Notification) -> str:
     sentences = [
         f" It {'did not reach' if one.status.settled else 'has not yet reached'} the "
         f"{noun} {one.target}: {_format_detail_with_reason(one.detail, one)}."
-        for one in misses[:_MOST_NAMED]
+        for one in misses[:_MAX_NAMED]
     ]
-    more = len(misses) - _MOST_NAMED
+    more = len(misses) - _MAX_NAMED
     return "".join(sentences) + (f" The steps name {more} more." if more > 0 else "")
 
 

@@ -24,8 +24,8 @@ from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 
-MOST_GROUPS: Final = 200
-MOST_PERIODS_OF_GROUPS: Final = 10_000
+MAX_GROUPS: Final = 200
+MAX_PERIODS_OF_GROUPS: Final = 10_000
 """The limit for the periods of all groups together."""
 
 _NAME: Final = r"^[\w.-]{1,100}(?!\n)$"
@@ -112,7 +112,7 @@ async def read_results(
     if broadcast_id and since is None and until is None:
         since, until = await results.span_of(broadcast_id) or (None, None)
     periods = await periods_in_query(since=since, until=until, by=by, time_zone=time_zone)
-    max_groups = min(MOST_GROUPS, MOST_PERIODS_OF_GROUPS // len(periods))
+    max_groups = min(MAX_GROUPS, MAX_PERIODS_OF_GROUPS // len(periods))
     found = await results.read(periods, wanted, limit=max_groups + 1 if wanted.split else 0)
 
     def periods_of(name: str | None) -> list[ResultPeriod]:

@@ -16,7 +16,7 @@ from tidings.client.internal.links import with_inert_links
 from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.contents import RENDERED
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.notifications import MOST_OF_SUBJECT, Notification
+from tidings.contracts.notifications import MAX_OF_SUBJECT, Notification
 from tidings.contracts.secrets import hidden, hidden_variables, value_at
 from tidings.contracts.templates import CompiledTemplate
 from tidings.gateway.notifications.storage.id_spans import span_of
@@ -81,7 +81,7 @@ def _expected_subject(message: DeliveryMessage, template: CompiledTemplate | Non
         text = getattr(message.content.on(message.channel), "subject", "")
     else:
         text = _fill_subject(template, message) if template else ""
-    text = " ".join(with_inert_links(text).split())[:MOST_OF_SUBJECT]
+    text = " ".join(with_inert_links(text).split())[:MAX_OF_SUBJECT]
     return text if text.strip(f"{UNKNOWN} ") else None
 
 

@@ -19,9 +19,9 @@ from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.kit.errors import invalid_field
 from tidings.kit.postgres.database import Connection
 
-MOST_READ: Final = 10_000
+MAX_READ: Final = 10_000
 """How many attempts one request reads."""
-MOST_FILTERED: Final = 1_000
+MAX_FILTERED: Final = 1_000
 """How many notifications it reads with a filter, where each needs a lookup of its own."""
 _ALPHABETS: Final = (range(0x41, 0x590), range(0x1E00, 0x2000))
 """Latin, Greek, Cyrillic and Armenian letters."""
@@ -51,11 +51,11 @@ async def find_subjects(
         raise invalid_field("$.text", "The text needs at least one word, and cannot contain U+0000")
     values: list[object]
     if only_tests or wanted != NotificationFilter():
-        search = SearchQueryBuilder(wanted, before=before, only_tests=only_tests, limit=MOST_FILTERED)
-        most, source, values = MOST_FILTERED, _FILTERED.format(search.source), search.values
+        search = SearchQueryBuilder(wanted, before=before, only_tests=only_tests, limit=MAX_FILTERED)
+        most, source, values = MAX_FILTERED, _FILTERED.format(search.source), search.values
         await connection.execute(f"{search.settings}; {_NO_JIT}")
     else:
-        most, source, values = MOST_READ, _ALL, [before or _LAST]
+        most, source, values = MAX_READ, _ALL, [before or _LAST]
         await connection.execute(f"{ONLY_BY_INDEX}; {_NO_JIT}")
     statement = _FIND.format(source=source, words=f"${len(values) + 1}", most=most, limit=limit)
     words = sorted(_split_search_words(text), key=len, reverse=True)  # a long word rules out most subjects

@@ -27,7 +27,7 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 
-MOST_NAMES: Final = 50
+MAX_NAMES: Final = 50
 
 By = Annotated[Interval | None, QueryParameter(description="Also return the counts for each hour or day")]
 SplitBy = Annotated[Split, QueryParameter(description="Return separate counts for each of these")]
@@ -127,11 +127,11 @@ async def read_statistics(
     Notifications that are waiting for their first attempt are not counted. Only whole hours are counted;
     `since` and `until` in the response show the exact period. The default is the last 24 hours.
     """
-    found = await outcomes.read(periods, wanted, limit=MOST_NAMES + 1)
+    found = await outcomes.read(periods, wanted, limit=MAX_NAMES + 1)
     totals = Counter[str]()
     for one in found:
         totals[one.name] += one.count
-    names = dict(totals.most_common(MOST_NAMES))
+    names = dict(totals.most_common(MAX_NAMES))
     each = [Period(since=since, until=until, counts={}) for since, until in periods]
     for one in found:
         if one.name in names:

@@ -31,7 +31,7 @@ SECONDS: Final = 3.0
 """After this time, the result covers the notifications that were checked until then."""
 LARGE: Final = 100_000
 """Notifications with more bytes are skipped."""
-MOST_CAUSES: Final = 20
+MAX_CAUSES: Final = 20
 ROOT: Final = "$.variables"
 
 DraftOf = Annotated[
@@ -74,7 +74,7 @@ class DraftImpactChecker(SqlStore):
                 RejectionCause(
                     field=field, count=count, suggestion=_suggest_variable_name(field, sent, names)
                 )
-                for field, count in causes.most_common(MOST_CAUSES)
+                for field, count in causes.most_common(MAX_CAUSES)
             ],
         )
 

@@ -22,7 +22,7 @@ from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.notifications.callbacks import examples
 from tidings.gateway.notifications.callbacks.app import Callbacks
 from tidings.gateway.notifications.callbacks.rules import check_address, find_endpoint, owner_of
-from tidings.gateway.notifications.callbacks.store import ENDPOINT, MOST_ENDPOINTS
+from tidings.gateway.notifications.callbacks.store import ENDPOINT, MAX_ENDPOINTS
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
@@ -212,7 +212,7 @@ async def _update_endpoint(
 
 def _too_many_endpoints_error() -> Conflict:
     return Conflict(
-        f"This API key has {MOST_ENDPOINTS} callback endpoints, which is the limit. Delete one first",
+        f"This API key has {MAX_ENDPOINTS} callback endpoints, which is the limit. Delete one first",
         code="too_many_callback_endpoints",
     )
 

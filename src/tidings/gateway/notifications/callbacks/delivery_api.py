@@ -37,7 +37,7 @@ from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 UNKNOWN = "`unknown_callback_endpoint`: The endpoint does not exist or belongs to another API key"
 UNKNOWN_DELIVERY = "`unknown_callback_endpoint` or `unknown_callback_delivery`"
-MOST_RECOVERED = 5_000
+MAX_RECOVERED = 5_000
 
 Status = Annotated[DeliveryStatus | None, QueryParameter(description="Only deliveries in this state")]
 
@@ -136,7 +136,7 @@ async def count_callback_backlog(
     """Counts the events that `recover` with the same `since` would send, and those still waiting."""
     since = storable_time("since", since) if since else None
     endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
-    return await callbacks.deliveries.backlog(endpoint.id, since, most=MOST_RECOVERED)
+    return await callbacks.deliveries.backlog(endpoint.id, since, most=MAX_RECOVERED)
 
 
 @routes.post(
@@ -178,10 +178,10 @@ async def recover_callback_endpoint(
     endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)
     _check_active(endpoint)
     recovered = await callbacks.deliveries.recover(
-        endpoint.id, since, limit=MOST_RECOVERED, actor=request.user.owner
+        endpoint.id, since, limit=MAX_RECOVERED, actor=request.user.owner
     )
     callbacks.dispatcher.wakeup.wake()
-    return Recovered(recovered=recovered, more=recovered == MOST_RECOVERED)
+    return Recovered(recovered=recovered, more=recovered == MAX_RECOVERED)
 
 
 def _check_active(endpoint: CallbackEndpoint) -> None:

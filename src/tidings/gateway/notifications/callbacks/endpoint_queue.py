@@ -23,7 +23,7 @@ from tidings.gateway.notifications.callbacks.sender import CallbackSender
 
 FRESH_SECONDS: Final = 1.0
 """An event that has waited longer is read again: it may be redacted by now, or the lease may be lost."""
-MOST_AHEAD: Final = 1_000
+MAX_AHEAD: Final = 1_000
 
 CALLBACKS = Counter("tidings_callbacks_total", "Attempts at callbacks", ["outcome"])
 
@@ -63,7 +63,7 @@ class EndpointQueue:
         if not (limit := self._concurrency_limit()):
             self._waiting.clear()
             return 0
-        return max(0, min(2 * (limit + stored), MOST_AHEAD) - len(self._waiting))
+        return max(0, min(2 * (limit + stored), MAX_AHEAD) - len(self._waiting))
 
     def add(self, events: Sequence[DueEvent]) -> None:
         """Post these events after those that wait."""

@@ -26,7 +26,7 @@ from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.standard_webhooks import new_secret
 
 ENDPOINT = Resource("callback endpoint", code="unknown_callback_endpoint")
-MOST_ENDPOINTS = 50
+MAX_ENDPOINTS = 50
 BY_ITS_OWNER = "It was disabled by its owner"
 
 
@@ -63,7 +63,7 @@ class EndpointStore(SqlStore):
         fields = (owner, new.url, new.events, new.channels, new.description, status, because, secret)
         async with self._database.transaction() as connection:
             # If several requests add the same name, the first one does, and the others wait here for it.
-            row = await connection.fetchrow(_INSERT, new_id(), *fields, now(), MOST_ENDPOINTS, name)
+            row = await connection.fetchrow(_INSERT, new_id(), *fields, now(), MAX_ENDPOINTS, name)
             if row is None:
                 return None
             detail = {"url": new.url} if name is None else {"name": name, "url": new.url}

@@ -25,7 +25,7 @@ BACKLOG_BYTES = 64 * 1024 * 1024
 """The most bytes of messages in memory. One source gets half. Further messages are read from the table."""
 MAX_QUEUE_LENGTH = 100_000
 """How many notifications of a source are remembered. A sweeper finds the others."""
-MOST_WINDOWS = 1_000
+MAX_WINDOWS = 1_000
 """How many windows are remembered while their sources have nothing to publish."""
 
 SourceBatch = dict[UUID, Dispatch | None]
@@ -84,7 +84,7 @@ class QueueBacklog:
     def __init__(self, window_size: int) -> None:
         self._window_size = window_size
         self._queues: dict[str | None, _SourceQueue] = {}
-        self._windows: LRUCache[str, PublishWindow] = LRUCache(MOST_WINDOWS)
+        self._windows: LRUCache[str, PublishWindow] = LRUCache(MAX_WINDOWS)
         self._size = 0
         self.wakeup = Wakeup()
 

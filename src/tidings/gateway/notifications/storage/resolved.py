@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.messages import SOURCE, DeliveryMessage
-from tidings.contracts.notifications import MOST_IN_LIST, Accepted, AcceptedBeside, LeftOut
+from tidings.contracts.notifications import MAX_IN_LIST, Accepted, AcceptedBeside, LeftOut
 from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.attachments import AttachmentFile
@@ -246,7 +246,7 @@ def receipt_with_response(
             response,
             group_id=None if is_duplicate else stored.first_row.group_id,
             recipients=len(stored.recipients),
-            left_out=list(stored.left_out[:MOST_IN_LIST]),
+            left_out=list(stored.left_out[:MAX_IN_LIST]),
             left_out_count=len(stored.left_out),
         )
     receipt = fresh_receipt(wanted)

@@ -12,7 +12,7 @@ import msgspec
 from tidings.contracts.codes import Channel, Reason, Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Would
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.notifications import MOST_IN_LIST, NewNotification
+from tidings.contracts.notifications import MAX_IN_LIST, NewNotification
 from tidings.contracts.users import Contact
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.explain.explanation import INLINE, step_of
@@ -41,9 +41,9 @@ from tidings.kit.http.callers import check_caller
 from tidings.kit.ids import in_one_form, now
 from tidings.kit.security.auth import Principal
 
-MOST_TRIED = 100
+MAX_TRIED = 100
 """For how many recipients of an event the channels are asked."""
-MOST_TRIED_IN_BATCH = 2_000
+MAX_TRIED_IN_BATCH = 2_000
 """The events of a batch, which has up to 1,000, share this number equally."""
 _BEST_FIRST = (Would.SEND, Would.WAIT, Would.UNKNOWN, Would.NOT_SEND)
 _IMMEDIATELY, _NEVER = datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)
@@ -109,7 +109,7 @@ class DryRunner:
             TooManyRequests: the caller sends too many requests.
         """
         steps: list[ExplainedStep] = []
-        max_checked = min(MOST_TRIED, MOST_TRIED_IN_BATCH // batch_size)
+        max_checked = min(MAX_TRIED, MAX_TRIED_IN_BATCH // batch_size)
         try:
             key = idempotency_key_of(request, idempotency_key)
             with self.resolver.new_quota() as quota:
@@ -330,8 +330,8 @@ def _with_warnings_and_recipients(outcome: DryRun, resolved: ResolvedRequest) ->
     return msgspec.structs.replace(
         outcome,
         recipients=len(resolved.recipients),
-        user_ids=resolved.user_ids[:MOST_IN_LIST],
-        left_out=list(resolved.left_out[:MOST_IN_LIST]),
+        user_ids=resolved.user_ids[:MAX_IN_LIST],
+        left_out=list(resolved.left_out[:MAX_IN_LIST]),
         left_out_count=len(resolved.left_out),
     )
 

@@ -31,14 +31,14 @@ from tidings.kit.http.problems import render_problem
 from tidings.kit.security.auth import Authenticator, Principal
 from tidings.kit.telemetry.logs import continue_logging
 
-MOST_BYTES: Final = 64 * 1024
+MAX_BYTES: Final = 64 * 1024
 MAX_GROUP_SIZE: Final = 500
 """The maximum size of a group. Groups follow each other, so if the database hangs, callers wait for the time
 limit of each group before theirs."""
 BUSY_GROUP: Final = 8
 GATHER_SECONDS: Final = 0.01
 """After a group with so many look-ups, the next one waits at most so long for the same callers to return."""
-MOST_FLOWS: Final = 500
+MAX_FLOWS: Final = 500
 
 _UNSUPPORTED_HEADERS = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
 _HOST = re.compile(rb"[\w.:\[\]-]+")
@@ -52,7 +52,7 @@ class AcceptFastPath:
         self._acceptor = acceptor
         self._limits = limits
         self._admitting: set[asyncio.Task[None]] = set()
-        self._queue_of = lru_cache(MOST_FLOWS)(
+        self._queue_of = lru_cache(MAX_FLOWS)(
             lambda *flow: Batcher(partial(self._accept_group, *flow), max_size=MAX_GROUP_SIZE)
         )
 
@@ -63,7 +63,7 @@ class AcceptFastPath:
         headers = dict(reversed(list(scope["headers"])))  # the framework reads the first of two with one name
         return (
             _UNSUPPORTED_HEADERS.isdisjoint(headers)
-            and int(headers.get(b"content-length", MOST_BYTES + 1)) <= MOST_BYTES
+            and int(headers.get(b"content-length", MAX_BYTES + 1)) <= MAX_BYTES
             and headers.get(b"content-type", b"").startswith(b"application/json")
             and _HOST.fullmatch(headers.get(b"host", b"")) is not None
             and bool(headers.get(b"authorization"))

@@ -10,13 +10,13 @@ from uuid import UUID
 from tidings.gateway.notifications.storage.id_spans import GROUP_BITS
 from tidings.kit.ids import new_id
 
-MOST_OTHERS = 0xF
+MAX_OTHERS = 0xF
 """The bits of an id that number the further notifications to one recipient."""
 
 
 def new_ids(count: int) -> list[UUID]:
     """Ids for the notifications to one recipient."""
-    first = UUID(int=new_id().int & ~MOST_OTHERS)
+    first = UUID(int=new_id().int & ~MAX_OTHERS)
     return [sibling_id(first, number) for number in range(count)]
 
 
@@ -31,4 +31,4 @@ def sibling_id(first: UUID, number: int, recipient: int = 0) -> UUID:
     It is not less than the first id, so locking rows in the order of their ids locks a first notification
     before its fallback. It only differs in bits that are random in other ids, so it has the same time.
     """
-    return UUID(int=first.int | recipient * (MOST_OTHERS + 1) | number)
+    return UUID(int=first.int | recipient * (MAX_OTHERS + 1) | number)

@@ -7,8 +7,8 @@ from tidings.gateway.notifications.store import is_large
 from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.errors import ContentTooLarge, Overloaded, Unavailable
 
-MOST_NOTIFICATIONS: Final = 100_000
-MOST_BYTES: Final = 128 * 1024 * 1024
+MAX_NOTIFICATIONS: Final = 100_000
+MAX_BYTES: Final = 128 * 1024 * 1024
 WAIT_SECONDS: Final = 10
 WAIT_FOR_OTHERS_SECONDS: Final = 15  # the outbox and the intake give up after 20 s
 
@@ -42,11 +42,11 @@ class FanOutQuota:
             Unavailable: `busy`: other large requests take too long. `Overloaded` if they are the caller's.
         """
         count, size = self._count + count, self._size + size
-        if count > MOST_NOTIFICATIONS or size > MOST_BYTES:
+        if count > MAX_NOTIFICATIONS or size > MAX_BYTES:
             raise ContentTooLarge(
                 f"The request would create {count:,} notifications with {size:,} bytes, because each has a "
-                f"copy of its values. The limits for a request or batch are {MOST_NOTIFICATIONS:,} "
-                f"notifications and {MOST_BYTES:,} bytes (128 MiB). Send it to fewer users at a time",
+                f"copy of its values. The limits for a request or batch are {MAX_NOTIFICATIONS:,} "
+                f"notifications and {MAX_BYTES:,} bytes (128 MiB). Send it to fewer users at a time",
                 code="event_too_large",
             )
         self._count, self._size = count, size

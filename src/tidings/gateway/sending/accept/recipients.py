@@ -14,7 +14,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.channels import CHANNELS, kind_of
 from tidings.contracts.followers import ParticipantQuery, Participants
-from tidings.contracts.notifications import MOST_IN_LIST, NewNotification
+from tidings.contracts.notifications import MAX_IN_LIST, NewNotification
 from tidings.contracts.recipients import FoundRecipient, Recipient, To, WantedRecipient
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, Contact, ExternalId
@@ -57,7 +57,7 @@ class RecipientFinder:
         self._users = users
         self.gate = gate
         self._actors = Batcher(self._find_actors, max_size=LOOK_UP_BATCH_SIZE, isolating=True)
-        self._owners: Batcher[str, UUID | None] = Batcher(self._find_users_by_ids, max_size=MOST_IN_LIST)
+        self._owners: Batcher[str, UUID | None] = Batcher(self._find_users_by_ids, max_size=MAX_IN_LIST)
 
     async def find(
         self, request: NewNotification, caller: Principal, *, dry_run: bool = False

@@ -14,7 +14,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 
-MOST_CHECKED: Final = 100
+MAX_CHECKED: Final = 100
 """How many entries of a list are checked for an address."""
 
 OTHER_RECIPIENT: Final = RequestWarning(
@@ -75,7 +75,7 @@ async def channel_warnings(
     channels, fallback = request.channels, request.fallback
     unless = fallback.unless if fallback and fallback.unless is not Reached.SENT else None
     # Before a later time, the user may get an address or a device.
-    present = [one for one in recipients[:MOST_CHECKED] if one.rows[0].digest_key or not one.rows[0].send_at]
+    present = [one for one in recipients[:MAX_CHECKED] if one.rows[0].digest_key or not one.rows[0].send_at]
     doubtful = [one for one in present if _names_other_address(request, one, channels)]
     of_devices = present if unless and channels[0] is Channel.PUSH and not request.is_for_several else ()
     read = {one.user_id: one.named.contact for one in (*doubtful, *of_devices)}

@@ -33,17 +33,17 @@ CREATED: Final = "created"
 """All notifications, in any state."""
 SKIPPED: Final = "skipped"
 """Recipients who get no notification."""
-MOST_AT_ONCE: Final = 1_000
+MAX_AT_ONCE: Final = 1_000
 """The number of notifications that one step creates."""
 FEW_UNTRIED: Final = 1_500
 """The number of notifications that can wait for a worker at the start, and if the workers are slow."""
-MOST_UNTRIED: Final = 5_000
+MAX_UNTRIED: Final = 5_000
 """The number of notifications that can wait for fast workers. That is more than two seconds of work."""
 RESERVE_SECONDS: Final = 1.5
 """The work that is left when a step adds more. Notifications that wait long need a mark (`QueuedMarks`)."""
-MOST_HELD: Final = 10_000
+MAX_HELD: Final = 10_000
 """If more notifications than this are retried, and more than 5 % of all, a provider is probably down."""
-MOST_ASLEEP: Final = 100_000
+MAX_ASLEEP: Final = 100_000
 """The number of notifications that can wait for quiet hours to end: half of what a waiting queue accepts.
 
 Broadcasts with only a few of them continue anyway.
@@ -153,12 +153,12 @@ def free_capacity(counts: Counts, *, in_quiet_hours: int, per_second: float) -> 
     """
     own_in_quiet_hours = counts.get((Status.PARKED, Reason.QUIET_HOURS), 0)
     troubled = count_on_hold(counts) - own_in_quiet_hours
-    if troubled > max(MOST_HELD, counts.get((CREATED, ""), 0) // 20):
+    if troubled > max(MAX_HELD, counts.get((CREATED, ""), 0) // 20):
         return 0
-    if in_quiet_hours > MOST_ASLEEP and own_in_quiet_hours > MOST_UNTRIED:
+    if in_quiet_hours > MAX_ASLEEP and own_in_quiet_hours > MAX_UNTRIED:
         return 0
-    wanted = MOST_AT_ONCE + round(per_second * RESERVE_SECONDS)
-    return min(MOST_UNTRIED, max(FEW_UNTRIED, wanted)) - count_untried(counts)
+    wanted = MAX_AT_ONCE + round(per_second * RESERVE_SECONDS)
+    return min(MAX_UNTRIED, max(FEW_UNTRIED, wanted)) - count_untried(counts)
 
 
 def progress_of(

@@ -20,7 +20,7 @@ from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
 
 LENGTHS: Final = {WarmUpPeriod.HOUR: timedelta(hours=1), WarmUpPeriod.DAY: timedelta(days=1)}
-MOST_FORECAST: Final = 1_000
+MAX_FORECAST: Final = 1_000
 """A forecast of the end ignores the growth after so many periods."""
 FARTHEST_END: Final = timedelta(days=36_500)
 SKIPPED_STATES: Final = {
@@ -114,7 +114,7 @@ def periods_for(count: int, warm_up: WarmUp, limit: float) -> int:
     periods = 0
     while (
         count > 0
-        and periods < MOST_FORECAST
+        and periods < MAX_FORECAST
         and (grown := _cap_limit(limit * warm_up.growth, warm_up)) > limit
     ):
         periods, count, limit = periods + 1, count - round(limit), grown

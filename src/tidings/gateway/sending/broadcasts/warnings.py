@@ -26,7 +26,7 @@ from tidings.rendering.syntax.expressions import ITEM, VALUE
 READ_ONLY: Final = RequestWarning(
     code="read_only", field="$", message="Only its creator and admins can change this broadcast"
 )
-MOST_QUOTED: Final = 5
+MAX_QUOTED: Final = 5
 _ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
 _LINK: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
 _PREFIXED_LINK: Final = re.compile(rf"(?i:(https?://(?:www\.)?|mailto:)){_LINK.pattern}")
@@ -87,7 +87,7 @@ def _unfilled_tag_warnings(
         tags = dict.fromkeys(one for one in found if not (is_warned and "unsub" in one.lower()))
         if tags:
             message = (
-                f"Recipients see {', '.join(f'`{one}`' for one in list(tags)[:MOST_QUOTED])} unchanged, "
+                f"Recipients see {', '.join(f'`{one}`' for one in list(tags)[:MAX_QUOTED])} unchanged, "
                 f"because only `{TAG}` is filled in without a template. Use a template for other tags"
             )
             yield RequestWarning(code="unfilled_tag", field=field, message=message)

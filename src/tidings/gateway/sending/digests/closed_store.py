@@ -15,7 +15,7 @@ from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.sending.digests.store import (
     EVENT_COLUMNS,
-    MOST_KEYS,
+    MAX_KEYS,
     HeldNotification,
     covers_sql,
     is_event_of_sql,
@@ -54,7 +54,7 @@ async def read(connection: Connection, digest_id: UUID) -> ClosedDigest | None:
 
 async def next_changes(database: Database) -> list[asyncpg.Record]:
     """The oldest changes of digests, without a lock."""
-    return await database.fetch(_CHANGES, MOST_KEYS, limit=BACKGROUND_TIMEOUT)
+    return await database.fetch(_CHANGES, MAX_KEYS, limit=BACKGROUND_TIMEOUT)
 
 
 async def take_primary_outcomes(

@@ -10,7 +10,7 @@ import structlog
 from msgspec.structs import replace
 
 from tidings.contracts.codes import Priority
-from tidings.contracts.digests import BRAND, MOST_LISTED, DigestedEvent, DigestVariables
+from tidings.contracts.digests import BRAND, MAX_LISTED, DigestedEvent, DigestVariables
 from tidings.contracts.messages import DeliveryMessage, EventFacts, decode_message
 from tidings.contracts.topics import has_name, prefixes_of
 from tidings.gateway.notifications.storage.id_spans import span_of
@@ -90,7 +90,7 @@ async def build_digests(
     """A new digest for each pair of a template's id and the ids of locked events for one digest."""
     indexes = {one: index for index, (_, ids) in enumerate(wanted) for one in ids}
     span = span_of(indexes)
-    rows = await connection.fetch(_SUMMARIES, *span, [indexes[one] for one in span.ids], MOST_LISTED)
+    rows = await connection.fetch(_SUMMARIES, *span, [indexes[one] for one in span.ids], MAX_LISTED)
     newest = span_of(one for row in rows for one in row["newest"])
     listed: list[list[asyncpg.Record]] = [[] for _ in wanted]
     for event in await connection.fetch(_LISTED, *newest, [indexes[one] for one in newest.ids], LISTED_BYTES):

@@ -22,9 +22,9 @@ from tidings.gateway.sending.digests.holding import DigestPolicy, category_of
 from tidings.kit.ids import first_id_at, now, time_of
 from tidings.kit.postgres.database import Connection
 
-MOST_EVENTS: Final = 10_000
+MAX_EVENTS: Final = 10_000
 """How many events one digest takes, and one transaction."""
-MOST_KEYS: Final = 250
+MAX_KEYS: Final = 250
 """How many digests one transaction closes."""
 # Those on channels of a newer release are left to its gateways.
 _OURS: Final = f"{HELD} and channel = any('{{{','.join(Channel)}}}'::text[])"
@@ -87,15 +87,15 @@ def is_event_of_sql(digest: str) -> str:
 async def due_keys(connection: Connection) -> dict[bytes, str]:
     """The keys of the next digests that are due, each with the id of its user."""
     await connection.execute(ONLY_BY_INDEX)
-    return {row["digest_key"]: row["user_id"] for row in await connection.fetch(_DUE, now(), MOST_KEYS)}
+    return {row["digest_key"]: row["user_id"] for row in await connection.fetch(_DUE, now(), MAX_KEYS)}
 
 
 async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list[HeldNotification]]:
     """Lock the events of some of these keys. Keys that another gateway has taken are left out."""
     # This is a statement of its own, so that the next one sees what the last holder of a key has done.
     mine = await connection.fetchval(_LOCK_KEYS, list(keys))
-    rows = await connection.fetch(_OF_KEYS, mine, MOST_EVENTS)
-    if len(rows) == MOST_EVENTS and rows[0]["digest_key"] != (cut := rows[-1]["digest_key"]):
+    rows = await connection.fetch(_OF_KEYS, mine, MAX_EVENTS)
+    if len(rows) == MAX_EVENTS and rows[0]["digest_key"] != (cut := rows[-1]["digest_key"]):
         rows = [row for row in rows if row["digest_key"] != cut]
     by_key: defaultdict[bytes, list[HeldNotification]] = defaultdict(list)
     events, moment = await lock(connection, rows), now()

@@ -16,7 +16,7 @@ NEXT_REMOVAL: Final = "select min(look_again_at) from removals"
 REASON: Final = "The user was removed from the topic"
 FIRST_PAUSE: Final = timedelta(seconds=1)
 LONGEST_PAUSE: Final = timedelta(minutes=1)
-MOST_SELECTED: Final = 10_000
+MAX_SELECTED: Final = 10_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,7 @@ class RemovalStore(SqlStore):
             # A user's history or the backlog can be long, and a cached plan does not know which.
             await connection.execute("set local plan_cache_mode = force_custom_plan")
             terms = (removal.user_ids, removal.topic, removal.removed_at)
-            rows = await connection.fetch(_WAITING, *terms, list(Channel), list(without), MOST_SELECTED)
+            rows = await connection.fetch(_WAITING, *terms, list(Channel), list(without), MAX_SELECTED)
         return [row["id"] for row in rows]
 
 

@@ -23,7 +23,7 @@ from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.schedules import examples
 from tidings.gateway.sending.schedules.planner import SchedulePlanner
 from tidings.gateway.sending.schedules.rule import normalize_schedule
-from tidings.gateway.sending.schedules.store import MOST_SCHEDULES, ScheduleStore, StoredSchedule
+from tidings.gateway.sending.schedules.store import MAX_SCHEDULES, ScheduleStore, StoredSchedule
 from tidings.kit.errors import Conflict
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
@@ -82,7 +82,7 @@ async def add_schedule(
     new, zone, first, warnings = await planner.plan_new(normalize_schedule(data), request.user)
     added = await schedules.add(request.user, new, zone.key, first)
     if added is None:
-        message = f"This API key has {MOST_SCHEDULES:,} schedules, which is the limit. End one first"
+        message = f"This API key has {MAX_SCHEDULES:,} schedules, which is the limit. End one first"
         raise Conflict(message, code="too_many_schedules")
     schedule = msgspec.structs.replace(await planner.build_response(added), warnings=warnings)
     return Response(schedule, headers={"Location": f"{routes.path}/{schedule.id}"})

@@ -5,7 +5,7 @@ from datetime import datetime, timedelta, tzinfo
 
 from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence
 
-MOST_MISSED = 1_000
+MAX_MISSED = 1_000
 """How many missed occurrences are skipped in one step."""
 LATEST_SHIFT = timedelta(hours=3)
 """More than any clock was ever set back, so an earlier local time cannot occur again."""
@@ -32,7 +32,7 @@ def due_occurrence(
     following: Occurrence | None = None
     skipped = 0
     for one in recurrence.occurrences(zone, since=planned):
-        if one.at > at or skipped == MOST_MISSED:
+        if one.at > at or skipped == MAX_MISSED:
             following = one
             break
         skipped += newest is not None

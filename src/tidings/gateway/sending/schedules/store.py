@@ -24,7 +24,7 @@ from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
 
-MOST_SCHEDULES = 10_000
+MAX_SCHEDULES = 10_000
 BY_REQUEST = "It was paused by request"
 
 
@@ -65,7 +65,7 @@ class ScheduleStore(SqlStore):
         times, key_order = (*first, now()), key_order_of(new.notification.variables, with_names=True)
         async with self._database.transaction() as connection:
             row = await connection.fetchrow(
-                _INSERT, new_id(), *fields, notification, zone, *times, MOST_SCHEDULES, began_at, key_order
+                _INSERT, new_id(), *fields, notification, zone, *times, MAX_SCHEDULES, began_at, key_order
             )
             if row is None:
                 return None

@@ -20,7 +20,7 @@ from tidings.kit.ids import now
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
 from tidings.kit.postgres.stores import SqlStore
 
-MOST_REFUSALS = 3
+MAX_REFUSALS = 3
 """After so many refused occurrences in a row a schedule is paused, until its owner resumes it."""
 NEXT_SCHEDULE = "select min(due_at) from schedules"
 
@@ -90,14 +90,14 @@ class ScheduleStep:
         """The new status of the schedule."""
         if self.following is None:
             return ScheduleStatus.ENDED
-        return ScheduleStatus.PAUSED if self.refusals >= MOST_REFUSALS else ScheduleStatus.ACTIVE
+        return ScheduleStatus.PAUSED if self.refusals >= MAX_REFUSALS else ScheduleStatus.ACTIVE
 
     @property
     def paused_because(self) -> str | None:
         if self.status is not ScheduleStatus.PAUSED or self.problem is None:
             return None
         last = f"{self.problem.code}: {self.problem.detail}"
-        return f"{MOST_REFUSALS} occurrences in a row were refused, the last with {last}"
+        return f"{MAX_REFUSALS} occurrences in a row were refused, the last with {last}"
 
 
 class DueScheduleStore(SqlStore):

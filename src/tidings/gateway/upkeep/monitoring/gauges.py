@@ -22,9 +22,9 @@ from tidings.kit.telemetry.gauges import GaugeReading
 
 HEALTH_TIMEOUT = 1.0
 """Time limit for a service's health check, shorter than the time limit of a scrape."""
-FEWEST_COMPLAINTS = 3
+MIN_COMPLAINTS = 3
 """Fewer complaints say nothing about a sender, even if their share is large."""
-MOST_COMPLAINT_GROUPS = 200
+MAX_COMPLAINT_GROUPS = 200
 
 OLDEST_WAITING = Gauge(
     "tidings_oldest_waiting_seconds",
@@ -101,9 +101,9 @@ async def _read_complaints(results: ResultStore) -> None:
     day, shares = [span_asked_for(None, None, at=now())], {}
     for split in (ResultSplit.SENDER, ResultSplit.MAILBOX_PROVIDER):
         wanted = ResultQuery(sandbox=False, filters={}, split=split)
-        found = await results.read(day, wanted, limit=MOST_COMPLAINT_GROUPS)
+        found = await results.read(day, wanted, limit=MAX_COMPLAINT_GROUPS)
         for (name, _), (counts, share) in found.items():
-            if name and counts.complained >= FEWEST_COMPLAINTS:
+            if name and counts.complained >= MIN_COMPLAINTS:
                 shares[split, name] = share.complained or 0.0
     COMPLAINTS.clear()
     for labels, value in shares.items():

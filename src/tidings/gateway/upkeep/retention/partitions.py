@@ -20,7 +20,7 @@ from tidings.kit.postgres.stores import SqlStore
 
 WEEK: Final = timedelta(days=7)
 CREATE_TIMEOUT: Final = 10.0
-MOST_KEPT: Final = 50_000
+MAX_KEPT: Final = 50_000
 """The most notifications that are copied out of a week. They cannot change during these seconds."""
 COPY_BATCH: Final = 200
 
@@ -129,7 +129,7 @@ class PartitionStore(SqlStore):
         return count
 
     async def count_kept(self, partition: Partition, unchanged_since: datetime) -> int:
-        """The number of notifications that wait or have changed since then; exact up to `MOST_KEPT`."""
+        """The number of notifications that wait or have changed since then; exact up to `MAX_KEPT`."""
         async with self._database.transaction(limit=LONGEST_USE) as connection:
             if not await connection.fetchval(_HAS_INDEX):
                 raise Busy("the index notifications_changed_late is not built yet")
@@ -154,7 +154,7 @@ class PartitionStore(SqlStore):
             # All requests wait for the second search. If it lacks an index, the first one already fails.
             await connection.execute("set local statement_timeout = '2s'")
             kept = await _find_ids_to_keep(connection, partition, unchanged_since)
-            if len(kept) > MOST_KEPT:
+            if len(kept) > MAX_KEPT:
                 raise Busy("more of its notifications have changed")
             count: int = max(await connection.fetchval(_ESTIMATE, name) - len(kept), 0)
             for table, part in parts.items() if kept else ():
@@ -273,13 +273,13 @@ where oid = $1::text::regclass
 # Each part has a partial index. The last one repeats the condition of `notifications_changed_late`.
 _KEPT = f"""
 select distinct id from (
-    (select id from {{table}} where status in ('{"', '".join(WAITING)}') limit {MOST_KEPT + 1})
-    union all (select id from {{table}} where dispatch_at is not null limit {MOST_KEPT + 1})
+    (select id from {{table}} where status in ('{"', '".join(WAITING)}') limit {MAX_KEPT + 1})
+    union all (select id from {{table}} where dispatch_at is not null limit {MAX_KEPT + 1})
     union all (
         select id from {{table}}
         where updated_at >= $1 and date_bin('7 days', updated_at, '2001-01-01 00:00+00')
             > to_timestamp(('x' || translate(left(id::text, 13), '-', ''))::bit(48)::bigint / 1000)
-        limit {MOST_KEPT + 1}
+        limit {MAX_KEPT + 1}
     )
 ) as kept order by id
 """  # noqa: S608 - our own constants

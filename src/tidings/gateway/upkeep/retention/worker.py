@@ -15,7 +15,7 @@ from tidings.gateway.history.statistics.store import OutcomeStore
 from tidings.gateway.notifications.redaction import RedactionStore
 from tidings.gateway.settings import GatewaySettings
 from tidings.gateway.upkeep.retention import partitions
-from tidings.gateway.upkeep.retention.partitions import MOST_KEPT, WEEK, Busy, Partition, PartitionStore, Week
+from tidings.gateway.upkeep.retention.partitions import MAX_KEPT, WEEK, Busy, Partition, PartitionStore, Week
 from tidings.gateway.upkeep.retention.store import RetentionStore
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import first_id_at, now
@@ -148,13 +148,13 @@ class RetentionWorker:
     async def _drop_or_prune(self, partition: Partition, oldest: datetime) -> None:
         count_kept = partial(self._partitions.count_kept, partition)
         kept, monday = await count_kept(oldest), Week.of(oldest).monday + WEEK
-        if not kept or (kept <= MOST_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
+        if not kept or (kept <= MAX_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
             count = await self._partitions.drop(partition, unchanged_since=oldest)
             DROPPED.inc()
             REMOVED.labels("notifications").inc(count)
             log.info("partition_dropped", partition=partition.suffix, notifications=count)
         # Deleting rows costs as much as writing them, so wait if a drop is possible within a week.
-        elif kept <= MOST_KEPT or await count_kept(monday) > MOST_KEPT:
+        elif kept <= MAX_KEPT or await count_kept(monday) > MAX_KEPT:
             await self._remove_rows(partition, oldest)
 
     async def _remove_rows(self, partition: Partition, oldest: datetime) -> None:

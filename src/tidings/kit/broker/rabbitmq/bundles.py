@@ -17,10 +17,10 @@ from tidings.kit.broker.handler_runner import Handling
 from tidings.kit.broker.port import Delivery, Message, QueueCounts, Settlement
 from tidings.kit.broker.rabbitmq.settling import MessageSettler, Original, Settled
 
-MOST_MESSAGES = 50
+MAX_MESSAGES = 50
 """A consumer gets as many bundles ahead of its work as it would get messages. Larger ones would keep other
 consumers idle."""
-MOST_BYTES = 64 * 1024
+MAX_BYTES = 64 * 1024
 
 _HEADER = "x-bundle"
 _REMEMBERED = 1000
@@ -35,7 +35,7 @@ def in_bundles(messages: Sequence[Message]) -> Iterator[Message]:
     size = 0
     for message in messages:
         size += len(message.body)
-        if members and (len(members) == MOST_MESSAGES or size > MOST_BYTES):
+        if members and (len(members) == MAX_MESSAGES or size > MAX_BYTES):
             yield _bundle(members)
             members, size = [], len(message.body)
         members.append(message)

@@ -12,7 +12,7 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
 from tidings.cli.ports import LOOPBACK, STORING
 from tidings.cli.setup.database import connected
-from tidings.cli.up.stack import ASK_EVERY, Stack
+from tidings.cli.up.stack import POLL_SECONDS, Stack
 from tidings.cli.up.startup import EnginePlan
 from tidings.contracts.codes import Channel
 from tidings.lab.prove.network.plan import Link
@@ -87,7 +87,7 @@ class Network:
             try:
                 async with asyncio.timeout(STANDBY_TIMEOUT):
                     while not await primary.fetchval(_IS_SYNCHRONOUS):  # noqa: ASYNC110 - there is no event
-                        await asyncio.sleep(ASK_EVERY)
+                        await asyncio.sleep(POLL_SECONDS)
             except TimeoutError:
                 log = self._home.last_lines("standby")
                 raise CannotContinue(f"The standby does not replicate. The end of its log:\n{log}") from None

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 UNLIMITED: Final = "unlimited"
 """An address that contains this word has no rate limit."""
 
-_MOST_DESTINATIONS: Final = 100_000
+_MAX_DESTINATIONS: Final = 100_000
 
 
 class RateLimit(NamedTuple):
@@ -32,7 +32,7 @@ class ChatRates:
         key, moment = (provider, address), time.monotonic()
         times = self._times.pop(key, None) or deque(maxlen=max(limit.messages for limit in limits))
         self._times[key] = times
-        if len(self._times) > _MOST_DESTINATIONS:
+        if len(self._times) > _MAX_DESTINATIONS:
             idle = next(iter(self._times))
             del self._times[idle], self._throttled[idle]
         waits = [times[-count] + seconds - moment for count, seconds in limits if len(times) >= count]

@@ -105,7 +105,7 @@ of its first push."""
 _LATER = re.compile(r"\[later-([^\[\]]+)\]")
 
 
-class _Asked(msgspec.Struct, frozen=True):
+class _ReceiptsRequest(msgspec.Struct, frozen=True):
     ids: list[str]
 
 
@@ -156,7 +156,7 @@ async def get_receipts(
 ) -> Response[bytes]:
     """Receipts by ticket. Unknown tickets are left out."""
     _check_key(request)
-    asked = _read(await request.body(), _Asked)
+    asked = _read(await request.body(), _ReceiptsRequest)
     if len(asked.ids) > MAX_IDS:
         message = f"The maximum number of push receipts per request is {MAX_IDS}"
         raise _expo_error(400, "PUSH_TOO_MANY_RECEIPTS", message)

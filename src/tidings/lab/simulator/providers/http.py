@@ -159,7 +159,7 @@ async def respond(
         return Response(b"<h1>502 Bad Gateway</h1>", status_code=502, media_type="text/html")
     reply = reply.broken() if fault.malformed_answer else reply
     if fault.slow_answer_s:
-        await answer_slowly(request, reply.raw(), fault.slow_answer_s)
+        await respond_slowly(request, reply.raw(), fault.slow_answer_s)
     return reply.response()
 
 
@@ -268,7 +268,7 @@ async def hang_up(request: Request[Any, Any, Any]) -> None:
     await asyncio.sleep(0)
 
 
-async def answer_slowly(request: Request[Any, Any, Any], answer: bytes, seconds: float) -> None:
+async def respond_slowly(request: Request[Any, Any, Any], answer: bytes, seconds: float) -> None:
     """Write a complete HTTP response byte by byte over so many seconds, then close the connection."""
     transport: asyncio.WriteTransport = request.state.transport
     for byte in answer:

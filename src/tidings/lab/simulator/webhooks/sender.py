@@ -37,7 +37,7 @@ MAX_WAITING = 20_000
 MAX_EVENTS = 10_000
 MAX_DELIVERIES = 10_000
 MAX_DELIVERY_BYTES = 64 * 1024 * 1024
-MAX_ANSWER = 500
+MAX_RESPONSE_LENGTH = 500
 WORKERS = 8
 TIMEOUT = 10.0
 PAUSES = (0.5, 1.0, 2.0)
@@ -214,7 +214,7 @@ class WebhookSender:
             body=posting.body,
             status=status,
             error=error,
-            answer=answer[:MAX_ANSWER],
+            answer=answer[:MAX_RESPONSE_LENGTH],
             ms=round((perf_counter() - started) * 1000, 1),
         )
         self.deliveries.add(delivery)
@@ -227,7 +227,7 @@ class WebhookSender:
             async with self._session.post(
                 url, data=posting.body, headers=posting.headers, allow_redirects=False
             ) as response:
-                start = await response.content.read(MAX_ANSWER)
+                start = await response.content.read(MAX_RESPONSE_LENGTH)
                 return response.status, None, start.decode("utf-8", "replace")
         except (aiohttp.ClientError, TimeoutError, ValueError) as error:
             return None, f"{type(error).__name__}: {error}", ""

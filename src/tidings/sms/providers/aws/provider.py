@@ -24,7 +24,7 @@ from tidings.sms.providers.resources import SmsResources
 
 NOTIFICATION: Final = "notification_id"
 """The name of our id in the context, which events repeat."""
-LEAST_SECONDS, MOST_SECONDS = 5, 259_200
+LEAST_SECONDS, MAX_SECONDS = 5, 259_200
 _ACCESS_DENIED: Final = "AccessDeniedException"
 
 RegisteredId = Annotated[str, Meta(pattern=r"^\S{1,64}$")]
@@ -86,7 +86,7 @@ class AwsSmsProvider(AwsProvider[ComposedSms, str], HttpSmsProvider):
             "ConfigurationSetName": config.configuration_set,
             "ProtectConfigurationId": config.protect_configuration,
             "MaxPrice": None if config.max_price is None else f"{config.max_price:.5f}",
-            "TimeToLive": seconds_left(outbound, now(), least=LEAST_SECONDS, most=MOST_SECONDS),
+            "TimeToLive": seconds_left(outbound, now(), least=LEAST_SECONDS, most=MAX_SECONDS),
             "DestinationCountryParameters": _registration(outbound, config.india),
             "Context": {NOTIFICATION: str(outbound.message.notification_id)},
         }

@@ -18,7 +18,7 @@ PHONE_PROOF: Final = "pp"
 ENDING_PROOF: Final = "pe"
 ENDING: Final = slice(-6, None)
 """The digits that stay the same, however a carrier writes a number, also without its country."""
-_MOST_DIGITS: Final = 17
+_MAX_DIGITS: Final = 17
 
 
 def report_url(webhook_url: str, secret: str, notification_id: UUID, phone: str | None = None) -> str:
@@ -45,7 +45,7 @@ def proofs_of(phone: str, *, exactly: bool) -> Iterator[tuple[str, str]]:
     yield PHONE_PROOF, phone
     if exactly:
         return
-    digits = "".join(filter(str.isdigit, phone))[-_MOST_DIGITS:]
+    digits = "".join(filter(str.isdigit, phone))[-_MAX_DIGITS:]
     yield ENDING_PROOF, digits[ENDING]
     # Addresses of builds before 1.0 only prove the whole number. A trunk prefix has up to two digits.
     for code in () if phone.startswith("+") else supported_calling_codes():

@@ -6,7 +6,7 @@ from decimal import Decimal
 
 from tidings.kit.ids import now
 from tidings.users.audiences.filters.nodes import Condition, Operator
-from tidings.users.audiences.filters.values import Wanted
+from tidings.users.audiences.filters.values import WantedValues
 from tidings.users.readings.dates import is_date
 from tidings.users.readings.words import boolean_of
 
@@ -50,7 +50,7 @@ class Attribute:
         value = condition.value
         if condition.operator is Operator.EXISTS:
             return None
-        if not isinstance(value, Wanted):
+        if not isinstance(value, WantedValues):
             is_number = isinstance(value, Decimal)
             return self._is_not("a number", "number_in") if is_number else self._is_not("a date", "time_in")
         if value.days == value.texts:
@@ -67,7 +67,7 @@ class Attribute:
     def misspelled(self, condition: Condition) -> tuple[str, str] | None:
         """Advice for a boolean or date that a condition compares as text, and whether it misses the value."""
         value = condition.value
-        if not isinstance(value, Wanted):
+        if not isinstance(value, WantedValues):
             return None
         for text in sorted(value.texts - value.days):
             if (meant := boolean_of(text)) is not None and meant not in value.booleans:
@@ -85,7 +85,7 @@ class Attribute:
     def _is_not(self, kind: str, function: str) -> tuple[str, str]:
         return kind, f"{self.has_value} and {self._call(function)} is null"
 
-    def _is_one_of(self, wanted: Wanted) -> str:
+    def _is_one_of(self, wanted: WantedValues) -> str:
         texts, numbers = self._set(wanted.texts), self._set(wanted.numbers)
         items = f"coalesce({self._reading} -> 'tags', {self._value})"
         ways = [

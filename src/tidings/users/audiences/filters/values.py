@@ -48,7 +48,7 @@ _NUMBER = re.compile(r"-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e-?\d{1,3})?", re.ASCII)
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class WantedValues:
     """The values of `is` or `in` for an attribute: all as `texts`, and some also by their meaning.
 
     `numbers` have no exponent, and no zeros at the end of their decimals.
@@ -61,7 +61,7 @@ class Wanted:
 
 
 def value_of(field: Field, operator: Operator, written: Json) -> Json:
-    """The value in the form that the database compares: for `is` and `in`, a list or `Wanted`.
+    """The value in the form that the database compares: for `is` and `in`, a list or `WantedValues`.
 
     Raises:
         ValueError: the value is not valid; the message is for the caller.
@@ -89,7 +89,7 @@ def _require(holds: object, message: str) -> None:
         raise ValueError(message)
 
 
-def _equal(field: Field, written: Sequence[Json]) -> list[str] | Wanted:
+def _equal(field: Field, written: Sequence[Json]) -> list[str] | WantedValues:
     _require(None not in written, 'null is not a value. For users without one, write "exists": false')
     if field is Field.ATTRIBUTES:
         return _wanted(written)
@@ -101,12 +101,12 @@ def _equal(field: Field, written: Sequence[Json]) -> list[str] | Wanted:
     return values
 
 
-def _wanted(written: Sequence[Json]) -> Wanted:
+def _wanted(written: Sequence[Json]) -> WantedValues:
     texts = frozenset(
         msgspec.json.encode(value).decode() if isinstance(value, bool | int | float) else _text(value)
         for value in written
     )
-    return Wanted(
+    return WantedValues(
         texts=texts,
         numbers=frozenset(_plain(Decimal(text)) for text in texts if _NUMBER.fullmatch(text)),
         booleans=frozenset(text.lower() == "true" for text in texts if text.lower() in {"true", "false"}),

@@ -37,7 +37,7 @@ _BRAND_STYLE = """:root {{ --accent: {light}; }}
 main {{ border-top: 6px solid var(--accent); }}"""
 
 
-class Look(NamedTuple):
+class PageStyle(NamedTuple):
     """The style sheet of a page, and a `Content-Security-Policy` that allows exactly what the page needs."""
 
     style: str
@@ -45,7 +45,7 @@ class Look(NamedTuple):
 
 
 @lru_cache(maxsize=256)
-def look_of(color: str | None, logo_url: str | None) -> Look:
+def page_style(color: str | None, logo_url: str | None) -> PageStyle:
     """The look for a sender with this colour, made readable in both modes, and this logo."""
     style = _STYLE
     if color is not None:
@@ -53,7 +53,7 @@ def look_of(color: str | None, logo_url: str | None) -> Look:
         style = "\n".join([_STYLE, _BRAND_STYLE.format(light=accents.light, dark=accents.dark)])
     digest = b64encode(sha256(style.encode()).digest()).decode()
     images = " ".join(filter(None, ["data:", image_source(logo_url) if logo_url else None]))
-    return Look(
+    return PageStyle(
         style,
         f"default-src 'none'; style-src 'sha256-{digest}'; img-src {images}; form-action 'self'; "
         "base-uri 'none'; frame-ancestors 'none'",
@@ -70,7 +70,7 @@ def page(
     headers: Mapping[str, str] | None = None,
 ) -> Response[str]:
     """Render the page `name` with the escaped `values`, in the look of the `sender`."""
-    look = look_of(sender.color, sender.logo_url) if sender else look_of(None, None)
+    look = page_style(sender.color, sender.logo_url) if sender else page_style(None, None)
     html = _ENVIRONMENT.render_template(
         name, language=language, words=language.words, sender=sender, style=look.style, **values
     )

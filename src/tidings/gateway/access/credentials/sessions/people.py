@@ -9,7 +9,7 @@ from tidings.gateway.access.credentials.sessions.openid import NAME_CHARS, Ident
 from tidings.kit.ids import now
 from tidings.kit.postgres.stores import SqlStore
 
-MOST_SUBJECT_CHARS: Final = 40
+MAX_SUBJECT_CHARS: Final = 40
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,8 +55,8 @@ def _candidate_names(identity: Identity) -> Iterator[str]:
     """Possible names for a person: their own name, then the name with a part that is unique to them."""
     yield identity.name
     subject = identity.subject
-    digest = sha256(f"{identity.issuer} {subject}".encode()).hexdigest()[:MOST_SUBJECT_CHARS]
-    for suffix in (subject, digest) if len(subject) <= MOST_SUBJECT_CHARS else (digest,):
+    digest = sha256(f"{identity.issuer} {subject}".encode()).hexdigest()[:MAX_SUBJECT_CHARS]
+    for suffix in (subject, digest) if len(subject) <= MAX_SUBJECT_CHARS else (digest,):
         yield f"{identity.name[: NAME_CHARS - len(suffix) - 3]} ({suffix})"
 
 

@@ -38,7 +38,7 @@ from tidings.kit.postgres.session_plans import BY_KEY
 NEXT_RETRY: Final = "select now() from broadcasts where retry_up_to is not null limit 1"
 BATCH_TIMEOUT: Final = 20.0
 BATCH: Final = 1_000
-MOST_CHECKED: Final = 10_000
+MAX_CHECKED: Final = 10_000
 """The number of failed notifications that a request looks at to count them."""
 FAILURES: Final = [status for status, outcome in OUTCOMES.items() if outcome is BroadcastOutcome.FAILED]
 _FIRST: Final = UUID(int=0)
@@ -87,10 +87,10 @@ class BroadcastRetrier:
             await connection.execute(BY_KEY)
             await read_sendable(connection, _READ, broadcast_id)
             counts = await counts_of(connection, broadcast_id)
-            rows = await _read_failures(connection, broadcast_id, _FIRST, _LAST, limit=MOST_CHECKED)
+            rows = await _read_failures(connection, broadcast_id, _FIRST, _LAST, limit=MAX_CHECKED)
         rows = await self._without_old_bounces(rows)
         left_out = Counter(row.obstacle for row in rows if row.obstacle)
-        is_exact = len(rows) < MOST_CHECKED
+        is_exact = len(rows) < MAX_CHECKED
         failed = [(reason, count) for (status, reason), count in counts.items() if status in FAILURES]
         others = len(rows) if is_exact else sum(count for why, count in failed if why not in FINAL_REASONS)
         recipients = others - left_out.total()

@@ -15,7 +15,7 @@ from tidings.kit.ids import new_id
 from tidings.kit.jobs import Wakeup
 from tidings.kit.postgres.database import Connection, Database
 
-MOST_RUNNING: Final = 5
+MAX_RUNNING: Final = 5
 """For each owner."""
 LEASE: Final = timedelta(seconds=15)
 LIFETIME: Final = timedelta(hours=24)
@@ -41,9 +41,9 @@ class CompleteDryRuns:
         async with self._database.transaction() as connection:
             await connection.execute(_LOCK_OWNER, owner)
             fields = (new_id(), owner, planned.request.audience, _tally_for_storage(tally), tally.numbers)
-            started = await _fetch_dry_run(connection, _INSERT, *fields, MOST_RUNNING)
+            started = await _fetch_dry_run(connection, _INSERT, *fields, MAX_RUNNING)
         if started is None:
-            message = f"{MOST_RUNNING} complete dry runs are running, which is the limit. Wait for one to end"
+            message = f"{MAX_RUNNING} complete dry runs are running, which is the limit. Wait for one to end"
             raise Conflict(message, code="too_many_dry_runs")
         self.wakeup.wake()
         return started

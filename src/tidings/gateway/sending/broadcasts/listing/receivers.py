@@ -35,8 +35,8 @@ PAUSE_SECONDS: Final = 5.0
 """The least time between passes. Large broadcasts, and those that ended long ago, wait longer."""
 OVERLAP: Final = timedelta(minutes=10)
 """A pass sends changes since this time before the last one, because clocks differ and commits come late."""
-MOST_NAMED: Final = 20
-MOST_WATCHED: Final = 20_000
+MAX_NAMED: Final = 20
+MAX_WATCHED: Final = 20_000
 """The number of unsent notifications in each state whose repeats cause a pass."""
 _UNSENT: Final = [
     status for status, its in OUTCOMES.items() if its in {BroadcastOutcome.FAILED, BroadcastOutcome.SKIPPED}
@@ -70,8 +70,8 @@ class ReceiverCopier:
         """
         if not broadcast_ids:
             return
-        if len(broadcast_ids) > MOST_NAMED:
-            raise invalid_field("$.filter", f"A filter can name up to {MOST_NAMED} broadcasts")
+        if len(broadcast_ids) > MAX_NAMED:
+            raise invalid_field("$.filter", f"A filter can name up to {MAX_NAMED} broadcasts")
         rows = await self._database.fetch(_OWNERS, broadcast_ids)
         owner = owner_filter_for(caller, Scope.BROADCASTS_READ)
         for row in rows:
@@ -136,7 +136,7 @@ class ReceiverCopier:
         counts = await counts_of(connection, broadcast_id)
         pause = PAUSE_SECONDS + sum(counts.values()) / 10_000
         if copy.after is None:
-            repeated = await connection.fetchval(_REPEATED, broadcast_id, _UNSENT, MOST_WATCHED)
+            repeated = await connection.fetchval(_REPEATED, broadcast_id, _UNSENT, MAX_WATCHED)
             progress = repr((sorted(counts.items()), repeated))
             if only_if_changed and copy.copied_at and progress == copy.counts:
                 await connection.execute(_POSTPONE, broadcast_id, pause)

@@ -15,7 +15,7 @@ from tidings.kit.postgres.session_plans import BY_KEY
 
 WATCHED: Final = 1_000
 """The number of the first notifications that are watched, and that of the latest."""
-FEWEST_REFUSED: Final = 10
+MIN_REFUSED: Final = 10
 TRIED: Final = (Status.SENT, Status.DELIVERED, Status.BOUNCED, Status.FAILED, Status.DEAD_LETTERED)
 REFUSALS: Final = (
     Reason.RECIPIENT_REFUSED,
@@ -65,7 +65,7 @@ class AutoPauser:
 
 def _has_too_many_failures(refused: int, tried: int, share: float) -> bool:
     """Whether more than the share failed, and enough that it is not chance."""
-    return refused > WATCHED * share or (refused >= FEWEST_REFUSED and refused > tried * share)
+    return refused > WATCHED * share or (refused >= MIN_REFUSED and refused > tried * share)
 
 
 _UNWATCH = "update broadcasts set watched = false where id = $1"

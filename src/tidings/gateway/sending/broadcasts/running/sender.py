@@ -28,7 +28,7 @@ from tidings.gateway.sending.broadcasts.counts import change_counts, counts_of
 from tidings.gateway.sending.broadcasts.recipients import find_recipients_without_details, peek_due, take_due
 from tidings.gateway.sending.broadcasts.rules import (
     CREATED,
-    MOST_AT_ONCE,
+    MAX_AT_ONCE,
     PENDING,
     DueRecipient,
     count_on_hold,
@@ -60,7 +60,7 @@ PAGES: Final = 29
 """About how many pages of PostgreSQL the short rows of a full step fill."""
 SLICE_SECONDS: Final = 0.25
 IDLE_SECONDS: Final = 0.5
-MOST_MEASURED: Final = 1_000
+MAX_MEASURED: Final = 1_000
 
 log = structlog.get_logger(__name__)
 
@@ -120,7 +120,7 @@ class BroadcastSender:
     checks: RunningChecks
     finisher: BroadcastFinisher
     states: BroadcastStates
-    _speeds: LRUCache[tuple[UUID, int], WorkerSpeed] = field(default_factory=lambda: LRUCache(MOST_MEASURED))
+    _speeds: LRUCache[tuple[UUID, int], WorkerSpeed] = field(default_factory=lambda: LRUCache(MAX_MEASURED))
 
     async def send_next_batch(self) -> bool:
         """Create the next notifications of a running broadcast, or finish it; False if none is due."""
@@ -229,7 +229,7 @@ def _scatter_across_pages(rows: Sequence[NewRow]) -> list[NewRow]:
 def _batch_size(broadcast: _DueBroadcast) -> int:
     """The number of notifications that one step creates."""
     rate = broadcast.request.per_second
-    return MOST_AT_ONCE if rate is None else min(MOST_AT_ONCE, max(1, round(rate * SLICE_SECONDS)))
+    return MAX_AT_ONCE if rate is None else min(MAX_AT_ONCE, max(1, round(rate * SLICE_SECONDS)))
 
 
 def _build_rows(

@@ -16,7 +16,7 @@ LINGER_SECONDS = 0.5
 
 
 @dataclass(frozen=True, slots=True)
-class ApnsAnswer:
+class ApnsResponse:
     """A complete response. With `farewell`, the connection sends GOAWAY first."""
 
     status: int
@@ -33,7 +33,7 @@ class ConnectionEnd(Enum):
     GOAWAY_PROCESSED = auto()
 
 
-Responder = Callable[[Mapping[str, str], bytes], Awaitable[ApnsAnswer | ConnectionEnd]]
+Responder = Callable[[Mapping[str, str], bytes], Awaitable[ApnsResponse | ConnectionEnd]]
 
 
 @dataclass(slots=True)
@@ -53,7 +53,7 @@ class ApnsConnection(asyncio.Protocol):
         )
         self._requests: dict[int, _Request] = {}
         self._tasks: set[asyncio.Task[None]] = set()
-        self._answered = 0
+        self._last_responded_stream = 0
         self._last: int | None = None
         self._transport: asyncio.Transport
 
@@ -111,15 +111,15 @@ class ApnsConnection(asyncio.Protocol):
         answer = await self._responder(request.headers, bytes(request.body))
         if answer is ConnectionEnd.ABORT:
             self.abort()
-        elif isinstance(answer, ApnsAnswer):
+        elif isinstance(answer, ApnsResponse):
             if answer.farewell:
                 # After its own GOAWAY, the library would send nothing more.
                 self._last = self._h2.highest_inbound_stream_id
                 self._transport.write(GoAwayFrame(0, last_stream_id=self._last).serialize())
                 self._linger()
-            self._answer(stream, answer)
+            self._send_response(stream, answer)
         else:
-            last = stream if answer is ConnectionEnd.GOAWAY_PROCESSED else self._answered
+            last = stream if answer is ConnectionEnd.GOAWAY_PROCESSED else self._last_responded_stream
             self._h2.close_connection(last_stream_id=last)
             self._flush()
             self._linger()
@@ -129,7 +129,7 @@ class ApnsConnection(asyncio.Protocol):
         # not read yet.
         asyncio.get_running_loop().call_later(LINGER_SECONDS, self._transport.close)
 
-    def _answer(self, stream: int, answer: ApnsAnswer) -> None:
+    def _send_response(self, stream: int, answer: ApnsResponse) -> None:
         headers = [(":status", str(answer.status)), *answer.headers.items()]
         try:
             self._h2.send_headers(stream, headers, end_stream=not answer.body)
@@ -137,7 +137,7 @@ class ApnsConnection(asyncio.Protocol):
                 self._h2.send_data(stream, answer.body, end_stream=True)
         except h2.exceptions.ProtocolError:
             return  # the client has cancelled this request
-        self._answered = max(self._answered, stream)
+        self._last_responded_stream = max(self._last_responded_stream, stream)
         self._flush()
 
     def _flush(self) -> None:

@@ -14,7 +14,7 @@ from msgspec import Meta
 from tidings.kit.settings import SettingsError
 from tidings.lab.simulator.faults import BaseFault, Faults, Status
 from tidings.lab.simulator.journal import Journal
-from tidings.lab.simulator.providers.apns.connection import ApnsAnswer, ApnsConnection, ConnectionEnd
+from tidings.lab.simulator.providers.apns.connection import ApnsConnection, ApnsResponse, ConnectionEnd
 from tidings.lab.simulator.providers.apns.request import ApnsRejection, check, device_of, open_signing_key
 from tidings.lab.simulator.pushes import ArrivedPush
 from tidings.lab.simulator.settings import SimulatorSettings
@@ -68,7 +68,7 @@ async def serve_apns(
     if settings.apns_key_file is None:
         raise SettingsError("TIDINGS_SIMULATOR_APNS_PORT needs TIDINGS_SIMULATOR_APNS_KEY_FILE beside it")
     key = await asyncio.to_thread(open_signing_key, Path(settings.apns_key_file))
-    answer = partial(_answer, pushes, faults, key)
+    answer = partial(_handle_request, pushes, faults, key)
     loop = asyncio.get_running_loop()
     connections: set[ApnsConnection] = set()
     try:
@@ -86,13 +86,13 @@ async def serve_apns(
         await server.wait_closed()
 
 
-async def _answer(
+async def _handle_request(
     pushes: Journal[ArrivedPush],
     faults: Faults,
     key: ec.EllipticCurvePublicKey,
     headers: Mapping[str, str],
     body: bytes,
-) -> ApnsAnswer | ConnectionEnd:
+) -> ApnsResponse | ConnectionEnd:
     """The response to a request, or the end of its connection."""
     try:
         fault = faults.strike(ApnsFault, [device_of(headers.get(":path", ""))])
@@ -107,11 +107,13 @@ async def _answer(
         return ConnectionEnd.ABORT
     if fault is not None and fault.goaway == "processed":
         return ConnectionEnd.GOAWAY_PROCESSED
-    return ApnsAnswer(200, {"apns-id": push.name}, farewell=fault is not None and fault.goaway == "graceful")
+    return ApnsResponse(
+        200, {"apns-id": push.name}, farewell=fault is not None and fault.goaway == "graceful"
+    )
 
 
-def _refusal(refused: ApnsRejection, apns_id: str | None) -> ApnsAnswer:
+def _refusal(refused: ApnsRejection, apns_id: str | None) -> ApnsResponse:
     headers = {"apns-id": apns_id or str(uuid4()).upper(), "content-type": "application/json"}
     if refused.retry_after is not None:
         headers["retry-after"] = str(refused.retry_after)
-    return ApnsAnswer(refused.status, headers, refused.body())
+    return ApnsResponse(refused.status, headers, refused.body())

@@ -25,7 +25,7 @@ from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBo
 
 # Discord documents no numbers for a webhook, but sends them in headers. These are the usual ones.
 _LIMITS: Final = [RateLimit(5, 2), RateLimit(30, 60)]
-_MOST_IN_EMBEDS: Final = 6000
+_MAX_IN_EMBEDS: Final = 6000
 _VERSION: Final = "/api/v10/"
 _LINK: Final = r"""<?(?P<url>(?<=<)https?://[^\s<>]+(?=>)|https?://[^\s<]*[^\s<.,:;"')\]])>?"""
 """Without `<>`, a link only ends at a space."""
@@ -174,8 +174,8 @@ def _read(body: bytes) -> _Message:
     except MisshapenBody as error:
         raise _invalid(error.path, error.words) from error
     length = sum(len(embed.title or "") + len(embed.description or "") for embed in message.embeds)
-    if length > _MOST_IN_EMBEDS:
-        raise _invalid("embeds", f"Embed size exceeds maximum size of {_MOST_IN_EMBEDS}")
+    if length > _MAX_IN_EMBEDS:
+        raise _invalid("embeds", f"Embed size exceeds maximum size of {_MAX_IN_EMBEDS}")
     return message
 
 

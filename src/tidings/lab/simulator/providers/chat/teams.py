@@ -23,7 +23,7 @@ from tidings.lab.simulator.providers.http import ApiError, Reply, json_reply, ph
 from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 
 _LIMITS: Final = [RateLimit(25, 300)]
-_MOST_BYTES: Final = 28 * 1024
+_MAX_BYTES: Final = 28 * 1024
 _MARKDOWN: Final = re.compile(MARKDOWN)
 
 
@@ -114,7 +114,7 @@ async def send(request: Request[Any, Any, Any], responder: NamedDependency[ChatR
         raise _error(HTTPStatus.UNAUTHORIZED, "AuthorizationFailed")
     try:
         display = _display([attachment.content for attachment in read_json(body, _Message).attachments])
-        discarded = "Larger than 28 KB" if len(body) > _MOST_BYTES else None
+        discarded = "Larger than 28 KB" if len(body) > _MAX_BYTES else None
     except UnreadableBody as error:
         raise _error(HTTPStatus.BAD_REQUEST, "InvalidRequestContent") from error
     except MisshapenBody as error:

@@ -1,4 +1,4 @@
-"""The same intention has the same result through every door. Each test compares what arrives."""
+"""The same intention has the same result through every entry point. Each test compares what arrives."""
 
 import json
 import re
@@ -7,9 +7,9 @@ from decimal import Decimal
 
 import pytest
 
-from rules.doors.calls import FOLLOWERS, Refused
-from rules.doors.doors import EMAIL_DOORS, open_doors
-from rules.doors.visit import Table
+from rules.entry_points.calls import FOLLOWERS, Refused
+from rules.entry_points.senders import EMAIL_ENTRY_POINTS, open_entry_points
+from rules.entry_points.visit import Table
 
 pytestmark = pytest.mark.journey
 
@@ -35,8 +35,8 @@ async def table(system, tmp_path_factory):
         await system.call(
             "POST", "/v1/templates", {"id": name, "category": "transactional", "content": content}
         )
-    async with open_doors(system, tmp_path_factory.mktemp("doors")) as doors:
-        yield Table(system, doors)
+    async with open_entry_points(system, tmp_path_factory.mktemp("entry_points")) as entry_points:
+        yield Table(system, entry_points)
 
 
 # Recipients
@@ -256,7 +256,7 @@ async def test_a_copy_beside_a_dead_mailbox(table):
     async def check(visit):
         await visit.system.call("POST", "/v1/suppressions", {"email": visit.ada, "reason": "manual"})
         await visit.send(to=visit.ada, email={"cc": [visit.bo]}, **NOTE)
-        if visit.door_name in EMAIL_DOORS:
+        if visit.entry_point_name in EMAIL_ENTRY_POINTS:
             assert await visit.arrived() == {"bo": ["Hello"]}
         else:
             assert await visit.arrived() == {}
@@ -272,7 +272,7 @@ async def test_a_mistyped_copy(table):
 
     async def check(visit):
         options = {"to": [visit.ada, visit.bo], "email": {"cc": ["cy@@example"]}, **NOTE}
-        if visit.door_name in EMAIL_DOORS:
+        if visit.entry_point_name in EMAIL_ENTRY_POINTS:
             await visit.send(**options)
             assert await visit.arrived() == {"ada": ["Hello"], "bo": ["Hello"]}
         else:
@@ -390,7 +390,9 @@ async def test_one_bad_item(table, bad):
     async def check(visit):
         with suppress(Refused):
             await visit.send_many({"to": visit.ada} | bad, {"to": visit.bo}, template="greeting")
-        assert await visit.arrived() == ({} if visit.door_name == "all_or_nothing" else {"bo": ["Hello you"]})
+        assert await visit.arrived() == (
+            {} if visit.entry_point_name == "all_or_nothing" else {"bo": ["Hello you"]}
+        )
 
     await table.holds(check, ONLY_VALID_TYPES if "email" in bad else None)
 
@@ -433,7 +435,7 @@ async def test_a_repeat(table):
     await table.holds(check)
 
 
-async def test_a_repeat_through_another_door(table):
+async def test_a_repeat_through_another_entry_point(table):
     """A key also holds if the repeat comes over HTTP."""
 
     async def check(visit):

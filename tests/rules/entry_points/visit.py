@@ -1,4 +1,4 @@
-"""One cell of the table of doors: new people, and one door through which they are written to."""
+"""One cell of the table of entry points: new people, and one entry point through which they are written to."""
 
 import asyncio
 import sys
@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from rules.doors.calls import Call, DoesNotApply, Options, Refused
-from rules.doors.doors import Door
+from rules.entry_points.calls import Call, DoesNotApply, Options, Refused
+from rules.entry_points.senders import EntryPoint
 from rules.system import System
 from support.polling import eventually
 from tidings.contracts.codes import Status
@@ -27,8 +27,8 @@ where n.accepted_at > $1 and u.email like '%@' || $2
 class Visit:
     """`ada`, `bo`, `cy` and `dan` are addresses that no one has yet."""
 
-    def __init__(self, system: System, name: str, door: Door, turn: asyncio.Lock) -> None:
-        self.system, self.door_name, self._door, self._turn = system, name, door, turn
+    def __init__(self, system: System, name: str, entry_point: EntryPoint, turn: asyncio.Lock) -> None:
+        self.system, self.entry_point_name, self._entry_point, self._turn = system, name, entry_point, turn
         self._number, self._since = next(system.numbers), datetime.now(UTC)
         self._domain = f"visit{self._number}.example.com"
         self.ada, self.bo, self.cy, self.dan = (f"{name}@{self._domain}" for name in NAMES)
@@ -50,23 +50,23 @@ class Visit:
 
     async def send(self, **options: object) -> None:
         """Send one notification."""
-        await self._through_door(Call((options,)))
+        await self._through_entry_point(Call((options,)))
 
     async def send_many(self, *items: Options, **defaults: object) -> None:
         """Send a batch."""
-        await self._through_door(Call(items, defaults))
+        await self._through_entry_point(Call(items, defaults))
 
     async def is_refused(self, **options: object) -> bool:
-        """Whether the door refuses a notification, and nothing arrives."""
+        """Whether the entry point refuses a notification, and nothing arrives."""
         try:
             await self.send(**options)
         except Refused:
             return not await self.arrived()
         return False
 
-    async def _through_door(self, call: Call) -> None:
+    async def _through_entry_point(self, call: Call) -> None:
         async with self._turn:  # a double replaces the gateway for the whole process
-            await self._door(call)
+            await self._entry_point(call)
 
     async def notifications(self) -> list[Mapping[str, Any]]:
         """The notifications to these people, as soon as all are finished."""
@@ -101,21 +101,23 @@ class Visit:
 
 
 class Table:
-    """Runs an intention through every door at the same time. `pytest -rP` lists the cells."""
+    """Runs an intention through every entry point at the same time. `pytest -rP` lists the cells."""
 
-    def __init__(self, system: System, doors: Mapping[str, Door]) -> None:
-        self._system, self._doors, self._turn = system, doors, asyncio.Lock()
+    def __init__(self, system: System, entry_points: Mapping[str, EntryPoint]) -> None:
+        self._system, self._entry_points, self._turn = system, entry_points, asyncio.Lock()
 
     async def holds(
         self, check: Callable[[Visit], Awaitable[None]], unless: Mapping[str, str] | None = None
     ) -> None:
-        """`unless` says why it does not apply to a door that can express it."""
-        results = await asyncio.gather(*(self._cell(check, name, unless or {}) for name in self._doors))
+        """`unless` says why it does not apply to an entry point that can express it."""
+        results = await asyncio.gather(
+            *(self._cell(check, name, unless or {}) for name in self._entry_points)
+        )
         sys.stdout.writelines(
-            f"{name}: {result}\n" for name, result in zip(self._doors, results, strict=True)
+            f"{name}: {result}\n" for name, result in zip(self._entry_points, results, strict=True)
         )
         if faults := [
-            f"{name}: {one}" for name, one in zip(self._doors, results, strict=True) if "FAULT" in one
+            f"{name}: {one}" for name, one in zip(self._entry_points, results, strict=True) if "FAULT" in one
         ]:
             pytest.fail("\n".join(faults), pytrace=False)
         assert "applies" in results
@@ -126,7 +128,7 @@ class Table:
         if name in unless:
             return unless[name]
         try:
-            await check(Visit(self._system, name, self._doors[name], self._turn))
+            await check(Visit(self._system, name, self._entry_points[name], self._turn))
         except DoesNotApply as reason:
             return str(reason)
         except Exception as error:  # noqa: BLE001 - the other cells continue, and all are reported

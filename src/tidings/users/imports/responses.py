@@ -26,7 +26,7 @@ RESPONSES = {
         ImportEvent,
         description="One JSON object per line",
         media_type=NDJSON,
-        examples=[Example(value=examples.IMPORT_ANSWER)],
+        examples=[Example(value=examples.IMPORT_RESPONSE)],
     ),
 }
 ERRORS = {
@@ -58,7 +58,7 @@ def upload_of(shown: Mapping[str, str], *, answer: object = None) -> type[Operat
     return Described
 
 
-async def answer_to(upload: Chunks, events: AsyncIterator[ImportEvent]) -> DuplexResponse:
+async def stream_events(upload: Chunks, events: AsyncIterator[ImportEvent]) -> DuplexResponse:
     """Stream the events of an import.
 
     Raises:

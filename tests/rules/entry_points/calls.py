@@ -11,11 +11,11 @@ FOLLOWERS = {"followers": True}
 
 
 class DoesNotApply(Exception):
-    """A door cannot express a call. The argument says why."""
+    """An entry point cannot express a call. The argument says why."""
 
 
 class Refused(Exception):
-    """A door has refused a whole call. The argument is its error."""
+    """An entry point has refused a whole call. The argument is its error."""
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class Call:
 
     @property
     def single(self) -> Options:
-        """The only notification, for doors without batches."""
+        """The only notification, for entry points without batches."""
         if self.defaults is not None:
             raise DoesNotApply("it has no batches")
         return self.items[0]
@@ -79,7 +79,7 @@ def for_javascript(call: Call) -> dict[str, Any]:
 
 
 def as_email(call: Call) -> dict[str, Any]:
-    """The call as an email, for the doors that take nothing else."""
+    """The call as an email, for the entry points that take nothing else."""
     options = dict(call.single)
     if "template" in options or "topic" in options:
         raise DoesNotApply("an email has no template and no topic")

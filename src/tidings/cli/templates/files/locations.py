@@ -9,10 +9,10 @@ from tidings.cli.templates.files.names import ABOUT, forms_of
 from tidings.cli.templates.files.yaml_text import line_of
 from tidings.rendering.faults import parse_partial_fault, split_line_number
 
-Place = tuple[str, int | None]
+Location = tuple[str, int | None]
 
 
-def place_of(files: Mapping[str, str], path: str, line: int | None = None) -> Place:
+def locate_path(files: Mapping[str, str], path: str, line: int | None = None) -> Location:
     """The file and line for a JSONPath such as `$.content.en.email.html` and a line in that source.
 
     The files must be well-formed.
@@ -34,11 +34,11 @@ def fault_at(contents: Contents, template_id: str, path: str, message: str) -> F
     partial = parse_partial_fault(text)
     if partial is not None and partial.name in contents.partial_files:
         return FileFault(contents.partial_files[partial.name], partial.message, partial.line)
-    name, line = place_of(contents.files[template_id], path, line)
+    name, line = locate_path(contents.files[template_id], path, line)
     return FileFault(f"{template_id}/{name}", text, line)
 
 
-def _in_email(files: Mapping[str, str], forms: Mapping[str, str], field: str, line: int | None) -> Place:
+def _in_email(files: Mapping[str, str], forms: Mapping[str, str], field: str, line: int | None) -> Location:
     first = next(iter(forms.values()))
     name = forms.get(field)
     if name is None:

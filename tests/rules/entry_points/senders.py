@@ -1,4 +1,4 @@
-"""The doors. Each one sends a call, or raises `Refused` or `DoesNotApply`."""
+"""The entry points. Each one sends a call, or raises `Refused` or `DoesNotApply`."""
 
 import asyncio
 import json
@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 import tidings_client
-from rules.doors.calls import (
+from rules.entry_points.calls import (
     FOLLOWERS,
     Call,
     DoesNotApply,
@@ -37,16 +37,16 @@ from tidings.contracts.notifications import NewNotification
 from tidings_client.testing import fake_tidings
 from typescript.package import install
 
-Door = Callable[[Call], Awaitable[None]]
+EntryPoint = Callable[[Call], Awaitable[None]]
 Program = Callable[[object], Awaitable[dict[str, Any]]]
 HERE = Path(__file__).parent
 SINGLE, BATCH = "/v1/notifications", "/v1/notifications/batch"
-EMAIL_DOORS = ("Django", "Django's outbox", "SMTP")
+EMAIL_ENTRY_POINTS = ("Django", "Django's outbox", "SMTP")
 
 
 @asynccontextmanager
-async def open_doors(system: System, folder: Path) -> AsyncIterator[dict[str, Door]]:
-    """All doors by name. The programs that use them run in the block."""
+async def open_entry_points(system: System, folder: Path) -> AsyncIterator[dict[str, EntryPoint]]:
+    """All entry points by name. The programs that use them run in the block."""
     url, key = system.stack.gateway, system.keys["live"]
     settings = {"TIDINGS_URL": url, "TIDINGS_API_KEY": key, "TIDINGS_PATIENCE": "60"}
     install(folder)
