@@ -8,8 +8,8 @@ SERVICE_FILES = sorted(set(sources(PACKAGE)) - set(sources(LAB, PACKAGE / "cli")
 FINITE = {
     "delivery/routing/batch_accumulator.py: _run",
     "kit/concurrency/batching.py: _drain",
-    "kit/broker/handler_runner.py: _handle",
-    "kit/postgres/urls.py: look_for_new_primary",
+    "kit/broker/handler_runner.py: _run_handler",
+    "kit/postgres/urls.py: poll_for_new_primary",
 }
 """Loops that end with one piece of work. The next work starts a new task."""
 AMBIGUOUS = {"close", "wait"}

@@ -9,7 +9,7 @@ from broker.conftest import OpenAnother
 from support.collector import collecting_spans
 from support.polling import eventually
 from tidings.kit.broker.port import Acknowledge, Delivery, Message, Reject, Settle
-from tidings.kit.telemetry.logs import span_under_way
+from tidings.kit.telemetry.logs import current_span
 from tidings.kit.telemetry.tracing.export import open_tracing
 from tidings.kit.telemetry.tracing.spans import span
 
@@ -25,7 +25,7 @@ async def test_each_message_of_a_list_has_its_own_span(
         with span("shared"):
             sizes.append(len(deliveries))
         for one in deliveries:
-            span_under_way.set(one.span)
+            current_span.set(one.span)
             with span(f"work {one.message.id}"):
                 settle(one, Reject("why") if one.message.id == "m1" else Acknowledge())
 

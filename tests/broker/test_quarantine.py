@@ -10,7 +10,7 @@ import pytest
 
 from broker.scripted import Gate, Script, messages
 from support.polling import eventually
-from tidings.kit.broker.deadletters import HANDOUT_LIMIT
+from tidings.kit.broker.deadletters import DELIVERY_LIMIT
 from tidings.kit.broker.port import Delay, Message, QueueSpec, Requeue
 
 CRASHING_CONSUMER = Path(__file__).with_name("crashing_consumer.py")
@@ -81,12 +81,12 @@ async def test_hanging_suspect_does_not_stop_its_queue(broker, queue):
 
 async def test_deferred_message_keeps_its_returns(broker, queue, topology):
     """Otherwise two messages that defer each other would never reach the delivery limit."""
-    work = Script(Delay(0.5, counted=False, returns=HANDOUT_LIMIT - 1), Requeue())
+    work = Script(Delay(0.5, counted=False, returns=DELIVERY_LIMIT - 1), Requeue())
     failed = Script()
     await broker.publish(queue, messages(1))
     await broker.consume(queue, work, concurrency=1)
     await broker.consume(topology.failed_queue, failed, concurrency=1)
     await eventually(lambda: bool(failed.deliveries))
     seen = [(one.attempt, one.redelivered, one.returns) for one in work.deliveries]
-    assert seen == [(1, False, 0), (1, True, HANDOUT_LIMIT - 1)]
+    assert seen == [(1, False, 0), (1, True, DELIVERY_LIMIT - 1)]
     assert failed.deliveries[0].returns == 0

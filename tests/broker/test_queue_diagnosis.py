@@ -7,7 +7,7 @@ import pytest
 from support.servers import PATIENCE
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Acknowledge, BrokerTopology, Message, QueueSpec, consuming
-from tidings.kit.diagnosis.queues import look_at_queues
+from tidings.kit.diagnosis.queues import queues_check
 
 pytestmark = pytest.mark.rabbitmq
 
@@ -25,7 +25,7 @@ async def test_diagnosis_of_queue_without_consumers(engine):
     queues = (QueueSpec(name=work, routing_key="work", service="gateway"),)
     topology = BrokerTopology(namespace=namespace, queues=queues, failed_queue=failed, delays=(1.0,))
     async with open_broker(engine.url, topology, publish_limit=PATIENCE) as broker:
-        look = look_at_queues(broker, topology)
+        look = queues_check(broker, topology)
         (found,) = await look.examine()
         assert found.severity == "ok"
 

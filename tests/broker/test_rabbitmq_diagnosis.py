@@ -12,7 +12,7 @@ from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE
 from tidings.contracts.queues import topology
 from tidings.kit.broker import open_broker
-from tidings.kit.diagnosis.rabbitmq import look_at_rabbitmq
+from tidings.kit.diagnosis.rabbitmq import rabbitmq_check
 
 pytestmark = [pytest.mark.rabbitmq, pytest.mark.long]
 
@@ -35,7 +35,7 @@ async def test_diagnosis_of_policies_and_alarms(node):
         open_broker(node.url, topology(), publish_limit=PATIENCE) as broker,
     ):
         await broker.ping()
-        look = look_at_rabbitmq(http, node.api_url, node.url, topology())
+        look = rabbitmq_check(http, node.api_url, node.url, topology())
 
         async def measured():
             # A node that has just started has no figures yet: the API collects them every five seconds.
@@ -64,7 +64,7 @@ async def test_diagnosis_of_policies_and_alarms(node):
         assert not [one for one in await look.examine() if "max-length" in one.detail]
 
         wrong = node.api_url.replace("guest:guest", "guest:hushhush")
-        (unknown,) = await look_at_rabbitmq(http, wrong, node.url, topology()).examine()
+        (unknown,) = await rabbitmq_check(http, wrong, node.url, topology()).examine()
         assert (unknown.severity, "HTTP 401" in unknown.detail, "hushhush" in str(unknown)) == (
             "unknown",
             True,
@@ -94,7 +94,7 @@ async def test_diagnosis_of_new_node_without_copies(cluster):
         open_broker(first.url, topology(), publish_limit=PATIENCE) as broker,
     ):
         await broker.ping()
-        look = look_at_rabbitmq(http, first.api_url, first.url, topology())
+        look = rabbitmq_check(http, first.api_url, first.url, topology())
 
         async def errors():
             return {one.subject: one for one in await look.examine() if one.severity == "error"}

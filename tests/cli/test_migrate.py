@@ -68,7 +68,9 @@ async def test_unsupported_database_parameter_is_named(
 async def test_service_waits_for_the_migration(environ: dict[str, str], home: Path) -> None:
     """With `TIDINGS_MIGRATE=false`, it says what it waits for, and continues after the migration."""
     url = environ["TIDINGS_USERS_DATABASE_URL"]
-    opening = open_database(url, schema="users", package="tidings.users", patience=PATIENCE, migrating=False)
+    opening = open_database(
+        url, schema="users", package="tidings.users", min_timeout=PATIENCE, migrating=False
+    )
     with capture_logs() as lines:
         task = asyncio.create_task(opening.__aenter__())
         await eventually(lambda: "waiting_for_migrations" in {line["event"] for line in lines})

@@ -10,20 +10,20 @@ import aiohttp
 import pytest
 
 from client.remote import Remote, Reply, problem
-from support.flows import in_flow
 from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE
 from support.timeouts import TIMEOUT
+from support.traffic_classes import in_traffic_class
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.batches import NewBatch
 from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import UserPatch
 from tidings.gateway.access.outages import requiring_service
-from tidings.kit.concurrency.fair_queuing import Flow
+from tidings.kit.concurrency.fair_queuing import TrafficClass
 from tidings.kit.errors import Unavailable
-from tidings.kit.telemetry.logs import continue_logging
+from tidings.kit.telemetry.logs import set_log_ids
 
 TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736"
 DOWN = problem(503, "database_unavailable")
@@ -32,9 +32,9 @@ DOWN = problem(503, "database_unavailable")
 async def test_headers_of_a_call(http: ServiceHttp, remote: Remote) -> None:
     """The bearer token, the correlation id and the trace are passed on; the span id is new."""
     traceparent = f"00-{TRACE_ID}-00f067aa0ba902b7-01"
-    continue_logging({"correlation_id": "order-17", "traceparent": traceparent})
+    set_log_ids({"correlation_id": "order-17", "traceparent": traceparent})
     await http.call("POST", "/things", body={"name": "a"}, params={"q": "a&b"}, headers={"X-More": "1"})
-    continue_logging({})
+    set_log_ids({})
     (asked,) = remote.asked
     assert (asked.method, asked.path, asked.query, asked.body) == (
         "POST",
@@ -251,12 +251,12 @@ async def test_breaker_ignores_cancelled_calls(http: ServiceHttp, remote: Remote
 async def test_breaker_only_stops_the_sources_that_failed(http: ServiceHttp, remote: Remote) -> None:
     """In an outage, each further source makes one call. If that succeeds, the breaker closes for all."""
     remote.replies(DOWN)
-    await in_flow(Flow(0, "shop"), fail(http, 7))
-    await in_flow(Flow(0, "blog"), fail(http, 3))
+    await in_traffic_class(TrafficClass(0, "shop"), fail(http, 7))
+    await in_traffic_class(TrafficClass(0, "blog"), fail(http, 3))
     assert len(remote.asked) == 6
     remote.replies(Reply())
     for source in ("bank", "shop"):
-        assert (await in_flow(Flow(0, source), http.call("GET", "/things"))).status == 200
+        assert (await in_traffic_class(TrafficClass(0, source), http.call("GET", "/things"))).status == 200
 
 
 async def test_bug_opens_no_breaker(http: ServiceHttp, remote: Remote) -> None:
@@ -269,8 +269,8 @@ async def test_bug_opens_no_breaker(http: ServiceHttp, remote: Remote) -> None:
 async def test_waiting_calls_leave_by_urgency(session: aiohttp.ClientSession, remote: Remote) -> None:
     """With `at_once`, an urgent call passes a backlog, and so does a call of another source."""
     http = ServiceHttp(session, remote.url, lambda: "", seconds=30, at_once=1)
-    flows = [Flow(0, "shop")] * 4 + [Flow(0, "blog"), Flow(-1, "login")]
-    await asyncio.gather(*(in_flow(flow, http.call("GET", f"/{flow.source}")) for flow in flows))
+    flows = [TrafficClass(0, "shop")] * 4 + [TrafficClass(0, "blog"), TrafficClass(-1, "login")]
+    await asyncio.gather(*(in_traffic_class(flow, http.call("GET", f"/{flow.source}")) for flow in flows))
     assert [one.path for one in remote.asked] == ["/shop", "/login", "/shop", "/blog", "/shop", "/shop"]
 
 
@@ -336,7 +336,7 @@ async def test_only_own_backlog_gets_429(session: aiohttp.ClientSession, remote:
         return refused.value.status, refused.value.code, refused.value.headers["Retry-After"]
 
     sources = [*["news"] * 100, *map(str, range(100))]
-    errors = await asyncio.gather(*(in_flow(Flow(0, one), look_up()) for one in sources))
+    errors = await asyncio.gather(*(in_traffic_class(TrafficClass(0, one), look_up()) for one in sources))
     assert errors[99] == (429, "busy", "2")
     assert set(errors[100:]) == {(503, "users_unavailable", "2")}
 
@@ -346,7 +346,7 @@ async def test_wait_for_a_turn_is_not_repeated(session: aiohttp.ClientSession) -
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"
         http = ServiceHttp(session, url, lambda: "", seconds=0.001, at_once=1)
-        first = in_flow(Flow(0, "news"), http.call("POST", "/", longer=10**6))
+        first = in_traffic_class(TrafficClass(0, "news"), http.call("POST", "/", longer=10**6))
         silent.settimeout(0)
         connection, _ = await asyncio.get_running_loop().sock_accept(silent)
         with connection, pytest.raises(RemoteUnavailable, match="Too many calls"):

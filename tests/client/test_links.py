@@ -17,7 +17,7 @@ from tidings.client.internal.links import (
     with_inert_links,
 )
 from tidings.contracts.codes import Channel
-from tidings.kit.security.signed_links import InvalidLink, parts_of, read, sign
+from tidings.kit.security.signed_links import InvalidLink, read, sign, split_token
 
 SECRET = "a secret that is long enough for tests"
 SLUGS = st.none() | st.from_regex(r"[a-z0-9][a-z0-9_.-]{0,99}", fullmatch=True)
@@ -66,7 +66,7 @@ def test_link_has_channel_and_encrypted_address(channel: Channel, sender: str | 
     link = read_link(["the next secret", SECRET], UNSUBSCRIBE, token)
     assert link == RecipientLink(USER, "news", sender, channel, address)
     for readable in (b"example", b"7700900", (447700900123).to_bytes(5)):
-        assert readable not in parts_of(token)[1]
+        assert readable not in split_token(token)[1]
 
 
 def test_earlier_releases_can_read_links_in_emails() -> None:

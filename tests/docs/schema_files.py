@@ -48,7 +48,7 @@ async def schema_files(admin_url: str) -> dict[Path, str]:
     url = await create_database(admin_url)
     with capture_logs():
         for service in SERVICES:
-            await migrate(url, schema=service, package=f"tidings.{service}", patience=PATIENCE)
+            await migrate(url, schema=service, package=f"tidings.{service}", min_timeout=PATIENCE)
     connection = await asyncpg.connect(url)
     try:
         await ensure_schema(connection)

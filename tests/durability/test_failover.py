@@ -20,11 +20,11 @@ from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Acknowledge, BrokerUnavailable, Message
 from tidings.kit.errors import Unavailable
 from tidings.kit.jobs import Jobs, Wakeup
-from tidings.kit.listener import listening
+from tidings.kit.listener import listener_job
 from tidings.kit.postgres.database import open_database
 from tidings.kit.postgres.urls import connect, connected
 
-BOOKSHOP = {"schema": "bookshop", "package": "kit.bookshop", "patience": PATIENCE}
+BOOKSHOP = {"schema": "bookshop", "package": "kit.bookshop", "min_timeout": PATIENCE}
 
 
 @pytest.fixture
@@ -121,7 +121,7 @@ async def test_work_resumes_after_primary_goes_silent(own_pair):
     url = f"{await provision(own_pair.primary.admin_dsn, 'broker')},{standby}"
     heard = []
     wakeup = Wakeup()
-    job = listening(
+    job = listener_job(
         url, "news", heard.append, name="test", wakeup=wakeup, is_wanted=lambda: True, check_seconds=TIMEOUT
     )
     async with (

@@ -23,7 +23,7 @@ from tidings.intake.app import open_app as open_intake
 from tidings.intake.settings import IntakeSettings
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
-from tidings.kit.diagnosis.postgresql import look_at_database
+from tidings.kit.diagnosis.postgresql import database_checks
 from tidings.kit.errors import Unavailable
 from tidings.outbox.client import CALL_FAILED
 from tidings.outbox.settings import OutboxSettings
@@ -190,6 +190,6 @@ async def test_doctor_names_the_missing_standby(pair, installation):
     """The primary still responds to queries, so only a commit shows the cause."""
     url = installation.settings.database_url
     async with open_schema(url, "gateway") as database, pair.without_standby():
-        _, server = look_at_database(database, url, schema="gateway", production=False)
+        _, server = database_checks(database, url, schema="gateway", production=False)
         (found,) = [one for one in await server.examine() if one.subject == "postgresql replicas"]
     assert (found.severity, "No synchronous replica" in found.detail) == ("error", True)

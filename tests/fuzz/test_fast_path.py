@@ -104,7 +104,7 @@ async def respond(settings, user_id):  # noqa: F811 - the imported fixtures
     async with (
         open_app(settings, background=False) as app,
         serving(app, ports[0]),
-        serving(app, ports[1], with_shortcut=False),
+        serving(app, ports[1], with_fast_path=False),
     ):
         yield both
 

@@ -127,7 +127,7 @@ async def gateway_url(gateway_app):
 @pytest.fixture(scope="module")
 async def framework_url(gateway_app):
     """An address at which the gateway responds to plain requests through the framework as well."""
-    async with serving(gateway_app, free_port(), with_shortcut=False) as url:
+    async with serving(gateway_app, free_port(), with_fast_path=False) as url:
         yield url
 
 

@@ -16,7 +16,7 @@ from litestar.params import FromQuery
 from litestar.types import HTTPScope
 
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.http.fast_path import PlainRequest, ShortResponse, respond_to
+from tidings.kit.http.fast_path import FastPathRequest, FastPathResponse, respond_to
 from tidings.kit.http.process import serve
 from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.security.auth import Authenticator, ServiceTokens
@@ -36,7 +36,7 @@ async def take(request: Request[None, None, State]) -> str:
     return f"{len(await request.body())} bytes"
 
 
-class SlowShortcut:
+class SlowFastPath:
     """Responds to `/short`."""
 
     def __init__(self) -> None:
@@ -45,13 +45,13 @@ class SlowShortcut:
     def accepts(self, scope: HTTPScope) -> bool:
         return scope["path"] == "/short"
 
-    def respond(self, requests: Sequence[PlainRequest]) -> None:
+    def respond(self, requests: Sequence[FastPathRequest]) -> None:
         for one in requests:
             self._groups.add(one)
 
-    async def _respond_slowly(self, requests: list[PlainRequest]) -> list[None]:
+    async def _respond_slowly(self, requests: list[FastPathRequest]) -> list[None]:
         content = (await slow.fn(0.5)).encode()
-        response = ShortResponse(200, [(b"content-length", b"%d" % len(content))], content)
+        response = FastPathResponse(200, [(b"content-length", b"%d" % len(content))], content)
         respond_to(dict.fromkeys(requests, response))
         return [None] * len(requests)
 
@@ -65,7 +65,7 @@ async def main() -> None:
         authenticator=authenticator,
         checks={},
         provides=[],
-        shortcut=SlowShortcut(),
+        fast_path=SlowFastPath(),
     )
     try:
         await serve(app, settings)

@@ -11,7 +11,7 @@ from support.polling import eventually
 from support.servers import PATIENCE
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
-from tidings.kit.jobs import Job, Jobs, Look, Wakeup, read_job_states
+from tidings.kit.jobs import Job, Jobs, PollConfig, Wakeup, read_job_states
 from tidings.kit.postgres.database import Database
 from tidings.kit.postgres.urls import create_pool
 
@@ -38,7 +38,7 @@ async def database(postgres_admin_url):
     """One connection, with a temporary table of times."""
     async with create_pool(postgres_admin_url, min_size=1, max_size=1) as pool:
         await pool.execute("create temporary table times (at timestamptz)")
-        yield Database(pool, patience=PATIENCE)
+        yield Database(pool, min_timeout=PATIENCE)
 
 
 def deleting(database, deleted):
@@ -87,7 +87,7 @@ async def test_jobs_on_request(database):
         Job("woken", woken, waits="waits"),
         Job("periodic", periodic, every=0.001, flush=flush, waits="waits"),
     ]
-    jobs = Jobs("test", listed, Look(database, NEVER))
+    jobs = Jobs("test", listed, PollConfig(database, NEVER))
     async with jobs.running(loops=False):
         await database.execute("insert into times values (now()), ('infinity')")
         listed[1].wakeup.wake()
@@ -103,7 +103,7 @@ async def test_known_time_needs_no_polling(database):
     """A job runs at the time that its query returned, however rarely the service looks."""
     deleted = []
     await database.execute("insert into times values ($1)", now() + timedelta(seconds=0.2))
-    async with Jobs("test", [deleting(database, deleted)], Look(database, NEVER)).running():
+    async with Jobs("test", [deleting(database, deleted)], PollConfig(database, NEVER)).running():
         await eventually(lambda: len(deleted) == 1)
 
 
@@ -112,7 +112,7 @@ async def test_failing_query_stops_no_other_job(database):
     deleted = []
     broken = Job("broken", Step(), due="select min(at) from missing", waits="waits")
     await database.execute("insert into times values (now())")
-    async with Jobs("test", [broken, deleting(database, deleted)], Look(database, NEVER)).running():
+    async with Jobs("test", [broken, deleting(database, deleted)], PollConfig(database, NEVER)).running():
         await eventually(lambda: len(deleted) == 1)
 
 
@@ -126,7 +126,7 @@ async def test_blocked_query_delays_no_other_job(database, postgres_admin_url):
     async with create_pool(postgres_admin_url, min_size=1, max_size=1) as pool, pool.acquire() as holder:
         await holder.execute("select pg_advisory_lock(4217)")
         with capture_logs() as lines:
-            async with Jobs("test", listed, Look(database, 0.001)).running():
+            async with Jobs("test", listed, PollConfig(database, 0.001)).running():
                 await eventually(lambda: other.runs > len(lines) + 1)  # a look that fails also runs it
 
 
@@ -156,7 +156,7 @@ async def test_state_has_the_earliest_time(database):
     """A job is due at its next row or wake-up, whichever is first. Reading that runs no job."""
     deleted = []
     job = deleting(database, deleted)
-    jobs = Jobs("test", [job], Look(database, NEVER))
+    jobs = Jobs("test", [job], PollConfig(database, NEVER))
 
     async def read_hours_left():
         [state] = await jobs.read_states()

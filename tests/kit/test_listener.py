@@ -8,7 +8,7 @@ from support.relay import relay_to
 from support.servers import PATIENCE, create_database
 from support.timeouts import TIMEOUT
 from tidings.kit.jobs import Jobs, Wakeup
-from tidings.kit.listener import is_heard, listening
+from tidings.kit.listener import has_listeners_sql, listener_job
 from tidings.kit.postgres.urls import connect, connected
 
 
@@ -19,7 +19,7 @@ async def test_silently_dropped_connection(postgres_admin_url: str) -> None:
     async with relay_to(Path(folder, ".s.PGSQL.5432")) as (address, relay):
         url = f"postgresql://postgres@127.0.0.1:{urlsplit(address).port}/postgres?sslmode=disable"
         (wakeup := Wakeup()).wake()
-        job = listening(
+        job = listener_job(
             url,
             "news",
             heard.append,
@@ -44,7 +44,7 @@ async def test_silently_dropped_connection(postgres_admin_url: str) -> None:
 async def test_listener_only_stays_while_wanted(postgres_admin_url: str) -> None:
     """Writers have to notify from its wake-up until it is no longer wanted, and again after the next one."""
     url, wakeup, wanted = await create_database(postgres_admin_url), Wakeup(), []
-    job = listening(
+    job = listener_job(
         url,
         "news",
         lambda _: None,
@@ -54,19 +54,19 @@ async def test_listener_only_stays_while_wanted(postgres_admin_url: str) -> None
         check_seconds=0.2,
     )
     async with connected(url, timeout=TIMEOUT) as writer, Jobs("test", [job]).running():
-        assert not await writer.fetchval(f"select {is_heard('listener')}")
+        assert not await writer.fetchval(f"select {has_listeners_sql('listener')}")
         for _ in range(2):
             wanted.append("a stream")
             wakeup.wake()
-            await eventually(lambda: writer.fetchval(f"select {is_heard('listener')}"))
+            await eventually(lambda: writer.fetchval(f"select {has_listeners_sql('listener')}"))
             wanted.clear()
-            await eventually(lambda: writer.fetchval(f"select not {is_heard('listener')}"))
+            await eventually(lambda: writer.fetchval(f"select not {has_listeners_sql('listener')}"))
 
 
 async def test_new_listener_waits_for_silent_writers(postgres_admin_url: str) -> None:
     """A listener learns of the commit of a writer that began before it, and so did not notify."""
     url, wakeup, heard = await create_database(postgres_admin_url), Wakeup(), []
-    job = listening(
+    job = listener_job(
         url,
         "news",
         heard.append,
@@ -78,7 +78,7 @@ async def test_new_listener_waits_for_silent_writers(postgres_admin_url: str) ->
     waits = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
     async with connected(url, timeout=TIMEOUT) as writer, Jobs("test", [job]).running():
         async with writer.transaction():
-            assert not await writer.fetchval(f"select {is_heard('listener')}")
+            assert not await writer.fetchval(f"select {has_listeners_sql('listener')}")
             wakeup.wake()
             await eventually(lambda: writer.fetchval(waits))
             assert heard == [None]

@@ -15,7 +15,7 @@ from support.polling import eventually
 from support.relay import relay_to
 from support.valkeys import port_of, running_valkeys
 from tidings.client.http import open_session
-from tidings.kit.redis.cache import open_redis, own_connection
+from tidings.kit.redis.cache import dedicated_connection, open_redis
 
 
 async def reset_idle(relay):
@@ -40,7 +40,7 @@ async def test_reset_connections_to_redis(valkey_url):
         async with relay_to(port) as (url, relay):
             relayed = valkey_url.replace(f":{port}", f":{urlsplit(url).port}")
             await count_across_resets(relayed, relay)
-            async with open_redis(relayed) as redis, own_connection(redis) as own:
+            async with open_redis(relayed) as redis, dedicated_connection(redis) as own:
                 await own.ping()
                 await reset_idle(relay)
                 with pytest.raises(RedisError):

@@ -56,7 +56,7 @@ async def test_postgresql_certificate_is_verified(
             address = through(port, url).replace("127.0.0.1", "localhost")
             address += f"?sslmode=verify-full&sslrootcert={certificates.authority}"
             starting = asyncio.create_task(
-                Migrator(address, "bookshop", "kit.bookshop", patience=PATIENCE).migrate()
+                Migrator(address, "bookshop", "kit.bookshop", min_timeout=PATIENCE).migrate()
             )
             await eventually(lambda: any(reason in line.get("error", "") for line in lines))
         with pgbouncer(url, roles, certificate=certificates.file("good"), port=port):

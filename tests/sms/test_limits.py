@@ -16,7 +16,7 @@ from tidings.contracts.sms import RenderedSms
 from tidings.delivery.outcome import Retry, Suppressed
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
-from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.hash_slots import with_hash_tag
 from tidings.sms.composed_sms import ComposedSms
 from tidings.sms.limits import HOUR, WITHOUT_REDIS, SmsGuard, SmsLimits
 
@@ -28,7 +28,7 @@ LIMITS = SmsLimits({"GB"}, other_countries_per_day=100, number_per_hour=2)
 async def redis(any_valkey_url):
     """A client of the shared Valkey server, without counts for other countries."""
     async with open_redis(any_valkey_url) as redis:
-        await redis.delete(tagged(redis, "sms-limits") + ":other-countries")
+        await redis.delete(with_hash_tag(redis, "sms-limits") + ":other-countries")
         yield redis
 
 
@@ -115,7 +115,8 @@ async def test_forecast_for_other_countries(redis, per_day, canadians, hours, ex
     """The forecast counts recipients in unlisted countries, and the messages of the day before the start."""
     guard = SmsGuard(redis, SmsLimits({"GB"}, per_day, 5))
     await redis.zadd(
-        tagged(redis, "sms-limits") + ":other-countries", {"sent by an earlier release": now().timestamp()}
+        with_hash_tag(redis, "sms-limits") + ":other-countries",
+        {"sent by an earlier release": now().timestamp()},
     )
     wanted = NewForecast(
         priority=Priority.BULK,

@@ -65,7 +65,7 @@ async def provision(database_url: str, service: str) -> str:
 async def open_schema(url: str, service: str, *, pool_size: int = 10) -> AsyncIterator[Database]:
     """A service's database with the DSN of its role, for tests of the stored data."""
     async with open_database(
-        url, schema=service, package=f"tidings.{service}", pool_size=pool_size, patience=PATIENCE
+        url, schema=service, package=f"tidings.{service}", pool_size=pool_size, min_timeout=PATIENCE
     ) as database:
         yield database
 

@@ -19,7 +19,7 @@ from litestar.types import ASGIApp
 from support.connections import http_client
 from support.polling import eventually
 from tidings.cli.processes.forks import Forks
-from tidings.kit.http.fast_path import connections_of
+from tidings.kit.http.fast_path import connection_factory
 from tidings.kit.settings import HttpSettings
 
 BESIDE_EXAMPLES = pytest.mark.filterwarnings(
@@ -55,7 +55,7 @@ class _Server(uvicorn.Server):
 
 
 @asynccontextmanager
-async def serving(app: ASGIApp, port: int, *, with_shortcut: bool = True) -> AsyncIterator[str]:
+async def serving(app: ASGIApp, port: int, *, with_fast_path: bool = True) -> AsyncIterator[str]:
     """The URL of `app`, which listens on `port` in this process for as long as the block runs.
 
     A service without its shortcut responds to all requests through the framework.
@@ -66,7 +66,7 @@ async def serving(app: ASGIApp, port: int, *, with_shortcut: bool = True) -> Asy
             port=port,
             access_log=False,
             log_config=None,
-            http=connections_of(app) if with_shortcut and isinstance(app, Litestar) else "httptools",
+            http=connection_factory(app) if with_fast_path and isinstance(app, Litestar) else "httptools",
             lifespan="off",
             timeout_graceful_shutdown=1,
             timeout_keep_alive=75,  # as in the services: an idle client disconnects first

@@ -153,7 +153,7 @@ async def test_gate_stays_closed_while_redis_hangs_once(valkey):
         gate = UpgradeGate(redis)
 
         async def is_closed():
-            await gate.look()
+            await gate.refresh()
             return gate.is_closed
 
         await eventually(is_closed)

@@ -20,8 +20,8 @@ from tidings.client.http import ServiceHttp, open_session
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.kept_contacts import CONTACT_TAG, GENERATION, contact_key
 from tidings.contracts.recipients import Recipient, WantedRecipient
-from tidings.kit.redis.cache import open_redis, own_connection
-from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.cache import dedicated_connection, open_redis
+from tidings.kit.redis.hash_slots import with_hash_tag
 from tidings.users.app import open_app
 from users.conftest import END_PAUSE
 
@@ -66,7 +66,7 @@ async def processes(users_settings, service_token, url, writers_url):
 
         app, writing = await process(writers_url)
         other_app, reading = await process(url)
-        own = await enter(own_connection(await enter(open_redis(url, deleting=GENERATION))))
+        own = await enter(dedicated_connection(await enter(open_redis(url, deleting=GENERATION))))
         found = SimpleNamespace(
             database=database,
             writer=await enter(client_of(app, sign)),
@@ -234,7 +234,7 @@ async def test_change_counts_while_its_slot_moves(users_settings, service_token,
 
 
 def key_of(redis, system):
-    return tagged(redis, contact_key(system.user_id), CONTACT_TAG)
+    return with_hash_tag(redis, contact_key(system.user_id), CONTACT_TAG)
 
 
 async def test_cache_is_used_again_after_a_pause(system):

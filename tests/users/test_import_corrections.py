@@ -6,7 +6,7 @@ from uuid import uuid4
 import httpx
 import pytest
 
-from tidings.kit.formats.spreadsheets import table_text, unmarked
+from tidings.kit.formats.spreadsheets import table_text, unescape_cell
 
 CSV = {"Content-Type": "text/csv"}
 
@@ -91,14 +91,14 @@ async def test_local_phone_numbers(users):
 def test_rejected_rows_with_semicolons():
     """Text stays text, also in a spreadsheet that splits such a file at commas."""
     assert table_text([["a,=1", "b"]], ";") == "\ufeffa,'=1;b\r\n"
-    assert unmarked("a,'=1") == "a,=1"
+    assert unescape_cell("a,'=1") == "a,=1"
 
 
 @pytest.mark.parametrize("text", ["004447", "66E5", "123456789012345678"])
 def test_ids_in_files_for_spreadsheets(text):
     """An id that a spreadsheet would change is marked as text, and an import removes the mark."""
     assert table_text([[text, "4447", 0]]) == f"\ufeff'{text},4447,0\r\n"
-    assert unmarked(f"'{text}") == text
+    assert unescape_cell(f"'{text}") == text
 
 
 async def test_trying_the_first_rows(users):

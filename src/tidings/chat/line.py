@@ -11,7 +11,7 @@ from tidings.chat.targets import Pace
 from tidings.contracts.allowances import RANKED, share_of
 from tidings.contracts.messages import DeliveryMessage
 from tidings.kit.ids import now
-from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.hash_slots import with_hash_tag
 
 NAP_SECONDS: Final = 1.0
 """The broker cannot delay a message more precisely than this, so a shorter wait is spent in the worker."""
@@ -166,7 +166,7 @@ class Lines:
         return float(await self._run(self._end, key, own))
 
     async def _run(self, script: AsyncScript, key: str, own: Mapping[str, object]) -> bytes:
-        name = tagged(self._redis, key)
+        name = with_hash_tag(self._redis, key)
         keys = [f"pace:chat:{name}:{part}" for part in ("state", "sent", "line", "due", "kept")]
         return cast("bytes", await script(keys, [msgspec.json.encode({**own, "seconds": self.seconds})]))
 

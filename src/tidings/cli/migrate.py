@@ -10,7 +10,7 @@ from tidings.cli.output import exit_unless
 from tidings.cli.ports import STORING, set_up
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.gateway.upkeep.rollback import find_obstacles
-from tidings.kit.postgres.indexes import build_beside
+from tidings.kit.postgres.indexes import build_indexes_concurrently
 from tidings.kit.postgres.migrations import Migrator
 from tidings.kit.settings import (
     CacheUrl,
@@ -22,7 +22,7 @@ from tidings.kit.settings import (
     load_settings,
 )
 from tidings.kit.telemetry.logs import configure_logging
-from tidings.kit.telemetry.output import steady_output
+from tidings.kit.telemetry.output import failsafe_stdout
 
 
 class MigrationSettings(LogSettings, frozen=True, kw_only=True):
@@ -70,11 +70,11 @@ async def migrate(*, services: tuple[str, ...], check: bool, prepare_rollback: b
             lacking = [*missing.migrations, *(f"index {name}" for name in missing.indexes)]
             up_to_date &= not lacking
         elif large := await migrator.migrate():
-            await migrator.run(partial(build_beside, schema=service, indexes=large))
+            await migrator.run(partial(build_indexes_concurrently, schema=service, indexes=large))
         line = f"{service}: {'missing ' + ', '.join(lacking) if lacking else 'up to date'}"
         if prepare_rollback and service == "gateway":
             line += await _before_rollback(migrator)
-        click.echo(line, file=steady_output())  # a job that has migrated does not fail for a full disk
+        click.echo(line, file=failsafe_stdout())  # a job that has migrated does not fail for a full disk
     exit_unless(up_to_date)
 
 

@@ -15,7 +15,12 @@ from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.gateway.upkeep.restore.store import HeldWork, hold_work
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import open_database
-from tidings.kit.postgres.migrations import CONNECT_TIMEOUT, DIRECT_URL_SETTING, URL_SETTING, when_there
+from tidings.kit.postgres.migrations import (
+    CONNECT_TIMEOUT,
+    DIRECT_URL_SETTING,
+    URL_SETTING,
+    retry_until_available,
+)
 from tidings.kit.postgres.urls import connected
 from tidings.kit.settings import load_settings
 from tidings.kit.telemetry.logs import configure_logging
@@ -39,7 +44,7 @@ async def after_restore() -> None:
     url = settings.database_direct_url or settings.database_url
     setting = DIRECT_URL_SETTING if settings.database_direct_url else URL_SETTING
     # This comes first, because opening the database would create the tables.
-    if not await when_there(partial(_has_tables, url), url, "gateway", setting):
+    if not await retry_until_available(partial(_has_tables, url), url, "gateway", setting):
         raise CannotContinue(
             "The schema gateway has no tables of Tidings, so the backup has not been restored. Nothing was "
             "changed. Do not start the services. Check the errors of pg_restore and "
@@ -47,7 +52,7 @@ async def after_restore() -> None:
         )
     try:
         async with open_database(
-            url, schema="gateway", package="tidings.gateway", pool_size=1, patience=STEP_TIMEOUT
+            url, schema="gateway", package="tidings.gateway", pool_size=1, min_timeout=STEP_TIMEOUT
         ) as database:
             held = await hold_work(database)
     except Unavailable as error:

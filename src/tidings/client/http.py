@@ -18,13 +18,13 @@ from tidings.client.numbers import with_numbers
 from tidings.contracts.base import given
 from tidings.contracts.decoding import decode
 from tidings.kit.concurrency.breaker import CallBreaker
-from tidings.kit.concurrency.fair_queuing import FairSemaphore, Flow, current_flow
+from tidings.kit.concurrency.fair_queuing import FairSemaphore, TrafficClass, current_traffic_class
 from tidings.kit.concurrency.timeouts import steady_timeout
 from tidings.kit.errors import FieldFault, Problem
 from tidings.kit.formats.surrogates import encode_json
 from tidings.kit.ids import new_id
 from tidings.kit.telemetry.logs import trace_headers
-from tidings.kit.telemetry.tracing.calls import recorded_calls
+from tidings.kit.telemetry.tracing.calls import client_trace_configs
 
 T = TypeVar("T")
 Params = Mapping[str, str | Sequence[str]]
@@ -42,7 +42,7 @@ LONGEST_WAIT = 20
 BUG = "internal_error"
 STILL_RUNNING = "idempotency_in_progress"
 """The code of the only 409 that is worth a retry: an earlier attempt, which we gave up, is still running."""
-_LONG_CALLS = Flow(source="long calls")
+_LONG_CALLS = TrafficClass(source="long calls")
 """One flow at the service, so that the long calls of many API keys cannot take all its connections."""
 _NO_TIMEOUT = aiohttp.ClientTimeout()
 _CONTROLS = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
@@ -283,7 +283,7 @@ class ServiceHttp:
     async def _through_breaker(
         self, breaker: CallBreaker, request: Callable[[], Awaitable[Answer]]
     ) -> Answer:
-        source = current_flow.get().source
+        source = current_traffic_class.get().source
         if not breaker.admits(source):
             raise RemoteUnavailable(f"{self._base_url} has failed repeatedly, so calls to it are paused")
         try:
@@ -310,7 +310,7 @@ class ServiceHttp:
         *,
         longer: float,
     ) -> Answer:
-        flow = _LONG_CALLS if longer > 1 else current_flow.get()
+        flow = _LONG_CALLS if longer > 1 else current_traffic_class.get()
         sent = {
             "Content-Type": "application/json",
             **self._own_headers(),
@@ -401,7 +401,7 @@ async def open_session(*, connections: int = 50) -> AsyncIterator[aiohttp.Client
     options: dict[str, Any] = {
         "auto_decompress": True,
         "trust_env": False,
-        "trace_configs": recorded_calls(),
+        "trace_configs": client_trace_configs(),
     }
     async with aiohttp.ClientSession(connector=connector, **options) as session:
         yield session

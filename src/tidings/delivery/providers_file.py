@@ -14,7 +14,7 @@ from msgspec import Meta, structs
 
 from tidings.contracts.codes import Priority
 from tidings.kit.formats.text_files import decode_text
-from tidings.kit.http.choices import with_choices
+from tidings.kit.http.choices import add_validation_hint
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain
 from tidings.kit.settings import SettingsError
 
@@ -245,7 +245,7 @@ def _table(name: str, table: Any, kind: Any) -> Any:  # noqa: ANN401 - as above
     except msgspec.ValidationError as error:
         detail, at, path = str(error).partition(" - at `$")
         if at:
-            detail = with_choices(detail, kind, path)
+            detail = add_validation_hint(detail, kind, path)
         raise ValueError(f"in the table `[{name}]`: {detail}{at}{path}") from error
 
 

@@ -13,7 +13,7 @@ from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.jobs import Job
 from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import ServiceTokens
-from tidings.kit.telemetry.gauges import GaugeReading
+from tidings.kit.telemetry.gauges import GaugeRefresher
 
 READ_TIMEOUT = 2.0
 """How long a reader waits for another service."""
@@ -75,6 +75,6 @@ class Parts:
     provides: Sequence[object] = ()
     """The collaborators of route handlers, which get them by type."""
     consumers: Sequence[QueueConsumer] = ()
-    readings: Sequence[GaugeReading] = ()
+    readings: Sequence[GaugeRefresher] = ()
     on_stop: Sequence[Callable[[], None]] = ()
     """Functions that end endless responses when the process stops."""

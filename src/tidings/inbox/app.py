@@ -23,10 +23,10 @@ from tidings.inbox.settings import InboxSettings
 from tidings.inbox.streams.changes import InboxChanges
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.diagnosis.postgresql import look_at_database
+from tidings.kit.diagnosis.postgresql import database_checks
 from tidings.kit.http.process import Service, serving
-from tidings.kit.jobs import Job, Jobs, Look
-from tidings.kit.listener import listening
+from tidings.kit.jobs import Job, Jobs, PollConfig
+from tidings.kit.listener import listener_job
 from tidings.kit.postgres.database import Database, open_database
 
 
@@ -42,7 +42,7 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
             direct_url=settings.database_direct_url,
             schema="inbox",
             package="tidings.inbox",
-            patience=settings.database_seconds,
+            min_timeout=settings.database_seconds,
             migrating=settings.migrate,
         ) as database,
         open_collaborators(Channel.INBOX, settings) as given,
@@ -59,7 +59,7 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
             open_channel_app(
                 runtime,
                 API,
-                look_at_database(database, settings.database_url, schema="inbox", production=production),
+                database_checks(database, settings.database_url, schema="inbox", production=production),
                 provides=[database.barrier, ItemStore(database), changes, due, AuditLog(database)],
                 checks={"postgresql": database.ping},
                 on_stop=[changes.end_streams],
@@ -83,7 +83,7 @@ def _jobs(
     old = partial(store.delete_old, days=settings.retention_days)
     erasures = partial(follow_erasures, store, given.users)
     jobs = [
-        listening(
+        listener_job(
             url, NEWS, changes.receive, name=LISTENER, wakeup=changes.listener, is_wanted=changes.has_feeds
         ),
         Job("reports", reports, due=NEXT_REPORT, wakeup=due, retry=2, waits="reports_wait"),
@@ -94,7 +94,7 @@ def _jobs(
         Job("stragglers", store.erase_stragglers, due=NEXT_STRAGGLERS, waits="erasures_wait"),
         audit_retention(database, settings.audit_retention_days),
     ]
-    return Jobs("inbox", jobs, Look(database, seconds=2))
+    return Jobs("inbox", jobs, PollConfig(database, seconds=2))
 
 
 SERVICE = Service("inbox", InboxSettings, serving(open_inbox))

@@ -3,7 +3,7 @@
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from tidings.kit.listener import is_heard
+from tidings.kit.listener import has_listeners_sql
 
 NEWS: Final = "tidings_inbox"
 """The PostgreSQL channel that names the people whose inboxes have changed."""
@@ -31,7 +31,7 @@ def people_in(payload: str) -> list[Person]:
     return [Person(UUID(user_id), sandbox == "true") for user_id, _, sandbox in named]
 
 
-NOTIFY: Final = f"""case when {is_heard(LISTENER)}
+NOTIFY: Final = f"""case when {has_listeners_sql(LISTENER)}
     then pg_notify('{NEWS}', string_agg(concat(user_id, '/', sandbox::text), ' ')) end"""
 """SQL that announces whose inboxes have changed, with the commit, if a process listens.
 

@@ -12,7 +12,7 @@ from tidings.intake.diagnosis import CertificateCheck
 from tidings.intake.sending import EmailSubmitter
 from tidings.intake.server import serve_smtp
 from tidings.intake.settings import IntakeSettings
-from tidings.kit.diagnosis.check_runner import Examination
+from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.http.monitoring import read_findings
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import HttpApi, build_app
@@ -37,7 +37,7 @@ async def open_app(settings: IntakeSettings) -> AsyncIterator[Litestar]:
                 API,
                 authenticator=Authenticator(ServiceTokens("intake", *settings.service_secrets)),
                 checks={},
-                provides=[Examination("intake", [check.look] if check else [])],
+                provides=[CheckRunner("intake", [check.look] if check else [])],
                 optional_checks={"gateway": sending.ping, **({"certificate": check.ping} if check else {})},
             )
 

@@ -9,7 +9,7 @@ from cryptography import x509
 from tidings.intake.certificates import Certificates
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Severity, Subject
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 
 NOTICE: Final = timedelta(days=14)
@@ -50,21 +50,21 @@ class CertificateCheck:
                 "that the intake can read them"
             )
             found.append(_SUBJECT.warning(message, remedy))
-        return found or [_SUBJECT.ok(f"It is valid until {written(chain[0].not_valid_after_utc)}")]
+        return found or [_SUBJECT.ok(f"It is valid until {format_time(chain[0].not_valid_after_utc)}")]
 
 
 def _judge_dates(certificate: x509.Certificate) -> Iterable[Finding]:
     begins, ends, at = certificate.not_valid_before_utc, certificate.not_valid_after_utc, now()
     if ends < at:
-        message = f"The certificate expired at {written(ends)}, so programs cannot send emails over TLS"
+        message = f"The certificate expired at {format_time(ends)}, so programs cannot send emails over TLS"
         yield _SUBJECT.error(message, _RENEW)
     elif at < begins:
-        message = f"The certificate is not valid before {written(begins)}, so programs reject it"
+        message = f"The certificate is not valid before {format_time(begins)}, so programs reject it"
         yield _SUBJECT.error(
             message, "Check this machine's clock, or use the previous certificate until then"
         )
     elif ends - at < min(NOTICE, (ends - begins) * NOTICE_SHARE):
-        yield _SUBJECT.warning(f"The certificate expires at {written(ends)}", _RENEW)
+        yield _SUBJECT.warning(f"The certificate expires at {format_time(ends)}", _RENEW)
 
 
 def _judge_chain(chain: Sequence[x509.Certificate]) -> Iterable[Finding]:

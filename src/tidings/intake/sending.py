@@ -16,7 +16,7 @@ from tidings.intake.mime.parts import UnreadableEmail
 from tidings.intake.replies import Rejected, later, rejection, reply, unreadable
 from tidings.intake.requests import ReadEmail, read_email
 from tidings.intake.upgrades import REUSED, send_in_either_form
-from tidings.kit.concurrency.fair_queuing import FairSemaphore, Flow, current_flow
+from tidings.kit.concurrency.fair_queuing import FairSemaphore, TrafficClass, current_traffic_class
 from tidings.kit.telemetry.logs import add_log_ids, continue_trace, log_request_warning
 from tidings.kit.telemetry.tracing.spans import SpanKind, remote_span
 
@@ -75,7 +75,9 @@ class EmailSubmitter:
     async def _send(
         self, key: str, recipients: Sequence[str], raw: bytes
     ) -> tuple[ReadEmail, list[BatchItem]]:
-        current_flow.set(Flow(source=str(hash(key))))  # API keys take turns; the priority is not known yet
+        current_traffic_class.set(
+            TrafficClass(source=str(hash(key)))
+        )  # API keys take turns; the priority is not known yet
         try:
             async with self._reading:
                 email = await asyncio.to_thread(read_email, raw)

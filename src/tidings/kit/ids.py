@@ -51,10 +51,10 @@ def spellings_of(user_id: UUID) -> list[str]:
 
 def stored_forms(text: str) -> list[str]:
     """The forms in which an id may be stored: ours, or that of a caller, in builds before 1.0."""
-    return list(dict.fromkeys([in_one_form(text), text]))
+    return list(dict.fromkeys([normalize_id(text), text]))
 
 
-def in_one_form(text: str) -> str:
+def normalize_id(text: str) -> str:
     """An id in our form. Callers may use upper case, braces, or no hyphens."""
     if _in_our_form(text):  # this takes a tenth of the time of parsing the id
         return text
@@ -63,7 +63,7 @@ def in_one_form(text: str) -> str:
 
 def may_be_ours(text: str) -> bool:
     """Whether `new_id` can have created this id. Callers' own ids can look the same."""
-    return bool(_is_version_7(text) or _is_version_7(in_one_form(text)))
+    return bool(_is_version_7(text) or _is_version_7(normalize_id(text)))
 
 
 def uuid_of(text: str) -> UUID | None:

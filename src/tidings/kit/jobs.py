@@ -27,9 +27,9 @@ if TYPE_CHECKING:  # Services without a database do not load its driver.
 RETRY_SECONDS: Final = 1.0
 START_GAP: Final = 0.03
 """Seconds between the first runs of two jobs, so that they do not each open a connection."""
-SHORTEST_LOOK: Final = 0.05
+MIN_POLL_INTERVAL: Final = 0.05
 """The least time between two looks for due jobs."""
-LOOK_LIMIT: Final = 3.0
+POLL_TIMEOUT: Final = 3.0
 REPORTED_SECONDS: Final = 12 * 3600
 """How far a job's state looks ahead. It is less than the day that a look returns for a job without rows."""
 
@@ -143,7 +143,7 @@ class _Progress:
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
+class PollConfig:
     """Where and how often one statement asks the `due` queries of all jobs; twice as often if one is due.
 
     It finds the work of every process, of any release, and needs no session of its own.
@@ -156,14 +156,14 @@ class Look:
 class Jobs:
     """The jobs of a service. They run in loops while `running`, and whenever `run` or `drain` is called."""
 
-    def __init__(self, service: str, jobs: Sequence[Job], look: Look | None = None) -> None:
+    def __init__(self, service: str, jobs: Sequence[Job], poll: PollConfig | None = None) -> None:
         self._service = service
         self._jobs = {job.name: job for job in jobs}
         self._locks = {job.name: asyncio.Lock() for job in jobs}
         self._progress = {job.name: _Progress() for job in jobs}
         self._timed = [job for job in jobs if job.due is not None]
-        self._look = look
-        self._look_again = Wakeup()
+        self._poll = poll
+        self._poll_again = Wakeup()
         times = ", ".join(f"least(({job.due}), now() + interval '1 day')" for job in self._timed)
         # Without parameters, PostgreSQL plans this only once for each connection.
         self._statement = f"select clock_timestamp(), {times}"
@@ -173,10 +173,10 @@ class Jobs:
         """Run all jobs while the block runs; without `loops`, only on request. Then flush them."""
         works = []
         if loops:
-            works = [self._loop(job) for job in self._jobs.values()]
-            works += [self._keep_looking(self._look)] if self._look else []
-            for place, job in enumerate(job for job in self._jobs.values() if job.every is not None):
-                job.wakeup.start_interval(place * START_GAP)
+            works = [self._run_job_forever(job) for job in self._jobs.values()]
+            works += [self._poll_for_due_jobs(self._poll)] if self._poll else []
+            for position, job in enumerate(job for job in self._jobs.values() if job.every is not None):
+                job.wakeup.start_interval(position * START_GAP)
             _looping.add(self)
         try:
             async with background(*works):
@@ -186,14 +186,14 @@ class Jobs:
             for job in self._jobs.values():
                 job.wakeup.clear()
                 try:
-                    await self._flush(job)
+                    await self._flush_job(job)
                 except Exception as error:  # noqa: BLE001 - the other jobs are flushed anyway
-                    self._report(job, error)
+                    self._report_job_error(job, error)
 
     async def run(self, *names: str) -> None:
         """Run these jobs now, each until it has no more work. Their errors are raised."""
         for name in names:
-            await self._work(self._jobs[name])
+            await self._run_until_idle(self._jobs[name])
 
     async def drain(self) -> None:
         """Run the jobs that are due or woken until none is left, and flush. Their errors are raised.
@@ -202,25 +202,25 @@ class Jobs:
         """
         idle: set[str] = set()
         while True:
-            due, _ = await self._find_due(self._look) if self._look else ([], 0.0)
+            due, _ = await self._find_due_jobs(self._poll) if self._poll else ([], 0.0)
             wanted = {job.name for job in due} - idle
             ready = [
                 job
                 for name, job in self._jobs.items()
                 if not job.endless and (name in wanted or job.wakeup.is_woken or self._locks[name].locked())
             ]
-            worked = [await self._work(job) for job in ready]
+            worked = [await self._run_until_idle(job) for job in ready]
             idle = set() if any(worked) else idle | {job.name for job in ready}
             for job in self._jobs.values():
-                await self._flush(job)
+                await self._flush_job(job)
             if not ready:
                 return
 
     async def read_states(self) -> list[JobState]:
         """The state of each job that is not endless. This runs the `due` queries, but starts no job."""
         rows_due = {}
-        if self._look:
-            [(_, *times)] = await self._look.database.fetch(self._statement, limit=LOOK_LIMIT)
+        if self._poll:
+            [(_, *times)] = await self._poll.database.fetch(self._statement, limit=POLL_TIMEOUT)
             rows_due = {job.name: at for job, at in zip(self._timed, times, strict=True)}
         return [
             self._describe_job(job, rows_due.get(job.name)) for job in self._jobs.values() if not job.endless
@@ -242,16 +242,16 @@ class Jobs:
             steps=progress.steps,
         )
 
-    async def _loop(self, job: Job) -> None:
+    async def _run_job_forever(self, job: Job) -> None:
         done = RUNS.labels(f"{self._service}.{job.name}", "done")
         progress = self._progress[job.name]
         while True:
             await job.wakeup.wait()
             pause = job.pause
             try:
-                await self._work(job)
+                await self._run_until_idle(job)
             except Exception as error:  # noqa: BLE001 - a loop that ended might only be noticed weeks later
-                self._report(job, error)
+                self._report_job_error(job, error)
                 progress.has_failed = True
                 pause = max(pause, job.retry or job.every or RETRY_SECONDS)
                 job.wakeup.wake()
@@ -262,7 +262,7 @@ class Jobs:
                 progress.paused_until = asyncio.get_running_loop().time() + pause
                 await asyncio.sleep(pause)
 
-    async def _work(self, job: Job) -> bool:
+    async def _run_until_idle(self, job: Job) -> bool:
         """Run the step until it has no more work. Returns whether it ran more than once."""
         async with self._locks[job.name]:
             job.wakeup.clear()
@@ -271,18 +271,18 @@ class Jobs:
                 repeated = True
                 self._progress[job.name].steps += 1
                 if job.due is not None:
-                    self._look_again.wake()  # the step may have changed the times of any job
+                    self._poll_again.wake()  # the step may have changed the times of any job
             if job.every is not None and self in _looping:
                 # The variation keeps jobs with the same interval apart.
                 job.wakeup.start_interval(job.every * random.uniform(0.95, 1))  # noqa: S311 - not a secret
         return repeated
 
-    async def _flush(self, job: Job) -> None:
+    async def _flush_job(self, job: Job) -> None:
         if job.flush is not None:
             async with self._locks[job.name]:
                 await job.flush()
 
-    def _report(self, job: Job, error: Exception) -> None:
+    def _report_job_error(self, job: Job, error: Exception) -> None:
         is_outage = isinstance(error, (Unavailable, ConnectionError, *job.outages))
         RUNS.labels(f"{self._service}.{job.name}", "waits" if is_outage else "failed").inc()
         if is_outage:
@@ -290,12 +290,12 @@ class Jobs:
         else:
             log.error(job.failed or job.waits, job=job.name, exc_info=error)
 
-    async def _keep_looking(self, look: Look) -> None:
+    async def _poll_for_due_jobs(self, poll: PollConfig) -> None:
         while True:
-            self._look_again.clear()
+            self._poll_again.clear()
             try:
-                async with background(self._wake_while_look_waits(look)):
-                    due, seconds = await self._find_due(look)
+                async with background(self._wake_jobs_during_slow_poll(poll)):
+                    due, seconds = await self._find_due_jobs(poll)
             except Exception as error:  # noqa: BLE001 - as for a job
                 is_outage = isinstance(error, Unavailable)
                 report = log.warning if is_outage else log.exception
@@ -303,27 +303,27 @@ class Jobs:
                 due, seconds = self._timed, RETRY_SECONDS
             for job in due:
                 job.wakeup.wake()
-            self._look_again.wake_in(seconds)
-            await asyncio.sleep(SHORTEST_LOOK)
-            await self._look_again.wait()
+            self._poll_again.wake_in(seconds)
+            await asyncio.sleep(MIN_POLL_INTERVAL)
+            await self._poll_again.wait()
 
-    async def _wake_while_look_waits(self, look: Look) -> None:
+    async def _wake_jobs_during_slow_poll(self, poll: PollConfig) -> None:
         """Let each job look for itself, so that one locked table does not delay all of them."""
         while True:
-            await asyncio.sleep(look.seconds)
+            await asyncio.sleep(poll.seconds)
             for job in self._timed:
                 job.wakeup.wake()
 
-    async def _find_due(self, look: Look) -> tuple[list[Job], float]:
+    async def _find_due_jobs(self, poll: PollConfig) -> tuple[list[Job], float]:
         """The jobs that are due, and the seconds until the next look."""
-        [(theirs, *times)] = await look.database.fetch(self._statement, limit=LOOK_LIMIT)
+        [(database_time, *times)] = await poll.database.fetch(self._statement, limit=POLL_TIMEOUT)
         # Some steps go by our clock, and some by that of PostgreSQL. Running too early does no harm.
-        clocks = (now(), theirs)
+        clocks = (now(), database_time)
         due = [job for job, at in zip(self._timed, times, strict=True) if at <= max(clocks)]
         ahead = [(at - clock).total_seconds() for at in times for clock in clocks if at > clock]
         # A job with a pause may be due all the time, and could not run sooner.
         is_busy = any(not job.pause for job in due)
-        return due, min([look.seconds / 2 if is_busy else look.seconds, *ahead])
+        return due, min([poll.seconds / 2 if is_busy else poll.seconds, *ahead])
 
 
 async def read_job_states() -> list[JobState]:

@@ -24,7 +24,7 @@ _LOST: Final = (
 )
 
 
-def is_heard(name: str) -> str:
+def has_listeners_sql(name: str) -> str:
     """SQL for whether a writer has to notify the listeners with this name. Such commits take turns.
 
     Listeners of all releases show their name in PostgreSQL. A new one waits for the lock, and so for the
@@ -36,7 +36,7 @@ def is_heard(name: str) -> str:
     ) else true end"""  # noqa: S608 - our own name
 
 
-def listening(
+def listener_job(
     url: str,
     channel: str,
     receive: Callable[[str | None], None],

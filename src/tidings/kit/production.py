@@ -28,7 +28,7 @@ def fault_of_link(url: str) -> str | None:
     return "is not https, which one-click unsubscribing and browsers want" if parts.scheme == "http" else None
 
 
-def is_made_up(secret: str) -> bool:
+def is_weak_secret(secret: str) -> bool:
     """Whether a secret was typed or copied instead of generated."""
     repeats = secret in (secret + secret)[1:-1]
     few = len(set(secret)) < _LEAST_LETTERS

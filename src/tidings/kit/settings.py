@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
 import msgspec
 from msgspec import Meta
 
-from tidings.kit.production import is_made_up
+from tidings.kit.production import is_weak_secret
 
 SHARED = {"shared": True}
 """`Meta.extra` of a setting that usually has the same value for every service."""
@@ -142,7 +142,7 @@ class HttpSettings(LogSettings, frozen=True, kw_only=True):
 
     def concerns(self) -> dict[str, str]:
         """Problems that only matter in production, with what to do, by the name of their check."""
-        if not is_made_up(self.service_secret):
+        if not is_weak_secret(self.service_secret):
             return {}
         message = "TIDINGS_SERVICE_SECRET can be guessed. Set the output of: openssl rand -hex 32"
         return {"service_secret": message}
@@ -233,25 +233,25 @@ def load_settings(kind: type[S], service: str, environ: Mapping[str, str]) -> S:
     hints = typing.get_type_hints(kind, include_extras=True)
     for field in msgspec.structs.fields(kind):
         names = [f"TIDINGS_{service}_{field.name}".upper()]
-        if "own" not in _extra(hints[field.name]):
+        if "own" not in _setting_flags(hints[field.name]):
             names.append(f"TIDINGS_{field.name}".upper())
         candidates = [name + end for name in names for end in ("", "_FILE")]
         given = next((name for name in candidates if environ.get(name)), None)
         if given is None:
             if field.required:
-                shared = "shared" in _extra(hints[field.name])
-                faults.append(f"{names[shared]} is not set: {_describe(hints[field.name])}")
+                shared = "shared" in _setting_flags(hints[field.name])
+                faults.append(f"{names[shared]} is not set: {_describe_setting(hints[field.name])}")
             continue
         if environ.get(f"{given}_FILE"):
             faults.append(f"{given} and {given}_FILE are both set. Leave one of them out")
             continue
         try:
             text = environ[given] if given in names else read_value(environ[given])
-            values[field.name] = _parse(text, hints[field.name])
+            values[field.name] = _parse_setting(text, hints[field.name])
         except UnreadableFile as error:
             faults.append(f"{given} is not usable: {error}")
         except msgspec.ValidationError as error:
-            faults.append(f"{given} is malformed ({error}): {_describe(hints[field.name])}")
+            faults.append(f"{given} is malformed ({error}): {_describe_setting(hints[field.name])}")
     if faults:
         raise SettingsError(f"The {service} service cannot start.\n  " + "\n  ".join(faults))
     return kind(**values)
@@ -282,9 +282,9 @@ def read_value(path: str) -> str:
     return text
 
 
-def _parse(text: str, hint: Any) -> Any:  # noqa: ANN401 - a setting may have any type
+def _parse_setting(text: str, hint: Any) -> Any:  # noqa: ANN401 - a setting may have any type
     plain = get_args(hint)[0] if get_origin(hint) is Annotated else hint
-    if "secret" not in _extra(hint):
+    if "secret" not in _setting_flags(hint):
         text = text.strip() or text  # a shell keeps the \r of a file that was saved on Windows
         if text[0] == text[-1] and text[0] in "\"'" and len(text) > 2:  # noqa: PLR2004 - the quotes alone
             text = text[1:-1]
@@ -294,20 +294,20 @@ def _parse(text: str, hint: Any) -> Any:  # noqa: ANN401 - a setting may have an
     return msgspec.convert(raw, hint, strict=False)
 
 
-def _describe(hint: Any) -> str:  # noqa: ANN401 - the same
-    meta = _meta(hint)
+def _describe_setting(hint: Any) -> str:  # noqa: ANN401 - the same
+    meta = _setting_metadata(hint)
     if meta is None:
         return "see docs/reference/settings.md"
     example = f", for example {meta.examples[0]}" if meta.examples else ""
     return f"{meta.description}{example}"
 
 
-def _extra(hint: Any) -> Mapping[str, object]:  # noqa: ANN401 - the same
-    meta = _meta(hint)
+def _setting_flags(hint: Any) -> Mapping[str, object]:  # noqa: ANN401 - the same
+    meta = _setting_metadata(hint)
     return (meta and meta.extra) or {}
 
 
-def _meta(hint: Any) -> Meta | None:  # noqa: ANN401 - the same
+def _setting_metadata(hint: Any) -> Meta | None:  # noqa: ANN401 - the same
     # An optional setting is a union, and one of its members has the Meta.
     parts = [part for member in (hint, *get_args(hint)) for part in get_args(member)]
     return next((part for part in parts if isinstance(part, Meta)), None)

@@ -10,7 +10,7 @@ from litestar import Litestar
 
 import tidings
 from tidings.client.http import RemoteProblem, open_session
-from tidings.kit.diagnosis.check_runner import Examination
+from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.http.monitoring import read_findings
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import HttpApi, build_app
@@ -44,7 +44,7 @@ async def open_app(settings: OutboxSettings, *, background: bool = True) -> Asyn
             # An application's database that is down must not take the gateway in this process out of service.
             checks={},
             optional_checks={"table": checks.ping_table, "gateway": checks.ping_gateway},
-            provides=[Examination("outbox", checks.looks)],
+            provides=[CheckRunner("outbox", checks.looks)],
             readings=[checks.reading],
         )
         app.state.jobs = jobs

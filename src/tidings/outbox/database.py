@@ -8,7 +8,7 @@ import asyncpg
 
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import Connection, Database
-from tidings.kit.postgres.session_limits import for_guest
+from tidings.kit.postgres.session_limits import application_limits_sql
 from tidings.kit.postgres.urls import close_pool, create_pool
 
 STATEMENT_SECONDS: Final = 10.0
@@ -19,7 +19,7 @@ CONNECTIONS: Final = 4
 # At a stricter isolation level, our statements would make the application's commits fail.
 _SETTINGS: Final = f"""
 set transaction isolation level read committed;
-{for_guest(STATEMENT_SECONDS)};
+{application_limits_sql(STATEMENT_SECONDS)};
 set local enable_seqscan = off; set local enable_bitmapscan = off; set local jit = off;
 set local enable_hashjoin = off; set local enable_mergejoin = off
 """
@@ -50,7 +50,7 @@ class ApplicationDatabase:
 
     def __init__(self, pool: asyncpg.Pool) -> None:
         self._pool = pool
-        self._database = Database(pool, patience=STATEMENT_SECONDS)
+        self._database = Database(pool, min_timeout=STATEMENT_SECONDS)
 
     async def fetch(self, statement: str, *values: object) -> list[asyncpg.Record]:
         """Run one statement in a `transaction`, and return its rows."""

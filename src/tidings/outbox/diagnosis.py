@@ -8,7 +8,7 @@ from prometheus_client import Gauge
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Severity, Subject
-from tidings.kit.telemetry.gauges import GaugeReading
+from tidings.kit.telemetry.gauges import GaugeRefresher
 from tidings.outbox.client import RelayClient
 from tidings.outbox.database import TableUnusable
 from tidings.outbox.inspection import TableDefects, TableInspection
@@ -63,7 +63,7 @@ class OutboxChecks:
         self._client = client
         self._table = table
         self.looks = [DiagnosticCheck(_TABLE, self._check_table), DiagnosticCheck(_KEY, self._check_key)]
-        self.reading = GaugeReading(self._read_gauges, self._forget_gauges)
+        self.reading = GaugeRefresher(self._read_gauges, self._forget_gauges)
 
     async def ping_table(self) -> None:
         _raise_problem(await self._check_table())

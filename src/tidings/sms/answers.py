@@ -9,7 +9,7 @@ from typing import Final
 
 from tidings.contracts.messages import SubscriptionChange
 from tidings.contracts.replies import NUMBER_CHARACTERS, REPLY_CHARACTERS, NewReply
-from tidings.kit.formats.phone_numbers import country_of, readings_of
+from tidings.kit.formats.phone_numbers import candidate_numbers, country_of
 from tidings.kit.ids import now
 
 
@@ -150,8 +150,8 @@ class ReplyReader:
 
     def numbers(self, phone: str, to: str | None = None) -> list[str]:
         """The numbers that `phone` can mean. The country of our own number comes before the others."""
-        ours = [country for one in readings_of(to or "", ()) if (country := country_of(one))]
-        return (ours and readings_of(phone, ours)) or readings_of(phone, self.countries)
+        ours = [country for one in candidate_numbers(to or "", ()) if (country := country_of(one))]
+        return (ours and candidate_numbers(phone, ours)) or candidate_numbers(phone, self.countries)
 
 
 def _storable(text: str, most: int) -> str:

@@ -25,7 +25,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.health.allowances import AUDIENCE, waiting
 from tidings.delivery.outcome import Retry, Suppressed
 from tidings.kit.formats.phone_numbers import country_of
-from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.hash_slots import with_hash_tag
 from tidings.kit.redis.outages import unless_redis_fails
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 from tidings.sms.composed_sms import OutboundSms
@@ -113,7 +113,7 @@ class SmsGuard:
 
     def __post_init__(self) -> None:
         self._script = self.redis.register_script(_ADMIT)
-        self._prefix = tagged(self.redis, "sms-limits")  # one slot, because all numbers share a limit
+        self._prefix = with_hash_tag(self.redis, "sms-limits")  # one slot, because all numbers share a limit
         self._other_countries = f"{self._prefix}:other-countries"
         self._sent: deque[tuple[float, UUID, str]] = deque()
 

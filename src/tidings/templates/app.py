@@ -9,9 +9,9 @@ from litestar import Litestar
 from tidings.client.internal.credentials import open_credential_checks
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.diagnosis.check_runner import Examination
-from tidings.kit.diagnosis.configuration import look_at_settings
-from tidings.kit.diagnosis.postgresql import look_at_database
+from tidings.kit.diagnosis.check_runner import CheckRunner
+from tidings.kit.diagnosis.configuration import settings_check
+from tidings.kit.diagnosis.postgresql import database_checks
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Jobs
@@ -49,12 +49,12 @@ async def open_app(settings: TemplatesSettings, *, background: bool = True) -> A
         cache = Cache(redis, f"templates:{await store.installation()}:")
         versions, leases = Catalogue(store, cache, processes), NewestLeases(database)
         concerns = production_checks(settings)
-        examination = Examination(
+        examination = CheckRunner(
             "templates",
             [
-                look_at_settings(concerns),
+                settings_check(concerns),
                 look_at_secrets(store),
-                *look_at_database(
+                *database_checks(
                     database,
                     settings.database_url,
                     schema="templates",

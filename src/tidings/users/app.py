@@ -12,9 +12,9 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.kept_contacts import GENERATION
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.diagnosis.check_runner import Examination
-from tidings.kit.diagnosis.configuration import look_at_settings
-from tidings.kit.diagnosis.postgresql import look_at_database
+from tidings.kit.diagnosis.check_runner import CheckRunner
+from tidings.kit.diagnosis.configuration import settings_check
+from tidings.kit.diagnosis.postgresql import database_checks
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Job, Jobs
@@ -90,11 +90,11 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
             default_name=settings.sender_name,
         )
         concerns = production_checks(settings)
-        examination = Examination(
+        examination = CheckRunner(
             "users",
             [
-                look_at_settings(concerns),
-                *look_at_database(
+                settings_check(concerns),
+                *database_checks(
                     database,
                     settings.database_url,
                     schema="users",

@@ -27,7 +27,7 @@ from tidings.gateway.sending.cancel.ledger import AT_ONCE, CancelLedger
 from tidings.kit.broker.port import Acknowledge, Delay
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
-from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.hash_slots import with_hash_tag
 
 TAKEN = ProviderAccepted(provider="smtp", at=now())
 
@@ -136,7 +136,7 @@ async def test_cancel_is_kept_for_weeks(redis: Redis, ledger: Ledger, gateway: C
     notification_id = uuid4()
     await gateway.bar([notification_id])
     await ledger.claim(notification_id, "email", "smtp")
-    assert await redis.ttl(tagged(redis, f"delivery:{notification_id}", LEDGER_TAG)) > 29 * 86_400
+    assert await redis.ttl(with_hash_tag(redis, f"delivery:{notification_id}", LEDGER_TAG)) > 29 * 86_400
 
 
 @pytest.mark.usefixtures("ledger")

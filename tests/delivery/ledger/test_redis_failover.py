@@ -25,7 +25,7 @@ from tidings.delivery.preparation.frequency_caps import FrequencyCaps
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
-from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.hash_slots import with_hash_tag
 from tidings.kit.redis.servers import UNREACHABLE
 
 TAKEN = ProviderAccepted(provider="smtp", at=now())
@@ -45,7 +45,7 @@ def created_together(count):
 
 
 def key_of(redis, notification_id):
-    return tagged(redis, ledger_key(notification_id), LEDGER_TAG)
+    return with_hash_tag(redis, ledger_key(notification_id), LEDGER_TAG)
 
 
 async def id_on(servers, redis, node):
@@ -227,7 +227,7 @@ async def test_failover_keeps_doubts_on_other_nodes():
             claims = asyncio.create_task(ledger.record_and_claim((), wanted))
 
             async def is_claimed():
-                entry = await healthy.hget(tagged(redis, wanted[0].place[0], LEDGER_TAG), "email")
+                entry = await healthy.hget(with_hash_tag(redis, wanted[0].place[0], LEDGER_TAG), "email")
                 return entry.startswith(b"sending")
 
             await eventually(is_claimed)

@@ -16,7 +16,7 @@ from tidings.delivery.ledger.store import FAILOVER_SECONDS, Ledger, LedgerUnavai
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
-from tidings.kit.redis.hash_slots import primaries, tagged
+from tidings.kit.redis.hash_slots import primaries, with_hash_tag
 
 TAKEN = ProviderAccepted(provider="smtp", provider_ref="ref-7", detail="250 2.0.0 Ok: ü \ufffd", at=now())
 BEFORE_FAILOVER = FAILOVER_SECONDS * 0.75
@@ -140,9 +140,9 @@ async def test_ledger_entries_expire(redis: Redis, ledgers: list[Ledger]) -> Non
     """Claims and records expire after a day, and a lease seconds after its owner's death."""
     notification_id = uuid4()
     await ledgers[0].claim(notification_id, "email", "smtp")
-    claimed = await redis.ttl(tagged(redis, f"delivery:{notification_id}", LEDGER_TAG))
+    claimed = await redis.ttl(with_hash_tag(redis, f"delivery:{notification_id}", LEDGER_TAG))
     await ledgers[0].record(notification_id, "email", TAKEN)
-    recorded = await redis.ttl(tagged(redis, f"delivery:{notification_id}", LEDGER_TAG))
+    recorded = await redis.ttl(with_hash_tag(redis, f"delivery:{notification_id}", LEDGER_TAG))
     leases = [
         await node.ttl(key) for node in await primaries(redis) for key in await node.keys("delivery-owner:*")
     ]

@@ -11,7 +11,7 @@ from support.servers import SERVICE_SECRET
 from tidings.email.diagnosis.domains import look_at_domains
 from tidings.email.diagnosis.records import spf_record
 from tidings.email.settings import EmailSettings
-from tidings.kit.diagnosis.check_runner import Examination
+from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.settings import SettingsError
 
 SPF = '"v=spf1 include:_spf.relay.net -all"'
@@ -58,7 +58,7 @@ def pem_of(key):
 async def found_with(settings, **changed):
     """The findings, by the first word of their subject."""
     looks = look_at_domains(msgspec.structs.replace(settings, **changed))
-    return {one.subject.split()[0]: one for one in await Examination("email", looks).findings()}
+    return {one.subject.split()[0]: one for one in await CheckRunner("email", looks).findings()}
 
 
 def severities(found):
@@ -199,7 +199,7 @@ async def test_each_domain_is_checked(settings, dns, tmp_path, key_file):
     dns.records = {("_dmarc.brand3.com", "TXT"): [DMARC]}
     for silent in (False, True):
         dns.silent = silent
-        found = {one.subject: one for one in await Examination("email", look_at_domains(changed)).findings()}
+        found = {one.subject: one for one in await CheckRunner("email", look_at_domains(changed)).findings()}
         assert {f"DMARC of brand{number}.com" for number in range(30)} <= set(found)
         assert {f"DKIM at tidings._domainkey.brand{number}.com" for number in range(30)} <= set(found)
         returns = {"bounces.acme.com", "returns.brand7.com.br"}

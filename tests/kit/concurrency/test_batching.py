@@ -137,7 +137,7 @@ async def test_next_batch_gathers_as_many_items():
     async def flush(items):
         batches.append(items)
         if len(batches) == 1:
-            await batcher.gather(3, 3600)
+            await batcher.wait_for_items(3, 3600)
         return items
 
     batcher = Batcher(flush)

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from support.polling import eventually
-from tidings.kit.concurrency.deadline_timer import Alarm
+from tidings.kit.concurrency.deadline_timer import DeadlineTimer
 
 SOON, LATER, NEVER = 0.001, 0.02, 3600.0
 
@@ -29,7 +29,7 @@ async def until_timers_passed() -> None:
 async def test_only_the_last_deadline_counts(deadlines: list[float], rings: int) -> None:
     """An alarm rings once, at the deadline that was set last."""
     rung: list[None] = []
-    alarm = Alarm(lambda: rung.append(None))
+    alarm = DeadlineTimer(lambda: rung.append(None))
     for seconds in deadlines:
         alarm.set(seconds)
     await eventually(lambda: len(rung) >= rings)
@@ -38,11 +38,11 @@ async def test_only_the_last_deadline_counts(deadlines: list[float], rings: int)
     assert len(rung) == rings
 
 
-@pytest.mark.parametrize("stop", [Alarm.clear, Alarm.close])
+@pytest.mark.parametrize("stop", [DeadlineTimer.clear, DeadlineTimer.close])
 async def test_stopped_alarm_rings_only_if_it_is_set_again(stop) -> None:
     """`clear` and `close` drop the deadline, and the alarm stays usable."""
     rung = asyncio.Event()
-    alarm = Alarm(rung.set)
+    alarm = DeadlineTimer(rung.set)
     alarm.set(SOON)
     stop(alarm)
     await until_timers_passed()
@@ -56,7 +56,7 @@ async def test_stopped_alarm_rings_only_if_it_is_set_again(stop) -> None:
 async def test_alarm_can_be_set_while_it_rings() -> None:
     """A deadline that `ring` sets is kept."""
     deadlines = [NEVER, SOON]
-    alarm = Alarm(lambda: alarm.set(deadlines.pop()))
+    alarm = DeadlineTimer(lambda: alarm.set(deadlines.pop()))
     alarm.set(SOON)
     await eventually(lambda: not deadlines)
     alarm.close()

@@ -7,11 +7,22 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from support.flows import in_flow
+from support.traffic_classes import in_traffic_class
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.concurrency.fair_queuing import ROUND, FairSemaphore, Flow, current_flow, time_sliced
+from tidings.kit.concurrency.fair_queuing import (
+    AGING_INTERVAL,
+    FairSemaphore,
+    TrafficClass,
+    current_traffic_class,
+    time_sliced,
+)
 
-URGENT, SHOP, BLOG, BULK = Flow(-1, "shop"), Flow(0, "shop"), Flow(0, "blog"), Flow(1, "blog")
+URGENT, SHOP, BLOG, BULK = (
+    TrafficClass(-1, "shop"),
+    TrafficClass(0, "shop"),
+    TrafficClass(0, "blog"),
+    TrafficClass(1, "blog"),
+)
 
 
 async def batches_of(flows, max_size):
@@ -23,7 +34,7 @@ async def batches_of(flows, max_size):
         return items
 
     batcher, items = Batcher(flush, max_size=max_size), list(enumerate(flows))
-    assert await asyncio.gather(*(in_flow(item[1], batcher.submit(item)) for item in items)) == items
+    assert await asyncio.gather(*(in_traffic_class(item[1], batcher.submit(item)) for item in items)) == items
     return batches
 
 
@@ -32,7 +43,9 @@ async def test_urgent_items_go_first_and_each_flow_keeps_its_order(flows, max_si
     """The ranks decide until the last turn of a round. Only the last batch has free places."""
     batches = await batches_of(flows, max_size)
     items = [item for batch in batches for item in batch]
-    assert [flow.rank for _, flow in items][: ROUND - 1] == sorted(flow.rank for flow in flows)[: ROUND - 1]
+    assert [flow.rank for _, flow in items][: AGING_INTERVAL - 1] == sorted(flow.rank for flow in flows)[
+        : AGING_INTERVAL - 1
+    ]
     assert sorted(items, key=lambda item: item[1]) == sorted(enumerate(flows), key=lambda item: item[1])
     assert all(len(batch) == max_size for batch in batches[:-1])
 
@@ -66,13 +79,13 @@ async def test_urgent_item_waits_for_no_backlog_behind_a_bulk_batch():
 
     batcher = Batcher(flush)
     async with semaphore:
-        tasks = [in_flow(SHOP, enter(["event"])) for _ in range(100)]
-        tasks.append(in_flow(BULK, batcher.submit("offer")))
+        tasks = [in_traffic_class(SHOP, enter(["event"])) for _ in range(100)]
+        tasks.append(in_traffic_class(BULK, batcher.submit("offer")))
         await is_flushing.wait()
-        tasks.append(in_flow(URGENT, batcher.submit("code")))
+        tasks.append(in_traffic_class(URGENT, batcher.submit("code")))
     await asyncio.gather(*tasks)
     assert entered[0] == "offer"
-    assert entered.index("code") < ROUND
+    assert entered.index("code") < AGING_INTERVAL
 
 
 async def test_flows_take_turns_with_batches_of_one():
@@ -91,7 +104,7 @@ async def test_failure_stays_with_its_flow(isolating):
         return items
 
     batcher = Batcher(flush, isolating=isolating)
-    calls = [in_flow(SHOP, batcher.submit("slow")), in_flow(BLOG, batcher.submit("quick"))]
+    calls = [in_traffic_class(SHOP, batcher.submit("slow")), in_traffic_class(BLOG, batcher.submit("quick"))]
     slow, quick = await asyncio.gather(*calls, return_exceptions=True)
     assert isinstance(slow, TimeoutError)
     assert quick == ("quick" if isolating else slow)
@@ -107,7 +120,7 @@ async def test_cancelled_task_loses_no_place_of_a_semaphore(has_place):
             entered.append(name)
 
     async with semaphore:
-        tasks = [in_flow(flow, enter(flow)) for flow in (BULK, URGENT, SHOP)]
+        tasks = [in_traffic_class(flow, enter(flow)) for flow in (BULK, URGENT, SHOP)]
         await asyncio.sleep(0)
         if not has_place:
             tasks[1].cancel()
@@ -133,7 +146,7 @@ async def test_failed_flow_continues_in_its_own_line():
     sources, is_unlocked = [], asyncio.Event()
 
     async def flush(items):
-        sources.append(current_flow.get().source)
+        sources.append(current_traffic_class.get().source)
         if len(sources) == 1:
             raise TimeoutError
         if "locked" in items:

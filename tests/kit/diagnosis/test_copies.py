@@ -2,7 +2,7 @@
 
 import pytest
 
-from tidings.kit.diagnosis.rabbitmq import judge_copies
+from tidings.kit.diagnosis.rabbitmq import check_queue_replicas
 
 
 @pytest.mark.parametrize(
@@ -23,7 +23,7 @@ from tidings.kit.diagnosis.rabbitmq import judge_copies
 )
 def test_nodes_without_queue_copies(running, members, lacking):
     """A queue needs three copies on running nodes, or one on each if there are fewer nodes."""
-    found = list(judge_copies(running, members, vhost="tidings"))
+    found = list(check_queue_replicas(running, members, vhost="tidings"))
     assert [one.subject for one in found] == [f"copies on {node}" for node in lacking]
     for one in found:
         node = one.subject[-1]

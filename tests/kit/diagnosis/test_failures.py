@@ -6,12 +6,12 @@ import pytest
 from redis.exceptions import ResponseError
 
 from support.servers import SERVICE_SECRET, ValkeyNode, open_schema
-from tidings.kit.diagnosis.check_runner import Examination
-from tidings.kit.diagnosis.redis import look_at_redis
+from tidings.kit.diagnosis.check_runner import CheckRunner
+from tidings.kit.diagnosis.redis import redis_check
 from tidings.kit.errors import Unavailable
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.security.encryption import Unsealable, seal, unseal
-from tidings.kit.telemetry.failures import FAILURES_NEEDED, failures_at_work
+from tidings.kit.telemetry.failures import FAILURES_NEEDED, current_failures
 
 
 @pytest.fixture
@@ -23,8 +23,8 @@ def node():
 
 def service(*looks):
     """The checks of a service that starts in this task."""
-    failures_at_work.set({})
-    return Examination("test", looks)
+    current_failures.set({})
+    return CheckRunner("test", looks)
 
 
 async def problems(examination):
@@ -46,7 +46,7 @@ async def test_rejected_redis_calls_are_reported(node):
 async def test_expected_redis_errors_are_not_reported(node):
     """A script that Redis has forgotten does not count, and neither does a setting that it hides."""
     async with open_redis(node.url) as redis:
-        examination = service(look_at_redis(redis, production=False))
+        examination = service(redis_check(redis, production=False))
         await redis.execute_command("ACL SETUSER default -config")
         for number in range(FAILURES_NEEDED + 1):
             assert await redis.register_script(f"return {number}")() == number

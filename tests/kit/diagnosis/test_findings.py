@@ -2,7 +2,7 @@
 
 import msgspec
 
-from tidings.kit.diagnosis.findings import Area, Subject, merged
+from tidings.kit.diagnosis.findings import Area, Subject, merge_findings
 
 
 def seen_by(service, *findings):
@@ -15,14 +15,18 @@ def test_valid_settings_are_only_reported_by_all():
     right = Subject(Area.SETTINGS, "production").ok("No wrong settings found")
     wrong = Subject(Area.SETTINGS, "sender").error("It is an example", "Set yours")
     alike = [*seen_by("gateway", right), *seen_by("users", right)]
-    assert [(one.subject, one.services) for one in merged(alike)] == [("production", ["gateway", "users"])]
-    assert [one.subject for one in merged([*alike, *seen_by("email", wrong)])] == ["sender"]
+    assert [(one.subject, one.services) for one in merge_findings(alike)] == [
+        ("production", ["gateway", "users"])
+    ]
+    assert [one.subject for one in merge_findings([*alike, *seen_by("email", wrong)])] == ["sender"]
 
 
 def test_other_findings_may_differ_between_services():
     """If one service reaches a server and another does not, both findings are shown."""
     server = Subject(Area.DATABASE, "postgresql")
-    found = merged([*seen_by("users", server.ok("Yes")), *seen_by("gateway", server.error("No", "Look"))])
+    found = merge_findings(
+        [*seen_by("users", server.ok("Yes")), *seen_by("gateway", server.error("No", "Look"))]
+    )
     assert [(one.severity, one.services) for one in found] == [("error", ["gateway"]), ("ok", ["users"])]
 
 
@@ -30,5 +34,5 @@ def test_finding_names_processes_that_differ():
     """A finding lists processes only if the process that responded does not have it."""
     server = Subject(Area.BROKER, "connection").error("It is not usable", "Start it")
     other = msgspec.structs.replace(server, services=["email"], processes=["email at b:1"])
-    assert [one.processes for one in merged([other])] == [["email at b:1"]]
-    assert [one.processes for one in merged([other, *seen_by("email", server)])] == [[]]
+    assert [one.processes for one in merge_findings([other])] == [["email at b:1"]]
+    assert [one.processes for one in merge_findings([other, *seen_by("email", server)])] == [[]]

@@ -12,7 +12,7 @@ from support.postgres import PostgresNode
 from support.postgres_replica import PostgresReplica
 from support.servers import create_database, open_schema, provision
 from tidings.kit.broker.postgres.schema import ensure_schema
-from tidings.kit.diagnosis.postgresql import look_at_database, look_at_dead_messages
+from tidings.kit.diagnosis.postgresql import database_checks, dead_messages_check
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.urls import connected
 
@@ -40,7 +40,7 @@ async def test_missing_index_is_named(primary):
     url = await provision(await create_database(primary.admin_dsn), "users")
     async with open_schema(url, "users") as database:
         await database.execute("drop index audit_log_by_correlation")
-        tables, _ = look_at_database(database, url, schema="users", production=True)
+        tables, _ = database_checks(database, url, schema="users", production=True)
         (finding,) = await tables.examine()
     assert (finding.severity, finding.detail.endswith(": audit_log_by_correlation")) == ("warning", True)
 
@@ -49,7 +49,7 @@ async def test_old_transaction_slows_the_broker(primary):
     """The warning names a transaction that is old and keeps many deleted messages, and ends with it."""
     admin_url = await create_database(primary.admin_dsn)
     url = await provision(admin_url, "broker")
-    check = look_at_dead_messages(url)
+    check = dead_messages_check(url)
     commits = "do $$ begin for n in 0..{} loop perform pg_current_xact_id(); commit; end loop; end $$"
     async with connected(url) as broker, connected(admin_url) as backup:
         await ensure_schema(broker)
@@ -87,7 +87,7 @@ async def test_standby_is_not_used(primary, replica, tmp_path):
     lead_to(folder)
     url = f"{url.partition('host=')[0]}host={address}"
     async with open_schema(url, "users") as database:
-        _, server = look_at_database(database, url, schema="users", production=True)
+        _, server = database_checks(database, url, schema="users", production=True)
         lead_to(replica.socket_folder)
         with pytest.raises(Unavailable):
             await database.execute("select pg_terminate_backend(pg_backend_pid())")
@@ -106,7 +106,7 @@ async def test_failover_to_replica(primary, replica):
     assert host in both
     admin = await asyncpg.connect(primary.admin_dsn)
     async with open_schema(both, "users") as database:
-        _, server = look_at_database(database, both, schema="users", production=True)
+        _, server = database_checks(database, both, schema="users", production=True)
 
         async def found():
             (one,) = [one for one in await server.examine() if one.subject == "postgresql replicas"]

@@ -4,8 +4,8 @@ import msgspec
 import pytest
 
 from tidings.kit.diagnosis.findings import Area, Severity, Subject
-from tidings.kit.diagnosis.processes import judge_processes
-from tidings.kit.diagnosis.reports import DATA_FORMAT, ProcessReport, place_of
+from tidings.kit.diagnosis.processes import check_processes
+from tidings.kit.diagnosis.reports import DATA_FORMAT, ProcessReport, url_without_login
 from tidings.kit.ids import now
 
 
@@ -16,7 +16,7 @@ def report(service, process, **changed):
 
 def problems(*reports, **answered):
     """The findings that are not ok, by subject."""
-    found = judge_processes(reports, answered)
+    found = check_processes(reports, answered)
     return {one.subject: one for one in found if one.severity is not Severity.OK}
 
 
@@ -99,4 +99,4 @@ def test_findings_of_later_release_are_readable():
 )
 def test_reports_contain_no_logins(url, place):
     """Reports name the servers of a service without their logins."""
-    assert place_of(url) == place
+    assert url_without_login(url) == place

@@ -11,7 +11,7 @@ from support.ports import free_port
 from support.relay import relay_to
 from support.servers import ValkeyNode
 from support.timeouts import TIMEOUT
-from tidings.kit.diagnosis.redis import look_at_redis
+from tidings.kit.diagnosis.redis import redis_check
 from tidings.kit.redis.cache import open_redis
 
 HEALTHY = {"appendonly": "yes", "save": "", "maxmemory": "0", "maxmemory-policy": "noeviction"}
@@ -31,7 +31,7 @@ async def found_with(node, *, production=True, **changed):
     async with open_redis(node.url) as redis:
         for name, value in settings.items():
             await redis.config_set(name, value)
-        found = list(await look_at_redis(redis, production=production).examine())
+        found = list(await redis_check(redis, production=production).examine())
     assert [one.subject for one in found][-3:] == ["redis", "redis memory", "redis persistence"]
     return {one.subject: one for one in found if one.severity != "ok"}
 
@@ -99,7 +99,7 @@ async def test_closed_idle_connection_is_not_reported(node):
 
 
 async def errors_of(redis):
-    return [one for one in await look_at_redis(redis, production=False).examine() if one.severity == "error"]
+    return [one for one in await redis_check(redis, production=False).examine() if one.severity == "error"]
 
 
 async def test_redis_without_persistence_is_reported(node):
@@ -113,7 +113,7 @@ async def test_redis_without_persistence_is_reported(node):
 async def test_unreachable_redis_is_reported_without_password():
     """A server that is not responding is an error, and no finding contains its password."""
     async with open_redis(f"redis://:hushhush@127.0.0.1:{free_port()}") as redis:
-        (found,) = await look_at_redis(redis, production=True).examine()
+        (found,) = await redis_check(redis, production=True).examine()
     assert (found.severity, "hushhush" in str(found)) == ("error", False)
 
 
@@ -124,7 +124,7 @@ async def test_expired_redis_certificate_is_named(node, tmp_path):
     async with relay_to(port, certificates.server("expired")) as (url, _):
         address = f"rediss://localhost:{urlsplit(url).port}?ssl_ca_certs={certificates.authority}"
         async with open_redis(address) as redis:
-            (found,) = await look_at_redis(redis, production=True).examine()
+            (found,) = await redis_check(redis, production=True).examine()
     assert found.severity == "error"
     assert "certificate has expired" in found.detail
 
@@ -139,8 +139,8 @@ async def test_missing_redis_permissions_are_named(node):
     async with open_redis(node.url) as admin, open_redis(login) as redis:
         await admin.config_set("maxmemory", "0")
         await admin.execute_command(*command.split())
-        found = list(await look_at_redis(redis, production=False).examine())
+        found = list(await redis_check(redis, production=False).examine())
         assert {one.severity for one in found} == {"ok"}, found
         await admin.execute_command(*["ACL", "SETUSER", "tidings", "-info"])
-        *_, unknown = await look_at_redis(redis, production=False).examine()
+        *_, unknown = await redis_check(redis, production=False).examine()
     assert (unknown.severity, permissions in unknown.remedy) == ("unknown", True)

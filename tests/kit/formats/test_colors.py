@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tidings.kit.formats.colors import contrast, readable
+from tidings.kit.formats.colors import contrast, ensure_contrast
 
 COLORS = st.from_regex(r"#[0-9a-fA-F]{6}", fullmatch=True)
 
@@ -21,7 +21,7 @@ def test_contrast(one: str, other: str, expected: float) -> None:
 @given(color=COLORS, background=COLORS)
 def test_any_color_becomes_readable(color: str, background: str) -> None:
     """Text in any colour can be read on any background, and a readable colour stays as it is."""
-    found = readable(color, on=background)
+    found = ensure_contrast(color, on=background)
     assert contrast(found, background) >= 4.5
     if contrast(color, background) >= 4.5:
         assert found == color.lower()

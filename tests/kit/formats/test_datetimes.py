@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 
 
 @pytest.mark.parametrize(
@@ -17,4 +17,4 @@ from tidings.kit.formats.datetimes import written
 )
 def test_format_of_times_in_texts(moment: datetime) -> None:
     """Whatever its zone and precision, a time has the format of the API, to the second."""
-    assert written(moment) == "2026-02-01T06:00:00Z"
+    assert format_time(moment) == "2026-02-01T06:00:00Z"

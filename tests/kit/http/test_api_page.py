@@ -10,7 +10,7 @@ import pytest
 
 from tidings.kit.http.api_page.openapi import curl_of
 from tidings.kit.http.api_page.page import page_of
-from tidings.kit.http.api_page.shapes import limits_of, shape_of
+from tidings.kit.http.api_page.shapes import describe_type, limits_of
 
 
 class Links(HTMLParser):
@@ -162,7 +162,7 @@ def _with_one(security: list[dict[str, list[str]]]) -> dict[str, object]:
 )
 def test_names_of_types(schema: dict[str, object], words: str) -> None:
     """Every schema has a short description."""
-    assert "".join(part.text for part in shape_of(schema)) == words
+    assert "".join(part.text for part in describe_type(schema)) == words
 
 
 def test_limits_of_values() -> None:

@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 import msgspec
 import pytest
 
-from tidings.kit.http.choices import with_choices
+from tidings.kit.http.choices import add_validation_hint
 
 
 class Colour(StrEnum):
@@ -45,7 +45,7 @@ MOMENT = "This is not a time with an offset, such as `2027-01-31T09:00:00Z`"
 
 def test_choices_of_repeated_parameter() -> None:
     """Without an index, the permitted values are those of the items."""
-    message = with_choices("Invalid enum value 'rde'", list[Colour] | None, "")
+    message = add_validation_hint("Invalid enum value 'rde'", list[Colour] | None, "")
     assert message == "'rde' is not one of `red`, `blue`"
 
 
@@ -71,4 +71,4 @@ def test_choices_in_validation_messages(written: object, words: str) -> None:
     with pytest.raises(msgspec.ValidationError) as refused:
         msgspec.convert(written, Painting)
     message, _, path = str(refused.value).partition(" - at `$.")
-    assert with_choices(message, Painting, path.removesuffix("`")) == words
+    assert add_validation_hint(message, Painting, path.removesuffix("`")) == words

@@ -6,7 +6,7 @@ from typing import Annotated, Any
 import msgspec
 import pytest
 
-from tidings.kit.http.spellings import respelled
+from tidings.kit.http.spellings import normalize_input
 
 Tag = Annotated[str, msgspec.Meta(pattern="^[a-zA-Z-]+$", extra={"spelling": "language tag"})]
 
@@ -39,13 +39,15 @@ class Binder(msgspec.Struct):
 )
 def test_spellings_of_times(written: str, moment: str) -> None:
     """ISO 8601 needs neither seconds nor a colon in the offset."""
-    assert msgspec.convert(respelled({"at": written}, Sheet), Sheet).at == datetime.fromisoformat(moment)
+    assert msgspec.convert(normalize_input({"at": written}, Sheet), Sheet).at == datetime.fromisoformat(
+        moment
+    )
 
 
 @pytest.mark.parametrize("written", ["2027-01-31", "31.01.2027 09:00", "09:00", "2027-01-31T09:00:00+1", ""])
 def test_ambiguous_times_stay_unchanged(written: str) -> None:
     """A date alone, or in an unusual order, is not converted."""
-    assert respelled({"at": written}, Sheet) == {"at": written}
+    assert normalize_input({"at": written}, Sheet) == {"at": written}
 
 
 @pytest.mark.parametrize(
@@ -53,7 +55,7 @@ def test_ambiguous_times_stay_unchanged(written: str) -> None:
 )
 def test_spellings_of_base64(written: str) -> None:
     """Line breaks, the alphabet of URLs, missing padding and the prefix of browsers are accepted."""
-    assert msgspec.convert(respelled({"scan": written}, Sheet), Sheet).scan == b"\xfb\xff\xbfa"
+    assert msgspec.convert(normalize_input({"scan": written}, Sheet), Sheet).scan == b"\xfb\xff\xbfa"
 
 
 @pytest.mark.parametrize(
@@ -77,7 +79,7 @@ def test_spellings_of_base64(written: str) -> None:
 )
 def test_spellings_of_language_tags(written: str, tag: str) -> None:
     """The formats of Java, POSIX and iOS are accepted, and extensions are left out."""
-    assert respelled({"tag": written}, Sheet) == {"tag": tag}
+    assert normalize_input({"tag": written}, Sheet) == {"tag": tag}
 
 
 def test_spellings_in_nested_values() -> None:
@@ -86,14 +88,14 @@ def test_spellings_in_nested_values() -> None:
         "sheets": [{"at": "2027-01-31T09:00", "title": "pt_BR"}, 7],
         "by_language": {"pt_BR": {"words": "\ufeffOlá"}, "en": None},
     }
-    assert respelled(body, Binder | None) == {
+    assert normalize_input(body, Binder | None) == {
         "sheets": [{"at": "2027-01-31T09:00:00", "title": "pt_BR"}, 7],
         "by_language": {"pt-BR": {"words": "Olá"}, "en": None},
     }
-    assert respelled("2027-01-31T09:00", Binder) == "2027-01-31T09:00"
+    assert normalize_input("2027-01-31T09:00", Binder) == "2027-01-31T09:00"
 
 
 def test_two_spellings_of_one_key_stay() -> None:
     """It is unclear which of the two counts, so both stay."""
     body = {"by_language": {"pt_BR": {}, "pt-BR": {}}}
-    assert respelled(body, Binder) == {"by_language": {"pt_BR": {}, "pt-BR": {}}}
+    assert normalize_input(body, Binder) == {"by_language": {"pt_BR": {}, "pt-BR": {}}}

@@ -25,7 +25,7 @@ async def url(service_database: ServiceDatabase) -> str:
 @pytest.fixture
 async def database(url: str) -> AsyncIterator[Database]:
     async with open_database(
-        url, schema="bookshop", package="kit.bookshop", pool_size=2, patience=PATIENCE
+        url, schema="bookshop", package="kit.bookshop", pool_size=2, min_timeout=PATIENCE
     ) as database:
         yield database
         async with database.connection() as connection:
@@ -62,7 +62,7 @@ async def insert_in_one_transaction(database: Database, new_ids: list[int]) -> N
 async def test_simultaneous_starts_migrate_once(url: str) -> None:
     """If several processes start together, one migrates, and the others wait."""
     await asyncio.gather(
-        *(migrate(url, schema="bookshop", package="kit.bookshop", patience=PATIENCE) for _ in range(5))
+        *(migrate(url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE) for _ in range(5))
     )
     connection = await asyncpg.connect(url)
     try:
@@ -74,7 +74,7 @@ async def test_simultaneous_starts_migrate_once(url: str) -> None:
 
 async def test_current_schema_is_not_changed(database: Database, url: str) -> None:
     """Every later start leaves the schema unchanged."""
-    await migrate(url, schema="bookshop", package="kit.bookshop", patience=PATIENCE)
+    await migrate(url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE)
     assert await ids(database) == [1, 2]
 
 
@@ -196,7 +196,7 @@ async def test_busy_process_is_not_a_database_outage(hasty: Database) -> None:
 
 async def test_role_only_sees_its_own_schema(url: str, service_database: ServiceDatabase) -> None:
     """PostgreSQL rejects reading and changing the tables of another service."""
-    await migrate(url, schema="bookshop", package="kit.bookshop", patience=PATIENCE)
+    await migrate(url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE)
     neighbour = await asyncpg.connect(await service_database("neighbour"))
     try:
         for statement in ("select * from bookshop.books", "drop table bookshop.books"):
@@ -210,7 +210,7 @@ async def test_plans_by_key_end_with_their_use(url):
     """A connection reads no whole table `by_key`, even after a rollback, and may do so in its next use."""
     plan = "explain select * from books where id = 1"
     async with open_database(
-        url, schema="bookshop", package="kit.bookshop", pool_size=1, patience=PATIENCE
+        url, schema="bookshop", package="kit.bookshop", pool_size=1, min_timeout=PATIENCE
     ) as database:
         await database.execute("analyze books")
         with pytest.raises(asyncpg.DivisionByZeroError):
@@ -224,7 +224,7 @@ async def test_plans_by_key_end_with_their_use(url):
 async def test_look_ups_by_key_are_planned_again(url):
     """After look-ups have run for some time, their plans know that a table has grown."""
     async with open_database(
-        url, schema="bookshop", package="kit.bookshop", pool_size=1, patience=PATIENCE
+        url, schema="bookshop", package="kit.bookshop", pool_size=1, min_timeout=PATIENCE
     ) as database:
         async with database.connection(by_key=True) as connection:
             await connection.execute("create temp table grows (id int); prepare reading as table grows")

@@ -7,7 +7,7 @@ import pytest
 
 from support.servers import PATIENCE
 from tidings.kit.postgres.database import open_database
-from tidings.kit.postgres.indexes import Index, build_beside
+from tidings.kit.postgres.indexes import Index, build_indexes_concurrently
 
 AGED = Index("visits_by_age", "visits", "(age) where age is not null")
 NAMED = Index("guests_by_name", "guests", "(name)")
@@ -46,7 +46,7 @@ async def built(connection, *, valid=True):
 
 async def test_each_partition_has_the_index(connection, url):
     """This includes partitions that a process without the index adds later."""
-    await build_beside(url, schema="guesthouse", indexes=[AGED, NAMED])
+    await build_indexes_concurrently(url, schema="guesthouse", indexes=[AGED, NAMED])
     await connection.execute("create table visits_3 (like visits)")
     await connection.execute("alter table visits attach partition visits_3 for values from (30) to (40)")
     names = {
@@ -65,7 +65,7 @@ async def test_index_build_does_not_block_writers(connection, url):
     transaction = other.transaction()
     await transaction.start()
     await other.execute("insert into visits_default values (8000, 1)")
-    building = asyncio.create_task(build_beside(url, schema="guesthouse", indexes=[AGED]))
+    building = asyncio.create_task(build_indexes_concurrently(url, schema="guesthouse", indexes=[AGED]))
     async with asyncio.timeout(PATIENCE):
         while not await built(connection, valid=False):
             await connection.execute("insert into visits select max(id) + 1, 1 from visits")
@@ -82,7 +82,9 @@ async def test_interrupted_index_is_built_again(connection, url):
     with pytest.raises(asyncpg.UniqueViolationError):
         await connection.execute("create unique index concurrently guests_by_name on guests (name)")
     assert await built(connection, valid=False) == {"guests_by_name"}
-    await asyncio.gather(*(build_beside(url, schema="guesthouse", indexes=[NAMED]) for _ in range(2)))
+    await asyncio.gather(
+        *(build_indexes_concurrently(url, schema="guesthouse", indexes=[NAMED]) for _ in range(2))
+    )
     assert await built(connection) == {"guests_by_name"}
 
 
@@ -90,7 +92,7 @@ async def test_small_tables_get_indexes_immediately(service_database):
     """A service with small tables does not wait for a background build."""
     url = await service_database("bookshop")
     async with (
-        open_database(url, schema="bookshop", package="kit.bookshop", patience=PATIENCE) as database,
+        open_database(url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE) as database,
         database.connection() as connection,
     ):
         assert "books_by_title" in await built(connection)

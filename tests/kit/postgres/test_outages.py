@@ -34,7 +34,9 @@ async def url(node: PostgresNode) -> str:
 
 @pytest.fixture(scope="module")
 async def database(url: str) -> AsyncIterator[Database]:
-    async with open_database(url, schema="bookshop", package="kit.bookshop", patience=PATIENCE) as database:
+    async with open_database(
+        url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE
+    ) as database:
         yield database
 
 
@@ -144,7 +146,9 @@ async def test_permanent_database_error_stops_start(
 
 
 async def opened(url: str) -> None:
-    async with open_database(url, schema="bookshop", package="kit.bookshop", patience=PATIENCE) as database:
+    async with open_database(
+        url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE
+    ) as database:
         await database.ping()
 
 

@@ -4,14 +4,14 @@ import asyncio
 
 import pytest
 
-from support.flows import in_flow
 from support.servers import PATIENCE
-from tidings.kit.concurrency.fair_queuing import ROUND, URGENT, Flow
+from support.traffic_classes import in_traffic_class
+from tidings.kit.concurrency.fair_queuing import AGING_INTERVAL, URGENT, TrafficClass
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, open_database
-from tidings.kit.postgres.pool_slots import PoolPlaces
+from tidings.kit.postgres.pool_slots import PoolSlots
 from tidings.kit.postgres.urls import connected
 
-BOOKSHOP = {"schema": "bookshop", "package": "kit.bookshop", "patience": PATIENCE}
+BOOKSHOP = {"schema": "bookshop", "package": "kit.bookshop", "min_timeout": PATIENCE}
 
 
 @pytest.fixture(scope="module")
@@ -21,7 +21,10 @@ async def url(service_database):
 
 async def test_urgent_flow_goes_first_and_sources_take_turns(url):
     """Both pass a backlog that came before them."""
-    flows, served = [*[Flow(0, "shop")] * 3, Flow(0, "forum"), Flow(URGENT, "login")], []
+    flows, served = (
+        [*[TrafficClass(0, "shop")] * 3, TrafficClass(0, "forum"), TrafficClass(URGENT, "login")],
+        [],
+    )
 
     async def use(source):
         async with database.connection():
@@ -29,7 +32,7 @@ async def test_urgent_flow_goes_first_and_sources_take_turns(url):
 
     async with open_database(url, **BOOKSHOP, pool_size=1) as database:
         async with database.connection():
-            tasks = [in_flow(flow, use(flow.source)) for flow in flows]
+            tasks = [in_traffic_class(flow, use(flow.source)) for flow in flows]
             await asyncio.sleep(0)
         await asyncio.gather(*tasks)
     assert served == ["login", "shop", "forum", "shop", "shop"]
@@ -39,9 +42,17 @@ async def test_locked_statements_leave_connections_for_others(url):
     """While a caller and background jobs wait for a lock, all other statements still run."""
     async with open_database(url, **BOOKSHOP) as database, connected(url) as holder:
         await holder.execute("begin; lock table bookshop.books")
-        locked = [in_flow(Flow(0, "shop"), database.fetch("table books")) for _ in range(20)]
-        locked += [in_flow(Flow(), database.fetch("table books", limit=BACKGROUND_TIMEOUT)) for _ in range(5)]
-        await asyncio.gather(*(in_flow(flow, database.ping()) for flow in [Flow(0, "forum"), Flow()] * 5))
+        locked = [in_traffic_class(TrafficClass(0, "shop"), database.fetch("table books")) for _ in range(20)]
+        locked += [
+            in_traffic_class(TrafficClass(), database.fetch("table books", limit=BACKGROUND_TIMEOUT))
+            for _ in range(5)
+        ]
+        await asyncio.gather(
+            *(
+                in_traffic_class(flow, database.ping())
+                for flow in [TrafficClass(0, "forum"), TrafficClass()] * 5
+            )
+        )
         assert not any(task.done() for task in locked)
         await holder.execute("commit")
         await asyncio.gather(*locked)
@@ -50,13 +61,13 @@ async def test_locked_statements_leave_connections_for_others(url):
 @pytest.mark.parametrize("has_place", [False, True])
 async def test_cancelled_wait_loses_no_place(has_place):
     """It makes no difference whether the task has just been given its place."""
-    places, holder = PoolPlaces(1), (Flow(), False)
+    places, holder = PoolSlots(1), (TrafficClass(), False)
 
     async def use():
-        async with places.taken(holder, PATIENCE):
+        async with places.hold_slot(holder, PATIENCE):
             pass
 
-    async with places.taken(holder, PATIENCE):
+    async with places.hold_slot(holder, PATIENCE):
         first, second = asyncio.create_task(use()), asyncio.create_task(use())
         await asyncio.sleep(0)
         if not has_place:
@@ -68,12 +79,12 @@ async def test_cancelled_wait_loses_no_place(has_place):
 
 async def test_urgent_flow_starves_no_other():
     """Background work gets a place although urgent work is always waiting."""
-    places, served = PoolPlaces(1), []
+    places, served = PoolSlots(1), []
 
     async def use(flow):
-        async with places.taken((flow, False), PATIENCE):
+        async with places.hold_slot((flow, False), PATIENCE):
             served.append(flow)
             await asyncio.sleep(0)
 
-    await asyncio.gather(*map(use, [*[Flow(URGENT, "login")] * 3 * ROUND, Flow()]))
-    assert served.index(Flow()) <= ROUND
+    await asyncio.gather(*map(use, [*[TrafficClass(URGENT, "login")] * 3 * AGING_INTERVAL, TrafficClass()]))
+    assert served.index(TrafficClass()) <= AGING_INTERVAL

@@ -10,9 +10,9 @@ from structlog.testing import capture_logs
 from support.pgbouncer import pgbouncer, through
 from support.polling import eventually
 from support.servers import PATIENCE
-from tidings.kit.diagnosis.postgresql import look_for_broker_pooler
+from tidings.kit.diagnosis.postgresql import broker_pooler_check
 from tidings.kit.postgres.database import Database, open_database
-from tidings.kit.postgres.migrations import Migrator, migrate, when_there
+from tidings.kit.postgres.migrations import Migrator, migrate, retry_until_available
 from tidings.kit.settings import SettingsError
 
 SESSIONS = 2
@@ -32,7 +32,7 @@ def pooled_url(direct_url: str) -> Iterator[str]:
 @pytest.fixture
 async def database(direct_url: str, pooled_url: str) -> AsyncIterator[Database]:
     async with open_database(
-        pooled_url, direct_url=direct_url, schema="bookshop", package="kit.bookshop", patience=PATIENCE
+        pooled_url, direct_url=direct_url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE
     ) as database:
         yield database
 
@@ -116,14 +116,14 @@ async def test_pooler_without_direct_url_names_the_setting(direct_url: str, pool
             finally:
                 await connection.close()
 
-        await when_there(prepare, url, "bookshop")
+        await retry_until_available(prepare, url, "bookshop")
         with pytest.raises(SettingsError, match=named):
-            await when_there(prepare, url, "bookshop")
+            await retry_until_available(prepare, url, "bookshop")
 
 
 async def test_schema_is_checked_through_pooler(direct_url: str) -> None:
     """The doctor's look at the migrations leaves nothing in a pooler's session."""
-    await migrate(direct_url, schema="bookshop", package="kit.bookshop", patience=PATIENCE)
+    await migrate(direct_url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE)
     with pgbouncer(direct_url, ["tidings_bookshop"], sessions=1) as port:
         url = through(port, direct_url)
         assert await Migrator(url, "bookshop", "kit.bookshop").missing() == ([], [])
@@ -134,13 +134,13 @@ async def test_schema_is_checked_through_pooler(direct_url: str) -> None:
 
 async def opened(pooled_url: str, direct_url: str | None) -> None:
     async with open_database(
-        pooled_url, direct_url=direct_url, schema="bookshop", package="kit.bookshop", patience=PATIENCE
+        pooled_url, direct_url=direct_url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE
     ) as database:
         await database.ping()
 
 
 async def test_doctor_finds_a_pooler_in_front_of_the_broker(direct_url: str, pooled_url: str) -> None:
     """Such a broker starts, and then only works now and then."""
-    assert await look_for_broker_pooler(direct_url).examine() == []
-    (finding,) = await look_for_broker_pooler(pooled_url).examine()
+    assert await broker_pooler_check(direct_url).examine() == []
+    (finding,) = await broker_pooler_check(pooled_url).examine()
     assert "TIDINGS_BROKER_URL leads to a pooler" in finding.detail

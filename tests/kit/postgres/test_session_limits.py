@@ -15,7 +15,7 @@ from support.servers import PATIENCE, create_database, provision
 from support.timeouts import TIMEOUT
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import open_database
-from tidings.kit.postgres.indexes import Index, build_beside
+from tidings.kit.postgres.indexes import Index, build_indexes_concurrently
 from tidings.kit.postgres.migrations import Migrator, migrate
 from tidings.kit.postgres.urls import connect
 
@@ -42,7 +42,7 @@ async def admin_url(postgres_admin_url):
 @pytest.fixture
 async def url(admin_url):
     url = await provision(admin_url, "bookshop")
-    await migrate(url, **BOOKSHOP, patience=PATIENCE)
+    await migrate(url, **BOOKSHOP, min_timeout=PATIENCE)
     return url
 
 
@@ -93,7 +93,7 @@ async def until_waiting(admin, sessions):
 
 async def test_statement_ends_in_server_at_its_limit(urls, admin, holder):
     """A statement that gets no lock in time stops waiting, and is not committed when the lock is free."""
-    async with open_database(**urls, **BOOKSHOP, pool_size=1, patience=2) as database:
+    async with open_database(**urls, **BOOKSHOP, pool_size=1, min_timeout=2) as database:
         await holder.execute("begin; select from books for update")
         with pytest.raises(Unavailable):
             await database.execute("delete from books where id = $1", 1)
@@ -123,7 +123,7 @@ async def test_cancelled_wait_for_replica_is_no_success(node):
 
 async def test_statement_ends_in_server_without_its_client(urls, admin, holder):
     """PostgreSQL notices a closed connection, as of a killed process, while the statement waits."""
-    async with open_database(**urls, **BOOKSHOP, patience=PATIENCE) as database:
+    async with open_database(**urls, **BOOKSHOP, min_timeout=PATIENCE) as database:
         await holder.execute("begin; lock table books")
         async with database.connection() as connection:
             reading = asyncio.create_task(connection.fetch("select from books"))
@@ -137,14 +137,14 @@ async def test_pool_has_its_own_limits(urls, admin):
     """They replace those of the database, and leave room for the longest job."""
     name = await admin.fetchval("select current_database()")
     await admin.execute(";".join(f"alter database {name} set {limit} = '1min'" for limit in STRICT))
-    async with open_database(**urls, **BOOKSHOP, patience=PATIENCE) as database:
+    async with open_database(**urls, **BOOKSHOP, min_timeout=PATIENCE) as database:
         limits = await database.fetch("select current_setting(name) from unnest($1::text[]) as name", STRICT)
     assert [value for (value,) in limits] == ["5min", "0", "5min", "0"]
 
 
 async def test_full_disk_is_named(urls):
     """Operators would otherwise look for a server that is down."""
-    async with open_database(**urls, **BOOKSHOP, patience=PATIENCE) as database:
+    async with open_database(**urls, **BOOKSHOP, min_timeout=PATIENCE) as database:
         with pytest.raises(Unavailable, match="no disk space left"):
             await database.execute("do 'begin raise disk_full; end'")
 
@@ -152,7 +152,7 @@ async def test_full_disk_is_named(urls):
 async def test_read_only_connections_are_discarded(urls, admin):
     """Writes fail while the address leads to a read-only server, and then succeed with the same pool."""
     name = await admin.fetchval("select current_database()")
-    async with open_database(**urls, **BOOKSHOP, patience=PATIENCE) as database:
+    async with open_database(**urls, **BOOKSHOP, min_timeout=PATIENCE) as database:
 
         async def writes():
             try:
@@ -195,7 +195,7 @@ async def test_migration_gives_way_to_requests(url, admin, holder):
     await admin.execute(f"set role tidings_bookshop; {BEFORE_UPGRADE}; reset role")
     await holder.execute("begin; lock table shelves in access share mode")
     with capture_logs() as lines:
-        migrating = asyncio.create_task(migrate(url, **BOOKSHOP, patience=PATIENCE))
+        migrating = asyncio.create_task(migrate(url, **BOOKSHOP, min_timeout=PATIENCE))
         await eventually(lambda: bool(lines))
         for _ in range(3):
             await admin.execute("delete from shelves where id = 1", timeout=TIMEOUT)
@@ -212,7 +212,7 @@ async def test_migration_prevails_over_short_transactions(url, admin):
     upgrade = BEFORE_UPGRADE.replace("lock table", "lock table books; perform pg_sleep(0.2); lock table")
     await admin.execute(f"set role tidings_bookshop; {upgrade}; reset role")
     async with asyncio.timeout(2 * PATIENCE):
-        migrating = asyncio.create_task(migrate(url, **BOOKSHOP, patience=PATIENCE))
+        migrating = asyncio.create_task(migrate(url, **BOOKSHOP, min_timeout=PATIENCE))
         while not migrating.done():
             with suppress(asyncpg.DeadlockDetectedError):
                 await admin.execute("lock table shelves, books in access share mode; select pg_sleep(0.05)")
@@ -223,7 +223,7 @@ async def test_migration_survives_deadlock_before_its_turn(url, admin, holder):
     """An index build waits for a process that waits for its turn. If that one loses, it tries again."""
     await holder.execute("set deadlock_timeout = '3s'")
     await holder.execute("select pg_advisory_lock(hashtext('tidings-migrate-bookshop'))")
-    migrating = asyncio.create_task(Migrator(url, **BOOKSHOP, patience=PATIENCE).migrate())
+    migrating = asyncio.create_task(Migrator(url, **BOOKSHOP, min_timeout=PATIENCE).migrate())
     await until_waiting(admin, 1)
     with suppress(asyncpg.DeadlockDetectedError):  # on a slow machine, the build loses
         await holder.execute("create index concurrently on books (id)")
@@ -236,7 +236,7 @@ async def test_migration_stops_autovacuum(node):
     admin = await connected(node.admin_dsn)
     try:
         url = await provision(node.admin_dsn, "bookshop")
-        await migrate(url, **BOOKSHOP, patience=PATIENCE)
+        await migrate(url, **BOOKSHOP, min_timeout=PATIENCE)
         await admin.execute(f"set role tidings_bookshop; {BEFORE_UPGRADE}; reset role")
         slowly = "autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1"
         await admin.execute(f"alter table shelves set ({slowly})")
@@ -247,7 +247,7 @@ async def test_migration_stops_autovacuum(node):
         vacuuming = "select from pg_stat_progress_vacuum where relid = 'shelves'::regclass"
         await eventually(lambda: admin.fetch(vacuuming))
         async with asyncio.timeout(PATIENCE):
-            await migrate(url, **BOOKSHOP, patience=PATIENCE)
+            await migrate(url, **BOOKSHOP, min_timeout=PATIENCE)
     finally:
         await admin.close()
 
@@ -260,4 +260,6 @@ async def test_index_build_ignores_limits_of_database(url, admin):
     )
     await admin.execute(f"alter database {urlsplit(url).path[1:]} set statement_timeout = '300ms'")
     async with asyncio.timeout(PATIENCE):
-        await build_beside(url, schema="bookshop", indexes=[Index("books_slowly", "books", "(slowly(id))")])
+        await build_indexes_concurrently(
+            url, schema="bookshop", indexes=[Index("books_slowly", "books", "(slowly(id))")]
+        )

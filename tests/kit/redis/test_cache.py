@@ -19,8 +19,8 @@ from support.load_balancer import load_balancer
 from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE, ValkeyNode
-from tidings.kit.redis.cache import Cache, open_redis, own_connection
-from tidings.kit.redis.hash_slots import check_writes, tagged
+from tidings.kit.redis.cache import Cache, dedicated_connection, open_redis
+from tidings.kit.redis.hash_slots import check_writes, with_hash_tag
 
 
 @pytest.fixture
@@ -53,7 +53,7 @@ async def test_prefixes_separate_services(redis: Redis) -> None:
     users, templates = Cache(redis, "users:"), Cache(redis, "templates:")
     await users.set_many({"7": b"Ada"}, seconds=60)
     assert await templates.get_many(["7"]) == [None]
-    assert await redis.ttl(tagged(redis, "users:") + "7") > 0
+    assert await redis.ttl(with_hash_tag(redis, "users:") + "7") > 0
 
 
 async def test_log_contains_reason_of_redis(node: ValkeyNode) -> None:
@@ -104,11 +104,11 @@ async def test_cache_with_size_limit(redis: Redis) -> None:
     cache = Cache(redis, "limited:")
     for key in ("a", "a", "b", "c", "large", "d"):
         value = b"x" * (200 if key == "large" else 40)
-        await cache.keep(key, value, seconds=60, limit_bytes=100)
+        await cache.set_bounded(key, value, seconds=60, limit_bytes=100)
     assert await cache.get_many(["a", "b", "c", "large", "d"]) == [None, None, None, None, b"x" * 40]
-    await redis.delete(tagged(redis, "limited:") + ":ages")  # as by a server that is short of memory
-    await cache.keep("e", b"x" * 90, seconds=60, limit_bytes=100)
-    await cache.keep("f", b"x" * 90, seconds=60, limit_bytes=100)
+    await redis.delete(with_hash_tag(redis, "limited:") + ":ages")  # as by a server that is short of memory
+    await cache.set_bounded("e", b"x" * 90, seconds=60, limit_bytes=100)
+    await cache.set_bounded("f", b"x" * 90, seconds=60, limit_bytes=100)
     assert await cache.get_many(["f"]) == [b"x" * 90]
 
 
@@ -203,7 +203,7 @@ async def test_cache_follows_failover(node: ValkeyNode, stale: str) -> None:
 async def test_own_connection_stays_closed(valkey_url):
     """A task that outlives the block gets an error, and takes no new connection."""
     async with open_redis(valkey_url) as redis:
-        async with own_connection(redis) as own:
+        async with dedicated_connection(redis) as own:
             assert await own.ping()
         with pytest.raises(RedisError, match="closed"):
             await own.ping()

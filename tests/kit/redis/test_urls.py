@@ -7,7 +7,7 @@ from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE, ValkeyNode
 from support.valkeys import PASSWORD, port_of, running_valkeys
-from tidings.kit.diagnosis.redis import look_at_redis
+from tidings.kit.diagnosis.redis import redis_check
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.hash_slots import check_writes
 from tidings.kit.redis.servers import redis_reason
@@ -32,7 +32,7 @@ async def test_plain_url_of_another_kind_of_server(watched, cluster, kind):
 
 async def test_doctor_names_a_sentinel(watched):
     """If a Sentinel was not noticed at the start, the doctor names it."""
-    (finding,) = await look_at_redis(watched.sentinels[0], production=True).examine()
+    (finding,) = await redis_check(watched.sentinels[0], production=True).examine()
     assert finding.severity == "error"
     assert "leads to a Sentinel" in finding.detail
 
@@ -43,7 +43,7 @@ async def test_doctor_examines_each_primary(cluster):
     await node.config_set("maxmemory", "10gb", "maxmemory-policy", "allkeys-lru")
     try:
         async with open_redis(cluster.url) as redis:
-            found = await look_at_redis(redis, production=True).examine()
+            found = await redis_check(redis, production=True).examine()
     finally:
         await node.config_set("maxmemory", "0", "maxmemory-policy", "noeviction")
     problems = [one.subject for one in found if one.severity != "ok" and one.area == "cache"]
@@ -54,7 +54,7 @@ async def test_doctor_compares_the_clock_of_each_primary(cluster):
     """The clock of each primary has a finding, with its address."""
     ports = [port_of(await cluster.primary_of(key)) for key in ("a", "b", "c")]
     async with open_redis(cluster.url) as redis:
-        found = await look_at_redis(redis, production=True).examine()
+        found = await redis_check(redis, production=True).examine()
     clocks = {one.subject for one in found if one.area == "clocks"}
     assert clocks == {f"redis at 127.0.0.1:{port}" for port in ports}
 

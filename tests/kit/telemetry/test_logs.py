@@ -13,10 +13,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tidings.kit.telemetry.logs import (
-    continue_logging,
     continue_trace,
     mask_address,
     next_span,
+    set_log_ids,
     trace_headers,
 )
 
@@ -218,18 +218,18 @@ def test_only_valid_ids_are_used(correlation_id: str, traceparent: str) -> None:
     assert WELL_FORMED.fullmatch(bound[1])
     assert onward["x-correlation-id"] == bound[0]
     assert onward["traceparent"][:36] == bound[1][:36]
-    continue_logging({})
+    set_log_ids({})
 
 
 def test_line_break_after_id_is_invalid() -> None:
     """A message header may contain a line break, which would forge a log line or a header."""
     assert continue_trace({"x-correlation-id": "order-17\n"})[0] != "order-17\n"
-    continue_logging({})
+    set_log_ids({})
 
 
 def test_work_without_request_sends_no_ids() -> None:
     """Outside of a request, there are no ids to send."""
-    continue_logging({})
+    set_log_ids({})
     assert trace_headers() == {}
 
 

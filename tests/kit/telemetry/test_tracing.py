@@ -21,7 +21,7 @@ from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.security.auth import Authenticator, ServiceTokens
-from tidings.kit.telemetry.logs import service_at_work, trace_headers
+from tidings.kit.telemetry.logs import current_service, trace_headers
 from tidings.kit.telemetry.tracing.export import open_tracing
 from tidings.kit.telemetry.tracing.spans import SpanKind, remote_span, span
 
@@ -109,7 +109,7 @@ def test_services_of_one_process(collector: Collector) -> None:
     def work() -> None:
         for service in ("users", "email"):
             context = copy_context()
-            context.run(service_at_work.set, service)
+            context.run(current_service.set, service)
             context.run(lambda: span("work").__exit__())
 
     assert {one.service for one in recorded(collector, work)} == {"tidings-users", "tidings-email"}

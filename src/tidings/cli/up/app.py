@@ -21,7 +21,7 @@ from tidings.cli.up.progress import Progress, show_ready
 from tidings.cli.up.stack import Stack
 from tidings.cli.up.startup import Startup, plan_engines
 from tidings.cli.up.stopping import Interrupted, ShutdownSequence, first_of
-from tidings.kit.telemetry.output import steady_output
+from tidings.kit.telemetry.output import failsafe_stdout
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,7 +92,7 @@ def up(**given: Any) -> None:  # noqa: ANN401 - click's options
 
 
 async def _run(options: UpOptions, home: Home, ports: Ports) -> None:
-    console = Console(file=steady_output())  # the reader of the output may end, as `| head` does
+    console = Console(file=failsafe_stdout())  # the reader of the output may end, as `| head` does
     state = home.load_state()
     plan = plan_engines(home, state, database=options.database, cache=options.cache, broker=options.broker)
     environment = service_environment(home, state, ports, plan.engines, os.environ)

@@ -18,12 +18,12 @@ from tidings.kit.ids import now
 from tidings.kit.security.signed_links import (
     InvalidLink,
     as_text,
-    parts_of,
     read,
     read_bytes,
     seal,
     sign,
     sign_bytes,
+    split_token,
     unseal,
 )
 
@@ -296,7 +296,7 @@ def _decoded(encoded: bytes) -> _Content:
 
 def _blanked(found: re.Match[str]) -> str:
     try:
-        _decoded(parts_of(_unescaped(found[2]))[1])
+        _decoded(split_token(_unescaped(found[2]))[1])
     except InvalidLink:  # a link of the application's own
         return found[0]
     return found[1] + "x" * len(found[2])

@@ -17,7 +17,7 @@ from tidings.contracts.recipients import (
     WantedRecipient,
 )
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.concurrency.fair_queuing import Flow, current_flow
+from tidings.kit.concurrency.fair_queuing import TrafficClass, current_traffic_class
 
 MAX_REGISTERED = 16
 """The limit for the devices and destinations in one call, because the service stores new ones one by one."""
@@ -37,7 +37,7 @@ class RecipientsClient:
 
     def __init__(self, http: ServiceHttp) -> None:
         self._http = http
-        self._waited_in_vain: TTLCache[Flow, bool] = TTLCache(MAX_FLOWS, sum(LOCK_PAUSES))
+        self._waited_in_vain: TTLCache[TrafficClass, bool] = TTLCache(MAX_FLOWS, sum(LOCK_PAUSES))
         self._recipients = Batcher(self._find_shared, max_size=MAX_RECIPIENTS, isolating=True)
         self._registering = Batcher(self._find_shared, max_size=MAX_REGISTERED, isolating=True)
 
@@ -66,8 +66,10 @@ class RecipientsClient:
             if not any(one.locked for one, _ in found):
                 return [one for one, _ in found]
             if tries == len(LOCK_PAUSES):
-                self._waited_in_vain[current_flow.get()] = True  # or a batch would wait again for each item
-            if tries and current_flow.get() in self._waited_in_vain:
+                self._waited_in_vain[current_traffic_class.get()] = (
+                    True  # or a batch would wait again for each item
+                )
+            if tries and current_traffic_class.get() in self._waited_in_vain:
                 raise RemoteUnavailable("Another transaction in PostgreSQL has locked this user")
             await asyncio.sleep(LOCK_PAUSES[tries])
             found, tries = await self._find(wanted, dry_run=dry_run), tries + 1

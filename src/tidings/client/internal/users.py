@@ -48,7 +48,7 @@ from tidings.contracts.users import (
 )
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.breaker import CallBreaker
-from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.hash_slots import with_hash_tag
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 MAX_IDS = 500
@@ -355,7 +355,9 @@ class UsersClient:
         leased = self._generation if monotonic() < self._shared_until else None
         if self._redis is None or leased is None or not self._redis_breaker.admits():
             return {}
-        keys = {user_id: tagged(self._redis, contact_key(user_id), CONTACT_TAG) for user_id in user_ids}
+        keys = {
+            user_id: with_hash_tag(self._redis, contact_key(user_id), CONTACT_TAG) for user_id in user_ids
+        }
         try:
             generation, *values = await self._redis.mget([GENERATION, *keys.values()])
         except UNREACHABLE as error:

@@ -32,7 +32,7 @@ from tidings.contracts.email import EMAIL_ADDRESS
 from tidings.contracts.notifications import Notification, Notifications
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User
-from tidings.kit.formats.spreadsheets import ROWS_AT_ONCE, some
+from tidings.kit.formats.spreadsheets import ROWS_AT_ONCE, take_rows
 from tidings.kit.http.routes import Routes
 
 COLUMNS: Final = (
@@ -214,7 +214,7 @@ async def _with_people(
 ) -> AsyncGenerator[Recipient, None]:
     """Each notification with its recipient. Recipients are looked up together, after the first one."""
     most = 1
-    while batch := [one async for one in some(notifications, most)]:
+    while batch := [one async for one in take_rows(notifications, most)]:
         people = await people_with(context, (one.user_id for one in batch))
         for one in batch:
             yield one, people.get(one.user_id)

@@ -20,7 +20,7 @@ from tidings.console.overview.spans import CHOICES, ChartSpan, day_name, span_of
 from tidings.console.settings import ConsoleSettings
 from tidings.contracts.codes import Channel
 from tidings.contracts.results import ResultSplit
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
@@ -91,7 +91,7 @@ async def _earlier_than(context: RequestContext, at: datetime) -> bool:
 
 
 def _listed(context: RequestContext, time: ChartSpan | Bar, **more: str) -> str:
-    wanted = {"since": written(time.since), "until": written(time.until), **more}
+    wanted = {"since": format_time(time.since), "until": format_time(time.until), **more}
     if not context.session.sandbox:  # with both permissions, only live notifications are counted
         wanted["sandbox"] = "false"
     return f"/notifications?{urlencode(wanted)}"

@@ -15,7 +15,7 @@ from tidings.console.results.trends import highest, sparkline, trend_of
 from tidings.console.results.view import DIMENSIONS, ResultView, names_for, view_in
 from tidings.contracts.results import Results, ResultSplit
 from tidings.contracts.statistics import Interval
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
@@ -109,8 +109,8 @@ def _listed(context: RequestContext, found: Results, view: ResultView) -> str | 
         return None
     return address_of(
         "/notifications",
-        since=written(found.since),
-        until=written(found.until),
+        since=format_time(found.since),
+        until=format_time(found.until),
         status=view.measure.name if view.measure and view.measure in LOST else None,
         sandbox=None if context.session.sandbox else "false",
         **view.filters,

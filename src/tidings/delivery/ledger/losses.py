@@ -15,7 +15,7 @@ from redis.exceptions import ResponseError
 from tidings.contracts.ledger import WORKERS_HERE, losses_key
 from tidings.kit.ids import now
 from tidings.kit.redis.cluster import Cluster
-from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.hash_slots import with_hash_tag
 
 CHECK_INTERVAL: Final = timedelta(minutes=1)
 FAST_CHECK_INTERVAL: Final = timedelta(seconds=1)
@@ -129,7 +129,7 @@ async def primaries_by_presence_key(redis: Redis) -> dict[str, Redis]:
     if type(redis) is not Cluster:
         return {WORKERS_HERE: redis}
     primaries = await redis.primaries()
-    return {f"{WORKERS_HERE}:{tagged(redis, key)}": server for key, server in primaries.items()}
+    return {f"{WORKERS_HERE}:{with_hash_tag(redis, key)}": server for key, server in primaries.items()}
 
 
 async def _read_server_info(server: Redis) -> dict[str, Any]:

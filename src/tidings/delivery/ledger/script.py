@@ -8,7 +8,7 @@ from redis.asyncio import Redis
 
 from tidings.contracts.ledger import CANCELLED, KEPT_SECONDS, LEASES, LEDGER_TAG, REPLACED, STOPPED
 from tidings.kit.redis.cluster import Cluster
-from tidings.kit.redis.hash_slots import ListScript, tagged
+from tidings.kit.redis.hash_slots import PerKeyScript, with_hash_tag
 
 LEASE_SECONDS = 6
 
@@ -90,7 +90,7 @@ class LedgerScript:
         self._owner: Final = owner
         self._redis = redis
         constants = f"'{KEPT_SECONDS}', '{CANCELLED}', '{REPLACED}', '{STOPPED}', '{LEASE_SECONDS}'"
-        self._script = ListScript(redis, _APPLY.replace("@CONSTANTS@", constants))
+        self._script = PerKeyScript(redis, _APPLY.replace("@CONSTANTS@", constants))
 
     async def __call__(self, steps: Sequence[LedgerStep]) -> tuple[list[bytes], int]:
         """Apply the steps in their order.
@@ -119,7 +119,7 @@ class LedgerScript:
         lease, shared = LEASES + self._owner, [self._owner, " ".join(dead)]
         if type(self._redis) is not Cluster:
             return await self._script([*keys, lease], shared, own)
-        keys = [*(tagged(self._redis, key, LEDGER_TAG) for key in keys), lease]
+        keys = [*(with_hash_tag(self._redis, key, LEDGER_TAG) for key in keys), lease]
         answers: list[Any] = [None] * len(keys)
         try:
             return await self._script(keys, shared, own, answers)

@@ -53,9 +53,9 @@ from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.concurrency.background import background
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.ids import now
-from tidings.kit.redis.cache import fails_over, own_connection
+from tidings.kit.redis.cache import dedicated_connection, fails_over
 from tidings.kit.redis.cluster import Cluster
-from tidings.kit.redis.hash_slots import ListScript, check_writes, tagged
+from tidings.kit.redis.hash_slots import PerKeyScript, check_writes, with_hash_tag
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 RENEW_SECONDS = 1.5
@@ -152,7 +152,7 @@ class Ledger:
     async def _read_hashes(self, notification_ids: list[UUID]) -> Sequence[dict[bytes, bytes]]:
         async with self._redis.pipeline(transaction=False) as pipe:
             for one in notification_ids:
-                pipe.hgetall(tagged(self._redis, ledger_key(one), LEDGER_TAG))
+                pipe.hgetall(with_hash_tag(self._redis, ledger_key(one), LEDGER_TAG))
             return cast("list[dict[bytes, bytes]]", await pipe.execute())
 
     async def record_and_claim(
@@ -398,7 +398,9 @@ class Ledger:
         marks = list(await primaries_by_presence_key(cluster))
         found: list[int | None] = [None] * len(marks)
         try:
-            await ListScript(cluster, _RENEW_CANARY)([f"{one}:{self._owner}" for one in marks], (), (), found)
+            await PerKeyScript(cluster, _RENEW_CANARY)(
+                [f"{one}:{self._owner}" for one in marks], (), (), found
+            )
         finally:
             self._needs_restore = self._needs_restore or 0 in found
         if self._needs_restore:
@@ -436,7 +438,7 @@ async def open_ledger(redis: Redis, *, outage_timeout: float | None = None) -> A
     If Redis cannot be reached, a send waits for at most `outage_timeout` seconds; by default, as long as a
     restart or a failover takes.
     """
-    async with own_connection(redis) as steps_redis:
+    async with dedicated_connection(redis) as steps_redis:
         ledger = Ledger(redis, steps_redis=steps_redis, outage_timeout=outage_timeout)
         await ledger.renew_lease()
         try:

@@ -44,7 +44,7 @@ from tidings.delivery.routing.dispatch import Dispatcher
 from tidings.delivery.routing.routes import Routes
 from tidings.kit.broker.port import UNTOUCHED, BrokerUnavailable, Delay, Delivery, Reject, Requeue, Settle
 from tidings.kit.ids import id_text, now
-from tidings.kit.telemetry.logs import add_log_ids, span_under_way
+from tidings.kit.telemetry.logs import add_log_ids, current_span
 
 BROKER_DOWN_SECONDS = 1.0
 UNREPORTED = Delay(BROKER_DOWN_SECONDS, counted=False, redelivered=True)
@@ -235,7 +235,7 @@ class DeliveryConsumer:
 
 
 def _read_job(delivery: Delivery) -> DeliveryJob | Reject:
-    span_under_way.set(delivery.span)
+    current_span.set(delivery.span)
     current_source.set(delivery.message.headers.get(SOURCE))
     message = read_message(delivery, DeliveryMessage)
     if isinstance(message, Reject):

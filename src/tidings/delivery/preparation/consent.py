@@ -11,7 +11,7 @@ from tidings.contracts.senders import SenderChoice, choose_sender
 from tidings.contracts.tracing import NO_CATEGORY, Trace
 from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.delivery.outcome import Expired, Outcome, Retry, Suppressed
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 
 _NO_OPTIONS = EmailParts()
 
@@ -118,8 +118,8 @@ def _check_quiet_hours(
         trace.note(Step.QUIET_HOURS, Verdict.STOPPED, "they never end")
         return Suppressed(Reason.QUIET_HOURS, f"The user's quiet hours leave no time for {channel}")
     if message.expires_at is not None and message.expires_at <= end:
-        trace.note(Step.QUIET_HOURS, Verdict.STOPPED, f"it expires before they end at {written(end)}")
+        trace.note(Step.QUIET_HOURS, Verdict.STOPPED, f"it expires before they end at {format_time(end)}")
         return Expired()
-    trace.note(Step.QUIET_HOURS, Verdict.WAITS, f"until {written(end)}")
-    text = f"The user's quiet hours end at {written(end)}"
+    trace.note(Step.QUIET_HOURS, Verdict.WAITS, f"until {format_time(end)}")
+    text = f"The user's quiet hours end at {format_time(end)}"
     return Retry(Reason.QUIET_HOURS, text, after=(end - at).total_seconds(), counted=False)

@@ -11,7 +11,7 @@ from tidings.contracts.ledger import CANCELLED, LEDGER_TAG, ledger_key
 from tidings.contracts.users import FrequencyCap
 from tidings.kit.ids import now
 from tidings.kit.redis.cluster import Cluster
-from tidings.kit.redis.hash_slots import tagged
+from tidings.kit.redis.hash_slots import with_hash_tag
 from tidings.kit.redis.outages import unless_redis_fails
 
 WINDOWS = {"hour": timedelta(hours=1), "day": timedelta(days=1), "week": timedelta(days=7)}
@@ -85,7 +85,7 @@ class FrequencyCaps:
         with unless_redis_fails("frequency_unchecked"):
             if type(self._redis) is not Cluster:
                 keys.append(ledger)
-            elif await self._redis.hexists(tagged(self._redis, ledger, LEDGER_TAG), CANCELLED):
+            elif await self._redis.hexists(with_hash_tag(self._redis, ledger, LEDGER_TAG), CANCELLED):
                 return Verdict.PASSED
             answer = await self._script(
                 keys=keys,
@@ -103,5 +103,5 @@ class FrequencyCaps:
             await self._redis.zrem(self._redis_key(user_id, channel, sandbox=sandbox), str(notification_id))
 
     def _redis_key(self, user_id: UUID | str, channel: Channel, *, sandbox: bool) -> str:
-        user = tagged(self._redis, str(user_id))
+        user = with_hash_tag(self._redis, str(user_id))
         return f"{'frequency:sandbox' if sandbox else 'frequency'}:{user}:{channel}"

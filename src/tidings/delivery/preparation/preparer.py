@@ -30,7 +30,7 @@ from tidings.delivery.preparation.provided_variables import (
     Variables,
     variants_with_defaults,
 )
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 from tidings.kit.telemetry.tracing.spans import span
 from tidings.rendering import RenderError, UnfitResult, pick_locale
@@ -93,7 +93,7 @@ class MessagePreparer(Generic[Content, Target]):
         have arrived.
         """
         if message.expires_at is not None and message.expires_at <= at:
-            trace.note(Step.EXPIRY, Verdict.STOPPED, f"at {written(message.expires_at)}")
+            trace.note(Step.EXPIRY, Verdict.STOPPED, f"at {format_time(message.expires_at)}")
             return Expired()
         with span("look up"):
             found = await self._look_up_inputs(message, trace, contact, looked_up)

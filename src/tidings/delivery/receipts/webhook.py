@@ -10,7 +10,7 @@ import msgspec
 from tidings.contracts.messages import Receipt, SubscriptionChange
 from tidings.contracts.replies import NewReply
 from tidings.kit.errors import Malformed
-from tidings.kit.formats.surrogates import without_halves
+from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.ids import now
 
 DETAIL_CHARS = 1_000
@@ -102,7 +102,7 @@ def decoded(body: bytes | str, kind: type[T]) -> T:
         text = body.encode() if isinstance(body, str) else body
         # Providers write null where their documentation has an object, such as Mailgun for `delivery-status`:
         # https://github.com/anymail/django-anymail/pull/363
-        return msgspec.convert(_without_nulls(msgspec.json.decode(without_halves(text))), kind)
+        return msgspec.convert(_without_nulls(msgspec.json.decode(replace_lone_surrogates(text))), kind)
     except _UNREADABLE as error:
         raise _malformed(error) from error
 
@@ -114,7 +114,7 @@ def each_of(body: bytes, kind: type[T]) -> list[T | None]:
         Malformed: the body is not an array.
     """
     try:
-        events = msgspec.json.decode(without_halves(body), type=list[msgspec.Raw])
+        events = msgspec.json.decode(replace_lone_surrogates(body), type=list[msgspec.Raw])
     except _UNREADABLE as error:
         raise _malformed(error) from error
     return [_one_of(raw, kind) for raw in events]

@@ -8,7 +8,7 @@ from tidings.contracts.queues import STATUS_QUEUE
 from tidings.delivery.reporting.messages import new_message
 from tidings.kit.broker.port import Broker
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.concurrency.deadline_timer import Alarm
+from tidings.kit.concurrency.deadline_timer import DeadlineTimer
 
 EVENTS_PER_REPORT = 100
 LINGER_SECONDS = 0.03
@@ -27,7 +27,7 @@ class Reporter:
         )
         self._held = 0
         self._released = asyncio.Event()
-        self._alarm = Alarm(self._release_held_events)
+        self._alarm = DeadlineTimer(self._release_held_events)
 
     async def report(self, *events: StatusEvent, can_wait: bool = False) -> None:
         """Report events. If they `can_wait`, they are held until the report is nearly full.

@@ -12,7 +12,7 @@ from tidings.delivery.channel import Provider
 from tidings.delivery.ledger.arbiter import ClaimArbiter
 from tidings.delivery.outcome import Answer, Outcome
 from tidings.delivery.routing.ledger_batcher import OpenSend, Turns, shared_bug, spans_of
-from tidings.kit.telemetry.logs import continue_logging, span_under_way
+from tidings.kit.telemetry.logs import current_span, set_log_ids
 
 
 @dataclass(slots=True, eq=False)
@@ -76,8 +76,8 @@ class Dispatcher:
 
     async def _send_all(self, provider: Provider[Any, Any], sends: Sequence[OpenSend]) -> None:
         if len(sends) > 1:
-            continue_logging({})
-            span_under_way.set(spans_of(sends))
+            set_log_ids({})
+            current_span.set(spans_of(sends))
         bug: Exception = RuntimeError(f"The provider {provider.name} left a send without an answer")
         try:
             await provider.send_all(sends, self.turns)

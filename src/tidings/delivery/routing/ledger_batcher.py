@@ -15,8 +15,8 @@ from tidings.delivery.ledger.entries import EntryChange
 from tidings.delivery.outcome import Answer, Outcome, ProviderAccepted, Refused
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import Budget
-from tidings.kit.concurrency.deadline_timer import Alarm
-from tidings.kit.telemetry.logs import continue_logging, span_under_way
+from tidings.kit.concurrency.deadline_timer import DeadlineTimer
+from tidings.kit.telemetry.logs import current_span, set_log_ids
 from tidings.kit.telemetry.tracing.spans import tracing
 
 QUICK_SECONDS: Final = 0.005
@@ -103,7 +103,7 @@ class Turns:
         self._arbiter = arbiter
         self._loop = asyncio.get_running_loop()
         self._round = _Round()
-        self._alarm = Alarm(self._start_round)
+        self._alarm = DeadlineTimer(self._start_round)
         self._running: set[asyncio.Task[None]] = set()
         self._awaited: set[OpenSend] = set()
         """The sends of the last round that have no answer yet."""
@@ -155,9 +155,9 @@ class Turns:
         own, self._round = self._round, _Round()
         self._alarm.clear()
         if len(own.callers) > 1:
-            continue_logging({})
+            set_log_ids({})
         if tracing.begin is not None:
-            span_under_way.set(spans_of([*own.accepted, *own.following]))
+            current_span.set(spans_of([*own.accepted, *own.following]))
         try:
             await self._exchange(own)
             bug = None
@@ -232,4 +232,4 @@ def shared_bug(error: Exception) -> Exception:
 
 def spans_of(sends: Sequence[OpenSend]) -> str | None:
     """The spans to which a shared call is linked."""
-    return ",".join(filter(None, (send.context.get(span_under_way) for send in sends))) or None
+    return ",".join(filter(None, (send.context.get(current_span) for send in sends))) or None

@@ -22,7 +22,7 @@ from tidings.delivery.routing.breaker import Breaker, CallPermit
 from tidings.delivery.routing.budget import Budget
 from tidings.delivery.routing.calls import CallLog
 from tidings.delivery.routing.senders import RejectedSenders
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
 
@@ -90,7 +90,7 @@ class Route(Generic[Content, Target]):
         return f"{self.provider.name}: {self.reason} {self._until()}"
 
     def _until(self) -> str:
-        return f"until {written(now() + timedelta(seconds=self.wait()))}"
+        return f"until {format_time(now() + timedelta(seconds=self.wait()))}"
 
     async def admit(
         self, patience: float, batch_size: int = 1, *, is_counted: bool = False

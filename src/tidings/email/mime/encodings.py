@@ -10,7 +10,7 @@ from base64 import b64encode
 from binascii import b2a_qp
 from typing import Literal, TypeGuard
 
-from tidings.kit.concurrency.expiring_cache import BriefCache
+from tidings.kit.concurrency.expiring_cache import ExpiringCache
 
 TextKind = Literal["html", "plain"]
 Lines = list[bytes]
@@ -82,5 +82,5 @@ def _quoted(piece: str) -> bytes:
     return (b"\n" + quoted).replace(b"\nFrom ", b"\nF=\nrom ")[1:].replace(b"\n", b"\r\n")
 
 
-_UNCHANGED = BriefCache(_unchanged)
-_QUOTED = BriefCache(_quoted)
+_UNCHANGED = ExpiringCache(_unchanged)
+_QUOTED = ExpiringCache(_quoted)

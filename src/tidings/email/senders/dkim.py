@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 
-from tidings.kit.concurrency.expiring_cache import BriefCache
+from tidings.kit.concurrency.expiring_cache import ExpiringCache
 from tidings.kit.settings import SettingsError
 
 SIGNED = (
@@ -125,7 +125,7 @@ def _with_single_spaces(text: bytes) -> bytes:
     return text
 
 
-_RELAXED = BriefCache(_relaxed_lines)
+_RELAXED = ExpiringCache(_relaxed_lines)
 
 
 @lru_cache(maxsize=256)

@@ -25,7 +25,7 @@ from tidings.gateway.history.tracking.store import TrackingStore
 from tidings.gateway.notifications.app import NotificationParts
 from tidings.gateway.parts import READ_TIMEOUT, Connections, Parts, QueueConsumer
 from tidings.kit.jobs import Job
-from tidings.kit.listener import listening
+from tidings.kit.listener import listener_job
 
 
 def build_history(connections: Connections, notifications: NotificationParts) -> Parts:
@@ -67,7 +67,7 @@ def event_stream_jobs(feed: EventFeed, url: str) -> list[Job]:
     """The jobs that follow the events in the database at `url`, and send them to the open streams."""
     outages = (asyncpg.PostgresError,)
     return [
-        listening(
+        listener_job(
             url,
             CHANNEL,
             lambda _: feed.wakeup.wake(),

@@ -38,7 +38,7 @@ from tidings.gateway.notifications.progress import UNMARKED, LockedNotification,
 from tidings.gateway.notifications.storage.id_spans import Span, span_of
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database, sparse
-from tidings.kit.postgres.session_limits import lock_wait
+from tidings.kit.postgres.session_limits import lock_timeout_sql
 
 SETTLED: Final = [status for status in Status if status.settled]
 WAITING: Final = [status for status in Status if not status.settled]
@@ -81,7 +81,7 @@ class NotificationStates:
         while True:
             async with self.transaction(limit=BACKGROUND_TIMEOUT) as connection:
                 if lock_seconds:
-                    await connection.execute(lock_wait(lock_seconds))
+                    await connection.execute(lock_timeout_sql(lock_seconds))
                 locked = await _lock_rows(connection, span, with_priority=True, waits=waits)
                 fallbacks = {one.fallback_id for one in locked.values() if one.fallback_id}
                 if not fallbacks or fallbacks.issubset(span.ids):

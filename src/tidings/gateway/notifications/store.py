@@ -29,7 +29,7 @@ from tidings.gateway.notifications.storage.resolved import (
     receipt_with_response,
 )
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.concurrency.fair_queuing import Flow, current_flow
+from tidings.kit.concurrency.fair_queuing import TrafficClass, current_traffic_class
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database, sparse
@@ -91,9 +91,12 @@ class NotificationStore:
         )
         if longest := {key: timeout for timeout, key in slow}:
             timeouts = [max(longest.get(key, DATABASE_TIMEOUT) for key in _keys_of(one)) for one in requests]
-        rank, source = current_flow.get()  # without a source, the requests may have several owners
+        rank, source = current_traffic_class.get()  # without a source, the requests may have several owners
         pairs = zip(requests, timeouts, strict=True)
-        return [self._batchers[timeout].add(one, Flow(rank, source or one.owner)) for one, timeout in pairs]
+        return [
+            self._batchers[timeout].add(one, TrafficClass(rank, source or one.owner))
+            for one, timeout in pairs
+        ]
 
     async def commit_together(self, requests: Sequence[ResolvedRequest]) -> list[AcceptReceipt]:
         """Commit all requests in one transaction, or none. Each has a key of its own.

@@ -77,7 +77,7 @@ routes = Routes("/inbox", guards=OWN_INBOX, tags=["own inbox"], not_found=UNKNOW
 
 @routes.get(
     summary="Read your inbox",
-    operation_class=example_of(answer=PAGE),
+    operation_class=example_of(response_body=PAGE),
     responses=NOT_MODIFIED,
     errors={400: "`malformed_request` or `bad_cursor`"},
 )
@@ -108,7 +108,7 @@ async def read_inbox(
 @routes.get(
     "/counts",
     summary="Count your messages",
-    operation_class=example_of(answer=COUNTS),
+    operation_class=example_of(response_body=COUNTS),
     responses=NOT_MODIFIED,
     errors={400: "`malformed_request` or `bad_cursor`"},
 )
@@ -131,7 +131,7 @@ async def count_messages(
 @routes.patch(
     "/{item_id:str}",
     summary="Mark a message",
-    operation_class=example_of(request=InboxChange(read=True), answer=CHANGED),
+    operation_class=example_of(request=InboxChange(read=True), response_body=CHANGED),
 )
 async def mark_message(
     *,
@@ -153,7 +153,7 @@ async def mark_message(
     "/{item_id:str}/click",
     status_code=200,
     summary="Report an opened link or a pressed button",
-    operation_class=example_of(request=InboxClick(action="track"), answer=CHANGED),
+    operation_class=example_of(request=InboxClick(action="track"), response_body=CHANGED),
 )
 async def click_message(
     *,
@@ -177,7 +177,7 @@ async def click_message(
     status_code=200,
     summary="Mark several messages",
     operation_class=example_of(
-        request=InboxMark(read=True, up_to=ITEM.id), answer=MarkedInbox(counts=COUNTS)
+        request=InboxMark(read=True, up_to=ITEM.id), response_body=MarkedInbox(counts=COUNTS)
     ),
     errors={404: UNKNOWN},
 )

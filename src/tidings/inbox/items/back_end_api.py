@@ -40,7 +40,9 @@ routes = Routes(
 )
 
 
-@routes.get(summary="Read a user's inbox", operation_class=example_of(answer=PAGE), errors={422: INVALID})
+@routes.get(
+    summary="Read a user's inbox", operation_class=example_of(response_body=PAGE), errors={422: INVALID}
+)
 async def read_inbox_of_user(
     *,
     user_id: UserInPath,
@@ -59,7 +61,7 @@ async def read_inbox_of_user(
     return listed.page
 
 
-@routes.get("/counts", summary="Count a user's messages", operation_class=example_of(answer=COUNTS))
+@routes.get("/counts", summary="Count a user's messages", operation_class=example_of(response_body=COUNTS))
 async def count_messages_of_user(
     *,
     user_id: UserInPath,

@@ -3,7 +3,16 @@
 from litestar.di import NamedDependency
 
 from tidings.kit.audit.entries import AuditEntries
-from tidings.kit.audit.parameters import EXAMPLE, REFUSALS, Action, Actor, Correlation, Since, Subject, asked
+from tidings.kit.audit.parameters import (
+    EXAMPLE,
+    REFUSALS,
+    Action,
+    Actor,
+    Correlation,
+    Since,
+    Subject,
+    build_audit_filter,
+)
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, position_of
@@ -13,7 +22,9 @@ from tidings.kit.security.auth import only_services, requires
 routes = Routes("/audit-log", guards=[requires("audit-log:read"), only_services], tags=["audit log"])
 
 
-@routes.get(summary="List changes, newest first", operation_class=example_of(answer=EXAMPLE), errors=REFUSALS)
+@routes.get(
+    summary="List changes, newest first", operation_class=example_of(response_body=EXAMPLE), errors=REFUSALS
+)
 async def list_entries(
     *,
     audit_log: NamedDependency[AuditLog],
@@ -26,5 +37,7 @@ async def list_entries(
     limit: PageSize = 50,
 ) -> AuditEntries:
     """For the gateway, which shows the changes in this service at `GET /v1/audit-log`."""
-    wanted = asked(actor=actor, action=action, subject=subject, since=since, correlation_id=correlation_id)
+    wanted = build_audit_filter(
+        actor=actor, action=action, subject=subject, since=since, correlation_id=correlation_id
+    )
     return await audit_log.page(wanted, before=position_of(cursor), limit=limit)

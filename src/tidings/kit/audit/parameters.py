@@ -62,7 +62,7 @@ EXAMPLE = AuditEntries(
 )
 
 
-def asked(
+def build_audit_filter(
     *,
     actor: str | None,
     action: str | None,

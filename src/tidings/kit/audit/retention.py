@@ -23,7 +23,7 @@ log = structlog.get_logger(__name__)
 def audit_retention(database: Database, days: int) -> Job:
     """The job that deletes entries older than `days`; 0 keeps all. Each is deleted and reported only once."""
 
-    async def drop_some() -> bool:
+    async def delete_expired_entries() -> bool:
         if not days:
             return False
         # Count whole days. The log then gets one entry a day about its deleted entries, not one each time.
@@ -35,7 +35,7 @@ def audit_retention(database: Database, days: int) -> Job:
 
     return Job(
         "audit_retention",
-        drop_some,
+        delete_expired_entries,
         every=600,
         retry=1,
         waits="audit_retention_waits",

@@ -11,7 +11,7 @@ from uuid import UUID
 from tidings.kit.audit.entries import AuditedAction, AuditEntries, AuditEntry, AuditFilter
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection
-from tidings.kit.postgres.session_limits import lock_wait
+from tidings.kit.postgres.session_limits import lock_timeout_sql
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.telemetry.logs import log_ids
 
@@ -35,19 +35,19 @@ async def record(
     await record_all(connection, actor, [AuditedAction(action=action, subject=subject, detail=detail or {})])
 
 
-async def record_all(connection: Connection, actor: str, deeds: Sequence[AuditedAction]) -> None:
+async def record_all(connection: Connection, actor: str, changes: Sequence[AuditedAction]) -> None:
     """Write several entries in one statement, as `record` does for one. An empty list does nothing."""
-    if not deeds:
+    if not changes:
         return
     await connection.execute(
         _INSERT,
         now(),
         actor,
         log_ids().get("correlation_id"),
-        [new_id() for _ in deeds],
-        [deed.action for deed in deeds],
-        [deed.subject for deed in deeds],
-        [dict(deed.detail) for deed in deeds],
+        [new_id() for _ in changes],
+        [change.action for change in changes],
+        [change.subject for change in changes],
+        [dict(change.detail) for change in changes],
     )
 
 
@@ -56,7 +56,7 @@ class AuditLog(SqlStore):
 
     async def page(self, wanted: AuditFilter, *, before: UUID | None, limit: int) -> AuditEntries:
         """At most `limit` matching entries, newest first, starting after `before`."""
-        statement, values = _page(wanted, before)
+        statement, values = _build_page_query(wanted, before)
         rows = await self._database.fetch(statement, limit + 1, *values)
         found = [AuditEntry(**row) for row in rows[:limit]]
         return AuditEntries(entries=found, next_cursor=str(found[-1].id) if len(rows) > limit else None)
@@ -71,7 +71,7 @@ class AuditLog(SqlStore):
         async with self._database.transaction(limit=DROP_TIMEOUT) as connection:
             if not await connection.fetchval(_HAS_OLDER, before):
                 return 0
-            await connection.execute(lock_wait())
+            await connection.execute(lock_timeout_sql())
             # This locks the table, so nothing else can be written while the protection is off.
             await connection.execute(_GUARD.format("disable"))
             [row] = await connection.fetch(_DROP, before, limit)
@@ -82,7 +82,7 @@ class AuditLog(SqlStore):
         return count
 
 
-def _page(wanted: AuditFilter, before: UUID | None) -> tuple[str, list[object]]:
+def _build_page_query(wanted: AuditFilter, before: UUID | None) -> tuple[str, list[object]]:
     """The SQL statement and its arguments.
 
     It contains only the given conditions, so each can use its index.

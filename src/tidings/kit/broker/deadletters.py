@@ -6,7 +6,7 @@ REASON = "x-reason"
 DETAIL = "x-detail"
 QUEUE = "x-queue"
 
-HANDOUT_LIMIT = 20
+DELIVERY_LIMIT = 20
 """After this many deliveries without a settlement (killed consumers), the message is considered the cause."""
 
 _DETAIL_LENGTH = 2000  # all AMQP headers together must fit into one frame of 128 KiB
@@ -20,6 +20,6 @@ def dead_letter_headers(delivery: Delivery, why: Reject) -> dict[str, str]:
     return {**delivery.message.headers, REASON: why.reason, DETAIL: detail, QUEUE: delivery.queue}
 
 
-def handed_out_too_often() -> Reject:
+def delivery_limit_rejection() -> Reject:
     """For a message whose consumers die again and again."""
-    return Reject("delivery_limit", f"handed out {HANDOUT_LIMIT} times without being settled")
+    return Reject("delivery_limit", f"handed out {DELIVERY_LIMIT} times without being settled")

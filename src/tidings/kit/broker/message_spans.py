@@ -11,7 +11,7 @@ from contextvars import copy_context
 from dataclasses import replace
 
 from tidings.kit.broker.port import (
-    LONGEST_LIST,
+    MAX_LIST_SIZE,
     Broker,
     Consumer,
     Delivery,
@@ -22,11 +22,11 @@ from tidings.kit.broker.port import (
     Settle,
     Settlement,
 )
-from tidings.kit.telemetry.logs import span_under_way
+from tidings.kit.telemetry.logs import current_span
 from tidings.kit.telemetry.tracing.spans import Attributes, SpanKind, TraceSpan, remote_span, tracing
 
 
-class _Processing:
+class _ProcessingSpan:
     """The span of a message, until it is settled. It has its own context, because any task may end it."""
 
     def __init__(self, delivery: Delivery, span: TraceSpan) -> None:
@@ -34,9 +34,9 @@ class _Processing:
         self._context = copy_context()
         self._context.run(span.__enter__)
         self.original = delivery
-        self.traced = replace(delivery, span=self._context.get(span_under_way))
+        self.traced = replace(delivery, span=self._context.get(current_span))
 
-    def settled(self, settlement: Settlement) -> None:
+    def end_with_settlement(self, settlement: Settlement) -> None:
         self._span.note({"tidings.settlement": type(settlement).__name__.lower()})
         if isinstance(settlement, Reject):
             self._span.fail(settlement.reason)
@@ -46,7 +46,7 @@ class _Processing:
         self._context.run(self._span.__exit__, raised)
 
 
-class RecordedBroker(Broker):
+class TracedBroker(Broker):
     """A broker whose messages are recorded as spans.
 
     `system` is its name in the conventions. `routes` contains the routes into its queues (`exchange:key`) if
@@ -61,11 +61,11 @@ class RecordedBroker(Broker):
     async def publish(self, queue: str, messages: Sequence[Message], *, bundled: bool = False) -> None:
         """Publish the messages with the ids of the new spans instead of their previous ones."""
         with ExitStack() as spans:
-            sent = [self._sent(queue, message, spans) for message in messages]
+            sent = [self._start_send_span(queue, message, spans) for message in messages]
             await self._broker.publish(queue, sent, bundled=bundled)
 
     async def consume_lists(
-        self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = LONGEST_LIST
+        self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = MAX_LIST_SIZE
     ) -> Consumer:
         """Give each message a span in its own trace, also if it is repeated hours later.
 
@@ -75,13 +75,16 @@ class RecordedBroker(Broker):
         source = route if route.endswith(queue) else f"{route}:{queue}"
 
         async def handle(deliveries: Sequence[Delivery], settle: Settle) -> None:
-            unsettled = {id(one.traced): one for one in (self._begin(source, one) for one in deliveries)}
+            unsettled = {
+                id(one.traced): one
+                for one in (self._start_processing_span(source, one) for one in deliveries)
+            }
             traced = [one.traced for one in unsettled.values()]
-            span_under_way.set(",".join(one.span for one in traced if one.span) or None)
+            current_span.set(",".join(one.span for one in traced if one.span) or None)
 
             def settle_traced(delivery: Delivery, settlement: Settlement) -> None:
                 if processing := unsettled.pop(id(delivery), None):
-                    processing.settled(settlement)
+                    processing.end_with_settlement(settlement)
                     settle(processing.original, settlement)
 
             raised = None
@@ -108,18 +111,21 @@ class RecordedBroker(Broker):
     async def ping(self) -> None:
         await self._broker.ping()
 
-    def _begin(self, source: str, delivery: Delivery) -> _Processing:
-        known = {**self._attributes("process", source, delivery.message), "tidings.attempt": delivery.attempt}
+    def _start_processing_span(self, source: str, delivery: Delivery) -> _ProcessingSpan:
+        known = {
+            **self._span_attributes("process", source, delivery.message),
+            "tidings.attempt": delivery.attempt,
+        }
         headers = delivery.message.headers
-        return _Processing(delivery, remote_span(f"process {source}", SpanKind.CONSUMER, known, headers))
+        return _ProcessingSpan(delivery, remote_span(f"process {source}", SpanKind.CONSUMER, known, headers))
 
-    def _sent(self, queue: str, message: Message, spans: ExitStack) -> Message:
+    def _start_send_span(self, queue: str, message: Message, spans: ExitStack) -> Message:
         target = self._routes.get(queue, queue)
-        known = self._attributes("send", target, message)
+        known = self._span_attributes("send", target, message)
         spans.enter_context(remote_span(f"send {target}", SpanKind.PRODUCER, known, message.headers))
-        return replace(message, headers={**message.headers, "traceparent": span_under_way.get() or ""})
+        return replace(message, headers={**message.headers, "traceparent": current_span.get() or ""})
 
-    def _attributes(self, operation: str, destination: str, message: Message) -> Attributes:
+    def _span_attributes(self, operation: str, destination: str, message: Message) -> Attributes:
         return {
             "messaging.system": self._system,
             "messaging.operation.name": operation,
@@ -129,6 +135,6 @@ class RecordedBroker(Broker):
         }
 
 
-def recorded(broker: Broker, system: str, routes: Mapping[str, str]) -> Broker:
+def with_tracing(broker: Broker, system: str, routes: Mapping[str, str]) -> Broker:
     """The broker. If tracing is on, its messages are recorded."""
-    return broker if tracing.begin is None else RecordedBroker(broker, system, routes)
+    return broker if tracing.begin is None else TracedBroker(broker, system, routes)

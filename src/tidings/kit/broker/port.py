@@ -12,7 +12,7 @@ from typing import Protocol
 
 import msgspec
 
-LONGEST_LIST = 100
+MAX_LIST_SIZE = 100
 
 
 class BrokerUnavailable(ConnectionError):
@@ -33,7 +33,7 @@ class Delivery:
     """A message for a handler. `attempt` starts at 1 and grows with each counted `Delay`.
 
     `redelivered` means that the message may have been delivered before without being settled. A `Delay` can
-    also set it. `returns` counts those deliveries. With tracing, `span` is the value of `span_under_way` for
+    also set it. `returns` counts those deliveries. With tracing, `span` is the value of `current_span` for
     work on this message alone.
     """
 
@@ -163,7 +163,7 @@ class Broker(Protocol):
         """
 
     async def consume_lists(
-        self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = LONGEST_LIST
+        self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = MAX_LIST_SIZE
     ) -> Consumer:
         """Run `handler` for lists of the queue's messages, until stopped.
 

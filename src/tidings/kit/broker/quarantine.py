@@ -51,10 +51,10 @@ class Quarantine:
             self._alone_until = 0.0
             self._emptied.set()
 
-    def note_deferral(self, told: asyncio.Future[bool]) -> None:
+    def note_deferral(self, sent: asyncio.Future[bool]) -> None:
         """Start no suspect until the broker has this settlement."""
-        self._deferrals.add(told)
-        told.add_done_callback(self._deferrals.discard)
+        self._deferrals.add(sent)
+        sent.add_done_callback(self._deferrals.discard)
 
     async def wait_for_start(self, *, is_suspect: bool) -> None:
         """Wait until a crash would count against as few other messages as possible."""

@@ -5,17 +5,17 @@ from collections.abc import Awaitable, Callable, Sequence
 from time import monotonic
 from typing import Generic, TypeVar
 
-from tidings.kit.concurrency.fair_queuing import URGENT, FairQueue, Flow, current_flow
+from tidings.kit.concurrency.fair_queuing import URGENT, FairQueue, TrafficClass, current_traffic_class
 from tidings.kit.concurrency.timeouts import is_set_within
-from tidings.kit.telemetry.logs import span_under_way
+from tidings.kit.telemetry.logs import current_span
 from tidings.kit.telemetry.tracing.spans import tracing
 
 I = TypeVar("I")  # noqa: E741 - the item
 O = TypeVar("O")  # noqa: E741 - its result
 _Entry = tuple[I, asyncio.Future[O], str | None]
 """An item, the future of its result, and the span of its caller."""
-_Lines = dict[Flow, list[_Entry[I, O]]]
-APART_SECONDS = 10
+_EntriesByClass = dict[TrafficClass, list[_Entry[I, O]]]
+ISOLATION_SECONDS = 10
 """How long a flow keeps its own line after a failure. One success does not show that the cause is gone."""
 
 
@@ -51,78 +51,84 @@ class Batcher(Generic[I, O]):
         self._waiting: FairQueue[_Entry[I, O]] = FairQueue()
         self._running: asyncio.Task[None] | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._apart: dict[Flow, Batcher[I, O]] = {}
-        self._suspect_until = 0.0
-        self._missing, self._gathered = 0, asyncio.Event()
+        self._isolated: dict[TrafficClass, Batcher[I, O]] = {}
+        self._isolated_until = 0.0
+        self._missing, self._has_enough_items = 0, asyncio.Event()
 
     async def submit(self, item: I) -> O:
         """Add an item to the next batch and wait for its result."""
         return await self.add(item)
 
-    def add(self, item: I, flow: Flow | None = None) -> asyncio.Future[O]:
+    def add(self, item: I, traffic_class: TrafficClass | None = None) -> asyncio.Future[O]:
         """Add an item to the next batch, by default for the current flow. The future gets its result."""
         self._loop = self._loop or asyncio.get_running_loop()  # a system call each time, before Python 3.12
         future: asyncio.Future[O] = self._loop.create_future()
-        self._enter((item, future, span_under_way.get()), flow)
+        self._enqueue_entry((item, future, current_span.get()), traffic_class)
         return future
 
-    def _is_apart(self, flow: Flow) -> bool:
+    def _is_isolated(self, traffic_class: TrafficClass) -> bool:
         """Whether a flow has a line of its own."""
-        line = self._apart.get(flow)
-        return line is not None and (line._running is not None or monotonic() < line._suspect_until)  # noqa: SLF001 - the same class
+        queue = self._isolated.get(traffic_class)
+        return queue is not None and (queue._running is not None or monotonic() < queue._isolated_until)  # noqa: SLF001 - the same class
 
-    async def gather(self, count: int, seconds: float) -> None:
+    async def wait_for_items(self, count: int, seconds: float) -> None:
         """At the end of `flush`, wait until so many more items have been added, at most `seconds`."""
         self._missing = count
-        self._gathered.clear()
-        await is_set_within(self._gathered, seconds)
+        self._has_enough_items.clear()
+        await is_set_within(self._has_enough_items, seconds)
 
     async def join(self) -> None:
         """Wait until all items so far are processed."""
         while self._running is not None:
             await asyncio.wait([self._running])
-        for line in list(self._apart.values()):
-            await line.join()
+        for queue in list(self._isolated.values()):
+            await queue.join()
 
-    def _enter(self, entry: _Entry[I, O], flow: Flow | None) -> None:
-        self._waiting.add(entry, flow)
+    def _enqueue_entry(self, entry: _Entry[I, O], traffic_class: TrafficClass | None) -> None:
+        self._waiting.add(entry, traffic_class)
         self._missing -= 1
         if not self._missing:
-            self._gathered.set()
+            self._has_enough_items.set()
         if self._running is None:
             self._running = asyncio.create_task(self._drain())
 
-    def _set_apart(self, flow: Flow, entries: list[_Entry[I, O]], until: float = 0.0) -> None:
-        line = self._apart.setdefault(flow, Batcher(self._flush, max_size=self._max_size))
-        line._suspect_until = until or line._suspect_until  # noqa: SLF001 - the same class
+    def _isolate_class(
+        self, traffic_class: TrafficClass, entries: list[_Entry[I, O]], until: float = 0.0
+    ) -> None:
+        queue = self._isolated.setdefault(traffic_class, Batcher(self._flush, max_size=self._max_size))
+        queue._isolated_until = until or queue._isolated_until  # noqa: SLF001 - the same class
         for entry in entries:
-            line._enter(entry, flow)  # noqa: SLF001 - the same class
+            queue._enqueue_entry(entry, traffic_class)  # noqa: SLF001 - the same class
 
     async def _drain(self) -> None:
         try:
             while self._waiting:
                 await asyncio.sleep(0)  # what has arrived meanwhile can share this batch
-                lines = self._waiting.take(self._max_size)
-                if self._apart:
-                    self._apart = {flow: line for flow, line in self._apart.items() if self._is_apart(flow)}
-                    for flow in lines.keys() & self._apart:
-                        self._set_apart(flow, lines.pop(flow))
-                if batch := [entry for line in lines.values() for entry in line]:
-                    await self._flush_batch(batch, lines)
+                by_class = self._waiting.take(self._max_size)
+                if self._isolated:
+                    self._isolated = {
+                        traffic_class: queue
+                        for traffic_class, queue in self._isolated.items()
+                        if self._is_isolated(traffic_class)
+                    }
+                    for traffic_class in by_class.keys() & self._isolated:
+                        self._isolate_class(traffic_class, by_class.pop(traffic_class))
+                if batch := [entry for queue in by_class.values() for entry in queue]:
+                    await self._flush_batch(batch, by_class)
                 is_full = len(batch) == self._max_size
                 if self._pause and not is_full and sum(self._size(item) for item, *_ in batch) > 1:
                     await asyncio.sleep(self._pause)
         finally:
             self._running = None
 
-    async def _flush_batch(self, batch: list[_Entry[I, O]], lines: _Lines[I, O]) -> None:
+    async def _flush_batch(self, batch: list[_Entry[I, O]], by_class: _EntriesByClass[I, O]) -> None:
         # An urgent item may arrive and wait for this batch. Work without a source stays in its one flow.
-        first = min(lines)
-        source = first.source if len(lines) == 1 else "shared"  # a breaker must not blame one of several
-        current_flow.set(Flow(URGENT, source) if first.source else first)
+        first = min(by_class)
+        source = first.source if len(by_class) == 1 else "shared"  # a breaker must not blame one of several
+        current_traffic_class.set(TrafficClass(URGENT, source) if first.source else first)
         if tracing.begin is not None:
             # Otherwise, all later batches would be recorded below the span of the first caller.
-            span_under_way.set(",".join({around for *_, around in batch if around}) or None)
+            current_span.set(",".join({span for *_, span in batch if span}) or None)
         results: Sequence[O | BaseException]
         try:
             results = await self._flush([item for item, *_ in batch])
@@ -139,16 +145,18 @@ class Batcher(Generic[I, O]):
             else:
                 future.set_result(result)
         if errors:
-            self._fail(errors, lines)
+            self._fail_or_isolate_entries(errors, by_class)
 
-    def _fail(self, errors: dict[asyncio.Future[O], BaseException], lines: _Lines[I, O]) -> None:
-        self._suspect_until = monotonic() + APART_SECONDS
-        for flow, line in lines.items():
-            failed = [entry for entry in line if entry[1] in errors]
-            if self._isolating and len(lines) > 1:
-                self._set_apart(flow, failed)
+    def _fail_or_isolate_entries(
+        self, errors: dict[asyncio.Future[O], BaseException], by_class: _EntriesByClass[I, O]
+    ) -> None:
+        self._isolated_until = monotonic() + ISOLATION_SECONDS
+        for traffic_class, queue in by_class.items():
+            failed = [entry for entry in queue if entry[1] in errors]
+            if self._isolating and len(by_class) > 1:
+                self._isolate_class(traffic_class, failed)
                 continue
             if self._isolating:
-                self._set_apart(flow, [], self._suspect_until)
+                self._isolate_class(traffic_class, [], self._isolated_until)
             for _, future, _ in failed:
                 future.set_exception(errors[future])

@@ -7,15 +7,15 @@ from math import inf
 from time import monotonic
 
 
-class Alarm:
-    """Calls `ring` when the time of the last `set` has passed, unless `clear` comes first.
+class DeadlineTimer:
+    """Calls `on_deadline` when the time of the last `set` has passed, unless `clear` comes first.
 
     A later deadline reuses the timer of the event loop, which costs much more than this class.
     """
 
-    def __init__(self, ring: Callable[[], None]) -> None:
+    def __init__(self, on_deadline: Callable[[], None]) -> None:
         self._loop = asyncio.get_running_loop()
-        self._ring = ring
+        self._on_deadline = on_deadline
         self._timer: asyncio.TimerHandle | None = None
         self._due = self._timer_due = inf
 
@@ -25,7 +25,7 @@ class Alarm:
             if self._timer is not None:
                 self._timer.cancel()
             self._timer_due = due
-            self._timer = self._loop.call_later(seconds, self._check, context=Context())
+            self._timer = self._loop.call_later(seconds, self._fire_or_reschedule, context=Context())
 
     def clear(self) -> None:
         self._due = inf
@@ -36,10 +36,10 @@ class Alarm:
             self._timer.cancel()
         self._timer, self._due, self._timer_due = None, inf, inf
 
-    def _check(self) -> None:
+    def _fire_or_reschedule(self) -> None:
         due, is_due = self._due, self._due <= self._timer_due
         self.close()
         if is_due:
-            self._ring()
+            self._on_deadline()
         elif due < inf:
             self.set(max(0.0, due - monotonic()))

@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 import uvloop
 
-_Question = tuple[str, int | str | None, frozenset[tuple[str, int]]]
+_DnsQuery = tuple[str, int | str | None, frozenset[tuple[str, int]]]
 _Addresses = list[tuple[Any, ...]]
 P = TypeVar("P", bound=asyncio.BaseProtocol)
 
@@ -24,24 +24,24 @@ def run_in_loop(main: Coroutine[Any, Any, None]) -> None:
     """Run a coroutine in a new event loop."""
     # While a thread computes, the loop waits this long after each system call. The default is 5 ms.
     sys.setswitchinterval(0.0005)
-    uvloop.run(main, loop_factory=_Loop)
+    uvloop.run(main, loop_factory=_ThreadedDnsLoop)
 
 
-class _Loop(uvloop.Loop):
+class _ThreadedDnsLoop(uvloop.Loop):
     def __init__(self) -> None:
         super().__init__()
-        self._lookups: dict[_Question, Future[_Addresses]] = {}
+        self._lookups: dict[_DnsQuery, Future[_Addresses]] = {}
 
     async def getaddrinfo(self, host: str, port: int | str | None, **hints: int) -> _Addresses:  # type: ignore[override] # hints by name
         """Callers with the same question share a lookup, so a host that hangs needs only one thread."""
-        question = host, port, frozenset(hints.items())
-        if (lookup := self._lookups.get(question)) is None:
-            self._lookups[question] = lookup = Future()
+        query = host, port, frozenset(hints.items())
+        if (lookup := self._lookups.get(query)) is None:
+            self._lookups[query] = lookup = Future()
             lookup.set_running_or_notify_cancel()  # one caller's time limit must not cancel it for the others
             try:
-                Thread(target=self._look_up, args=[question], daemon=True).start()  # it delays no shutdown
+                Thread(target=self._resolve_host, args=[query], daemon=True).start()  # it delays no shutdown
             except RuntimeError as error:  # the system allows no more threads
-                self._lookups.pop(question).set_exception(socket.gaierror(socket.EAI_AGAIN, str(error)))
+                self._lookups.pop(query).set_exception(socket.gaierror(socket.EAI_AGAIN, str(error)))
         return await asyncio.wrap_future(lookup)
 
     async def create_connection(  # type: ignore[override] # one signature for all overloads
@@ -68,11 +68,11 @@ class _Loop(uvloop.Loop):
                 continue
         return await connect(protocol_factory, *last, **options)
 
-    def _look_up(self, question: _Question) -> None:
-        host, port, hints = question
+    def _resolve_host(self, query: _DnsQuery) -> None:
+        host, port, hints = query
         try:
             found = socket.getaddrinfo(host, port, **dict(hints))
         except Exception as error:  # noqa: BLE001 - it is raised for each caller
-            self._lookups.pop(question).set_exception(error)
+            self._lookups.pop(query).set_exception(error)
         else:
-            self._lookups.pop(question).set_result(found)
+            self._lookups.pop(query).set_result(found)

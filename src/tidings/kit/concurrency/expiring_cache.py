@@ -8,7 +8,7 @@ Key = TypeVar("Key", str, bytes)
 Value = TypeVar("Value")
 
 
-class BriefCache(dict[Key, Value]):
+class ExpiringCache(dict[Key, Value]):
     """The results of `compute`: `cache[key]` calls it if the key is missing. Any thread may use the cache.
 
     It forgets everything after at most `seconds`, even if it is not used again, and whenever its keys would
@@ -21,27 +21,27 @@ class BriefCache(dict[Key, Value]):
         self._seconds = seconds
         self._size = size
         self._used = 0
-        self._expires = False
+        self._has_timer = False
 
     def __missing__(self, key: Key) -> Value:
         """Compute a result, and keep it if its key fits."""
         value = self._compute(key)
         self._used += len(key)
         if self._used > self._size:
-            self._forget()
+            self._clear_entries()
             return value
         # In this order, and the opposite one in `_expire`, no result is left without a timer.
         self[key] = value
-        if not self._expires:
+        if not self._has_timer:
             timer = Timer(self._seconds, self._expire)
-            timer.daemon = self._expires = True
+            timer.daemon = self._has_timer = True
             timer.start()
         return value
 
     def _expire(self) -> None:
-        self._expires = False
-        self._forget()
+        self._has_timer = False
+        self._clear_entries()
 
-    def _forget(self) -> None:
+    def _clear_entries(self) -> None:
         self._used = 0
         self.clear()

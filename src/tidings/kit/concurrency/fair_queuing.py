@@ -16,14 +16,14 @@ TIME_SLICE = 0.002
 
 URGENT = -1
 """The first rank."""
-ROUND = 8
+AGING_INTERVAL = 8
 """One of so many turns ignores the ranks. So no flow starves, nor does urgent work that waits for it."""
-FLOW_HEADER = "Tidings-Flow"
+TRAFFIC_CLASS_HEADER = "Tidings-Flow"
 
 T = TypeVar("T")
 
 
-class Flow(NamedTuple):
+class TrafficClass(NamedTuple):
     """The work of one `source`, such as an API key, with one urgency. A lower `rank` goes first."""
 
     rank: int = 0
@@ -31,16 +31,16 @@ class Flow(NamedTuple):
 
     def headers(self) -> dict[str, str]:
         """The header that continues this flow in another service. Release 0.1 ignores it."""
-        return {FLOW_HEADER: f"{self.rank} {quote(self.source)}"} if self.source else {}
+        return {TRAFFIC_CLASS_HEADER: f"{self.rank} {quote(self.source)}"} if self.source else {}
 
     @classmethod
-    def of_caller(cls, owner: str, header: str) -> "Flow":
+    def of_caller(cls, owner: str, header: str) -> "TrafficClass":
         """The flow that a caller names in that header, or otherwise the caller's only one."""
         named = re.fullmatch(r"(-?[0-9]) (.+)", header)
         return cls(int(named[1]), f"{owner} for {named[2]}") if named else cls(source=owner)
 
 
-current_flow: ContextVar[Flow] = ContextVar("current_flow", default=Flow())  # noqa: B039 - a tuple
+current_traffic_class: ContextVar[TrafficClass] = ContextVar("current_traffic_class", default=TrafficClass())  # noqa: B039 - a tuple
 """The flow that the current task works for."""
 
 
@@ -48,65 +48,69 @@ class FairQueue(Generic[T]):
     """A line for each flow. Items of one flow keep their order."""
 
     def __init__(self) -> None:
-        self._lines: defaultdict[Flow, list[T]] = defaultdict(list)
-        self._turns = cycle(range(1, ROUND + 1))
+        self._queues: defaultdict[TrafficClass, list[T]] = defaultdict(list)
+        self._picks = cycle(range(1, AGING_INTERVAL + 1))
 
     def __bool__(self) -> bool:
-        return bool(self._lines)
+        return bool(self._queues)
 
-    def add(self, item: T, flow: Flow | None = None) -> None:
+    def add(self, item: T, traffic_class: TrafficClass | None = None) -> None:
         """Add an item to the line of a flow, by default the current one."""
-        self._lines[flow or current_flow.get()].append(item)
+        self._queues[traffic_class or current_traffic_class.get()].append(item)
 
-    def take(self, count: int) -> dict[Flow, list[T]]:
+    def take(self, count: int) -> dict[TrafficClass, list[T]]:
         """Remove up to `count` items, the most urgent flow first. Flows of one rank get equal shares."""
-        taken: dict[Flow, list[T]] = {}
-        while self._lines and count:
-            longest_waiting = next(iter(self._lines))
-            flow = longest_waiting if next(self._turns) == ROUND else min(self._lines, key=attrgetter("rank"))
-            share = max(1, count // len(self._lines))
-            line = self._lines.pop(flow)
-            taken.setdefault(flow, []).extend(line[:share])
-            count -= min(share, len(line))
-            if len(line) > share:
-                self._lines[flow] = line[share:]  # behind the other flows
+        taken: dict[TrafficClass, list[T]] = {}
+        while self._queues and count:
+            longest_waiting = next(iter(self._queues))
+            traffic_class = (
+                longest_waiting
+                if next(self._picks) == AGING_INTERVAL
+                else min(self._queues, key=attrgetter("rank"))
+            )
+            share = max(1, count // len(self._queues))
+            queue = self._queues.pop(traffic_class)
+            taken.setdefault(traffic_class, []).extend(queue[:share])
+            count -= min(share, len(queue))
+            if len(queue) > share:
+                self._queues[traffic_class] = queue[share:]  # behind the other flows
         return taken
 
 
 class FairSemaphore:
     """Lets a number of tasks into an `async with` block. The others wait in a `FairQueue`."""
 
-    def __init__(self, places: int) -> None:
-        self._places = self._free = places
+    def __init__(self, slots: int) -> None:
+        self._slots = self._free = slots
         self._waiting: FairQueue[asyncio.Future[None]] = FairQueue()
-        self._tasks = Counter[Flow]()
+        self._tasks = Counter[TrafficClass]()
 
     def has_backlog(self) -> bool:
         """Whether the current flow alone holds or awaits all places."""
-        return self._tasks[current_flow.get()] >= self._places
+        return self._tasks[current_traffic_class.get()] >= self._slots
 
     async def acquire(self) -> None:
         """Wait for a place. The same flow must `release` it."""
-        self._tasks[current_flow.get()] += 1
+        self._tasks[current_traffic_class.get()] += 1
         if self._free:
             self._free -= 1
             return
-        self._waiting.add(place := asyncio.Future[None]())
+        self._waiting.add(waiter := asyncio.Future[None]())
         try:
-            await place
+            await waiter
         except asyncio.CancelledError:
-            if place.cancelled():
-                self._tasks[current_flow.get()] -= 1
+            if waiter.cancelled():
+                self._tasks[current_traffic_class.get()] -= 1
             else:  # the place was given just before
                 self.release()
             raise
 
     def release(self) -> None:
-        self._tasks -= Counter([current_flow.get()])  # this also forgets the flows without tasks
+        self._tasks -= Counter([current_traffic_class.get()])  # this also forgets the flows without tasks
         while self._waiting:
-            ((place,),) = self._waiting.take(1).values()
-            if not place.cancelled():
-                place.set_result(None)
+            ((waiter,),) = self._waiting.take(1).values()
+            if not waiter.cancelled():
+                waiter.set_result(None)
                 return
         self._free += 1
 

@@ -17,14 +17,14 @@ class SteadyTimer:
     def __init__(self, seconds: float, expire: Callable[[], object]) -> None:
         self._step = seconds / STEPS
         self._expire = expire
-        self._pass(STEPS)
+        self._count_down(STEPS)
 
     def cancel(self) -> None:
         self._next.cancel()
 
-    def _pass(self, left: int) -> None:
+    def _count_down(self, left: int) -> None:
         if left:
-            self._next = asyncio.get_running_loop().call_later(self._step, self._pass, left - 1)
+            self._next = asyncio.get_running_loop().call_later(self._step, self._count_down, left - 1)
         else:
             self._expire()
 

@@ -3,7 +3,7 @@
 from litestar import Response, get
 from litestar.di import NamedDependency
 
-from tidings.kit.diagnosis.check_runner import Examination
+from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.diagnosis.findings import Finding
 from tidings.kit.security.auth import only_services, requires
 
@@ -12,7 +12,7 @@ PROCESS = "Tidings-Process"
 
 
 @get("/diagnosis", guards=[requires("metrics:read"), only_services], include_in_schema=False)
-async def diagnose(examination: NamedDependency[Examination]) -> Response[list[Finding]]:
+async def diagnose(examination: NamedDependency[CheckRunner]) -> Response[list[Finding]]:
     """For the gateway, which shows this at `GET /v1/diagnosis`."""
     process = examination.process
     return Response(await examination.findings(), headers={PROCESS: process} if process else {})

@@ -9,7 +9,7 @@ import structlog
 
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.errors import Unavailable
-from tidings.kit.telemetry.failures import CallKind, failures_at_work, still_failing
+from tidings.kit.telemetry.failures import CallKind, current_failures, still_failing
 from tidings.kit.telemetry.logs import mask_address
 
 CHECK_TIMEOUT = 5.0
@@ -39,47 +39,47 @@ def known_finding(finding: Finding) -> DiagnosticCheck:
     return DiagnosticCheck(Subject(finding.area, finding.subject), examine)
 
 
-class Examination:
+class CheckRunner:
     """All checks of one service, and its calls that keep failing. Each call runs the checks again."""
 
-    def __init__(self, service: str, looks: Sequence[DiagnosticCheck]) -> None:
+    def __init__(self, service: str, checks: Sequence[DiagnosticCheck]) -> None:
         self._service = service
-        self._looks = looks
-        self._failures = failures_at_work.get()
+        self._checks = checks
+        self._failures = current_failures.get()
         self.process: str | None = None
         """The host and pid of this process, while it leaves reports for the doctor."""
 
     async def findings(self) -> list[Finding]:
         """Run all checks. This takes little more than `CHECK_TIMEOUT`."""
-        return await self._take(self._looks)
+        return await self._run_checks(self._checks)
 
-    async def glance(self) -> list[Finding]:
+    async def run_quick_checks(self) -> list[Finding]:
         """Run only the quick checks."""
-        return await self._take([look for look in self._looks if look.quick])
+        return await self._run_checks([check for check in self._checks if check.quick])
 
-    async def _take(self, looks: Sequence[DiagnosticCheck]) -> list[Finding]:
-        found = await asyncio.gather(*map(_within_limit, looks))
-        found.append([_keeps_failing(*one) for one in still_failing(self._failures or {}).items()])
+    async def _run_checks(self, checks: Sequence[DiagnosticCheck]) -> list[Finding]:
+        found = await asyncio.gather(*map(_run_check_with_timeout, checks))
+        found.append([_repeated_failure_finding(*one) for one in still_failing(self._failures or {}).items()])
         return [msgspec.structs.replace(one, services=[self._service]) for each in found for one in each]
 
 
-def _keeps_failing(kind: CallKind, reason: str) -> Finding:
+def _repeated_failure_finding(kind: CallKind, reason: str) -> Finding:
     # It contains no numbers, so that the findings of several services are merged.
     detail = f"{kind.effect}. It keeps happening, most recently with: {mask_address(reason)}"
     return Subject(Area(kind.area), kind.subject).warning(detail, kind.remedy)
 
 
-async def _within_limit(look: DiagnosticCheck) -> Iterable[Finding]:
-    failures_at_work.set(None)  # for this task: a check reports its own failures, and expects some
+async def _run_check_with_timeout(check: DiagnosticCheck) -> Iterable[Finding]:
+    current_failures.set(None)  # for this task: a check reports its own failures, and expects some
     try:
         async with asyncio.timeout(CHECK_TIMEOUT):
-            return await look.examine()
+            return await check.examine()
     except TimeoutError:
-        return [look.subject.unknown(f"The check did not finish within {CHECK_TIMEOUT:g} s")]
+        return [check.subject.unknown(f"The check did not finish within {CHECK_TIMEOUT:g} s")]
     except Unavailable as error:
         cause, _, _advice_for_callers = error.detail.partition(". ")
-        return [look.subject.unknown(f"The check could not run: {cause}")]
+        return [check.subject.unknown(f"The check could not run: {cause}")]
     except Exception as error:
         # The error's text stays in the log, because it may contain secrets.
-        log.exception("look_failed", subject=look.subject.name)
-        return [look.subject.unknown(f"The check failed ({type(error).__name__})", "Read the service's log")]
+        log.exception("look_failed", subject=check.subject.name)
+        return [check.subject.unknown(f"The check failed ({type(error).__name__})", "Read the service's log")]

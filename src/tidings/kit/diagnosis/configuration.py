@@ -9,7 +9,7 @@ _GRAVE = frozenset({"service_secret", "public_url", "sender", "simulator"})
 """If these are wrong, messages do not arrive, their links do not work, or they can be forged."""
 
 
-def look_at_settings(checks: Mapping[str, Callable[[], Awaitable[None]]]) -> DiagnosticCheck:
+def settings_check(checks: Mapping[str, Callable[[], Awaitable[None]]]) -> DiagnosticCheck:
     """A check of everything that `production_checks` returns.
 
     Each of those checks raises its concern. The last sentence says what to do.
@@ -17,7 +17,9 @@ def look_at_settings(checks: Mapping[str, Callable[[], Awaitable[None]]]) -> Dia
     subject = Subject(Area.SETTINGS, "production")
 
     async def examine() -> Iterable[Finding]:
-        found = [finding for name, check in checks.items() if (finding := await _concern(name, check))]
+        found = [
+            finding for name, check in checks.items() if (finding := await _run_setting_check(name, check))
+        ]
         return found or [subject.ok("No wrong settings found")]
 
     return DiagnosticCheck(subject, examine, quick=True)
@@ -31,7 +33,7 @@ def fault_and_remedy(message: str) -> tuple[str, str]:
     return fault or message, remedy
 
 
-async def _concern(name: str, check: Callable[[], Awaitable[None]]) -> Finding | None:
+async def _run_setting_check(name: str, check: Callable[[], Awaitable[None]]) -> Finding | None:
     try:
         await check()
     except ValueError as concern:

@@ -79,21 +79,21 @@ class Subject:
     name: str
 
     def ok(self, detail: str) -> Finding:
-        return self._found(Severity.OK, detail)
+        return self._build_finding(Severity.OK, detail)
 
     def unknown(self, why: str, remedy: str | None = None) -> Finding:
         """The check could not run."""
-        return self._found(Severity.UNKNOWN, why, remedy)
+        return self._build_finding(Severity.UNKNOWN, why, remedy)
 
     def warning(self, detail: str, remedy: str) -> Finding:
         """The subject works, but less well than it could, or not for long."""
-        return self._found(Severity.WARNING, detail, remedy)
+        return self._build_finding(Severity.WARNING, detail, remedy)
 
     def error(self, detail: str, remedy: str) -> Finding:
         """The subject does not work, or is not safe."""
-        return self._found(Severity.ERROR, detail, remedy)
+        return self._build_finding(Severity.ERROR, detail, remedy)
 
-    def _found(self, severity: Severity, detail: str, remedy: str | None = None) -> Finding:
+    def _build_finding(self, severity: Severity, detail: str, remedy: str | None = None) -> Finding:
         return Finding(
             area=self.area,
             subject=self.name,
@@ -113,7 +113,7 @@ def worst(findings: Iterable[Finding]) -> Severity:
     return max((one.severity for one in findings), key=_SEVERITIES.index, default=Severity.OK)
 
 
-def merged(findings: Iterable[Finding]) -> list[Finding]:
+def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
     """Each finding once, with all services that have it: by area, and the worst first.
 
     A service only knows its own settings, so its finding that they are fine is left out if another service
@@ -125,7 +125,9 @@ def merged(findings: Iterable[Finding]) -> list[Finding]:
         seen.setdefault(msgspec.structs.replace(one, services=(), processes=()), []).append(one)
     settings = worst(one for one in seen if one.area is Area.SETTINGS)
     each = [
-        msgspec.structs.replace(one, services=_services(alike), processes=_processes(alike))
+        msgspec.structs.replace(
+            one, services=_merge_service_names(alike), processes=_merge_process_names(alike)
+        )
         for one, alike in seen.items()
         if one.area is not Area.SETTINGS or settings is Severity.OK or one.severity is not Severity.OK
     ]
@@ -134,11 +136,11 @@ def merged(findings: Iterable[Finding]) -> list[Finding]:
     )
 
 
-def _services(alike: Iterable[Finding]) -> list[str]:
+def _merge_service_names(alike: Iterable[Finding]) -> list[str]:
     return sorted({name for one in alike for name in one.services})
 
 
-def _processes(alike: Sequence[Finding]) -> list[str]:
+def _merge_process_names(alike: Sequence[Finding]) -> list[str]:
     if not all(one.processes for one in alike):
         return []
     return sorted({name for one in alike for name in one.processes})

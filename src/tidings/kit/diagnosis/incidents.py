@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 
 KEPT: Final = timedelta(days=1)
@@ -29,9 +29,7 @@ class IncidentCount:
     def summary(self) -> str:
         """The number and the last time, to follow a colon."""
         more = " or more" if self.count == MAX_EACH else ""
-        return (
-            f"{self.count:,}{more} within a day, the last at {written(self.last_at.replace(microsecond=0))}"
-        )
+        return f"{self.count:,}{more} within a day, the last at {format_time(self.last_at.replace(microsecond=0))}"
 
 
 class Incidents:

@@ -15,7 +15,7 @@ from tidings.kit.postgres.migrations import Migrator
 from tidings.kit.postgres.urls import connected
 from tidings.kit.settings import SettingsError
 
-_LASTING = ("fsync", "synchronous_commit", "full_page_writes")
+_DURABILITY_SETTINGS = ("fsync", "synchronous_commit", "full_page_writes")
 _LOCAL = frozenset({"off", "local"})
 """Values of `synchronous_commit` with which commits do not wait for a replica."""
 _REPLICAS = Subject(Area.DATABASE, "postgresql replicas")
@@ -25,13 +25,13 @@ _STANDBY = (
 )
 
 
-def look_at_database(
+def database_checks(
     database: Database, url: str, *, schema: str, production: bool
 ) -> Sequence[DiagnosticCheck]:
     """Checks of the server, through the service's own connections, and of the migrations."""
     tables, server = Subject(Area.DATABASE, f"schema {schema}"), Subject(Area.DATABASE, "postgresql")
 
-    async def migrations() -> Iterable[Finding]:
+    async def check_migrations() -> Iterable[Finding]:
         try:
             lacking, indexes = await Migrator(url, schema, f"tidings.{schema}").missing()
         except SettingsError as error:
@@ -45,7 +45,7 @@ def look_at_database(
             return [tables.ok("The schema is up to date")]
         return [tables.error(f"Missing migrations: {', '.join(lacking)}", f"Run `tidings migrate {schema}`")]
 
-    async def settings() -> Iterable[Finding]:
+    async def check_server() -> Iterable[Finding]:
         asked_at = now()
         try:
             (row,) = await database.fetch(_STATE)
@@ -55,7 +55,7 @@ def look_at_database(
             message = "It is not responding, or has no connection left"
             return [server.error(message, "Check its log, its disk and `max_connections`")]
         found = [
-            _judged(server, row, production=production),
+            _check_durability(server, row, production=production),
             compare_clock("postgresql", row["at"], asked_at),
         ]
         if (
@@ -64,12 +64,12 @@ def look_at_database(
             and not row["standby"]
         ):
             return [*found, await _check_synchronous_commit(database)]
-        return [*found, *_judge_replicas(row)]
+        return [*found, *_check_replicas(row)]
 
-    return DiagnosticCheck(tables, migrations), DiagnosticCheck(server, settings, quick=True)
+    return DiagnosticCheck(tables, check_migrations), DiagnosticCheck(server, check_server, quick=True)
 
 
-def look_at_dead_messages(broker_url: str) -> DiagnosticCheck:
+def dead_messages_check(broker_url: str) -> DiagnosticCheck:
     """A check for a transaction that keeps deleted messages in the table of the PostgreSQL broker."""
     subject = Subject(Area.BROKER, "deleted messages")
 
@@ -86,7 +86,7 @@ def look_at_dead_messages(broker_url: str) -> DiagnosticCheck:
     return DiagnosticCheck(subject, examine)
 
 
-def look_for_broker_pooler(broker_url: str) -> DiagnosticCheck:
+def broker_pooler_check(broker_url: str) -> DiagnosticCheck:
     """A check for a pooler in front of the PostgreSQL broker, whose locks and listeners need sessions."""
     subject = Subject(Area.BROKER, "pooler")
 
@@ -118,7 +118,7 @@ async def _check_synchronous_commit(database: Database) -> Finding:
     return _REPLICAS.ok("Each commit waits for a synchronous replica")
 
 
-def _judge_replicas(row: asyncpg.Record) -> Iterable[Finding]:
+def _check_replicas(row: asyncpg.Record) -> Iterable[Finding]:
     """Data that a failover would lose. Without `pg_read_all_stats`, roles only see that a replica exists."""
     count = row["replicas"]
     if not count:
@@ -135,10 +135,10 @@ def _judge_replicas(row: asyncpg.Record) -> Iterable[Finding]:
     yield _REPLICAS.warning(message, remedy)
 
 
-def _judged(server: Subject, row: asyncpg.Record, *, production: bool) -> Finding:
+def _check_durability(server: Subject, row: asyncpg.Record, *, production: bool) -> Finding:
     if row["standby"]:
         return server.error(*_STANDBY)
-    off = [name for name in _LASTING if row[name] == "off"]
+    off = [name for name in _DURABILITY_SETTINGS if row[name] == "off"]
     if not off:
         return server.ok("It responds, and writes each commit to its disk")
     message = f"{' and '.join(off)} {'is' if len(off) == 1 else 'are'} off"

@@ -15,36 +15,38 @@ _NOT_CHANNELS = ("users", "templates")
 """The services with optional settings that are not channels."""
 
 
-def judge_processes(
-    reports: Sequence[ProcessReport], answered: Mapping[str, str | None], many_databases: Collection[str] = ()
+def check_processes(
+    reports: Sequence[ProcessReport],
+    responders: Mapping[str, str | None],
+    many_databases: Collection[str] = (),
 ) -> Iterable[Finding]:
     """Findings about all processes together.
 
-    `answered` names the process of each service that was asked over HTTP: its own findings are already known.
+    `responders` names the process of each service that was asked over HTTP: its own findings are already known.
     Processes of the services in `many_databases` may each have another database.
     """
     running = [one for one in reports if one.failed_start is None]
     counts = Counter(one.service for one in running)
     message = ", ".join(f"{count} {service}" for service, count in sorted(counts.items()))
     yield Subject(Area.SERVICES, "processes").ok(f"Running: {message or 'none has reported yet'}")
-    yield from _unreported(running, answered)
-    yield from _releases(running)
-    yield from _lacking(running)
+    yield from _check_missing_reports(running, responders)
+    yield from _check_mixed_releases(running)
+    yield from _check_missing_settings(running)
     for setting, area in _SHARED.items():
-        yield from _different(running, setting, area)
+        yield from _check_setting_matches(running, setting, area)
     for service in sorted(counts.keys() - many_databases):
         own = [one for one in running if one.service == service]
-        yield from _different(own, "database_url", Area.DATABASE)
+        yield from _check_setting_matches(own, "database_url", Area.DATABASE)
     for report in running:
-        if answered.get(report.service) != report.process:
+        if responders.get(report.service) != report.process:
             for problem in report.problems():
                 yield replace(problem, services=[report.service], processes=[report.name])
 
 
-def judge_outdated(names: Sequence[str]) -> Iterable[Finding]:
+def check_outdated_processes(names: Sequence[str]) -> Iterable[Finding]:
     """The finding about processes that are older than the previous release, if there are any."""
     if names:
-        message = f"A release before the previous one is running, and can lose notifications: {_some(names)}"
+        message = f"A release before the previous one is running, and can lose notifications: {_summarize_names(names)}"
         finding = Subject(Area.SERVICES, "outdated release").error(message, STOP_OUTDATED)
         yield replace(finding, processes=list(names))
 
@@ -55,9 +57,11 @@ def failed_start(service: str, reports: Iterable[ProcessReport]) -> ProcessRepor
     return max(failed, key=lambda one: one.at, default=None)
 
 
-def _unreported(running: Iterable[ProcessReport], answered: Mapping[str, str | None]) -> Iterable[Finding]:
+def _check_missing_reports(
+    running: Iterable[ProcessReport], responders: Mapping[str, str | None]
+) -> Iterable[Finding]:
     known = {(one.service, one.process) for one in running}
-    for service, process in answered.items():
+    for service, process in responders.items():
         if process is not None and (service, process) not in known:
             message = (
                 f"{service} at {process} uses another Redis than the gateway: notifications may be sent twice"
@@ -66,7 +70,7 @@ def _unreported(running: Iterable[ProcessReport], answered: Mapping[str, str | N
             yield replace(Subject(Area.CACHE, "redis").error(message, remedy), services=[service])
 
 
-def _lacking(running: Sequence[ProcessReport]) -> Iterable[Finding]:
+def _check_missing_settings(running: Sequence[ProcessReport]) -> Iterable[Finding]:
     services = {one.service for one in running}
     channels = services.difference(_NOT_CHANNELS)
     # Each setting, the services that need it, the service that makes it necessary, and the effect without it.
@@ -82,42 +86,44 @@ def _lacking(running: Sequence[ProcessReport]) -> Iterable[Finding]:
             yield replace(Subject(Area.SETTINGS, setting).warning(message, "Set it there"), services=lacking)
 
 
-def _releases(running: Sequence[ProcessReport]) -> Iterable[Finding]:
+def _check_mixed_releases(running: Sequence[ProcessReport]) -> Iterable[Finding]:
     releases: dict[tuple[int, str], list[str]] = {}
     for one in running:
         releases.setdefault((one.data_format, one.release), []).append(one.name)
     if len(releases) > 1:
-        message = "; ".join(f"{release}: {_some(names)}" for (_, release), names in sorted(releases.items()))
+        message = "; ".join(
+            f"{release}: {_summarize_names(names)}" for (_, release), names in sorted(releases.items())
+        )
         if any(one.is_of_earlier_release for one in running):
             message += ". New features wait until the older one has stopped"
         remedy = "Finish the upgrade: restart the processes of the older release"
         yield Subject(Area.SERVICES, "releases").warning(f"Several releases are running. {message}", remedy)
 
 
-def _different(running: Sequence[ProcessReport], setting: str, area: Area) -> Iterable[Finding]:
+def _check_setting_matches(running: Sequence[ProcessReport], setting: str, area: Area) -> Iterable[Finding]:
     """Findings for the processes whose setting differs from that of the majority."""
-    places = {one.name: one.uses[setting] for one in running if setting in one.uses}
+    urls = {one.name: one.uses[setting] for one in running if setting in one.uses}
     # Hosts may have several names, and clusters several hosts.
-    ends = {name: place if setting == "public_url" else _end(place) for name, place in places.items()}
+    ends = {name: url if setting == "public_url" else _scheme_and_path(url) for name, url in urls.items()}
     if len(set(ends.values())) <= 1:
         return
     gateway = next((ends[one.name] for one in running if one.service == "gateway" and one.name in ends), None)
     counts = Counter(ends.values())
     usual = max(counts, key=lambda end: (counts[end], end == gateway))
     variable = f"TIDINGS_{setting}".upper()
-    expected = next(place for name, place in places.items() if ends[name] == usual)
+    expected = next(url for name, url in urls.items() if ends[name] == usual)
     for one in running:
         if one.name in ends and ends[one.name] != usual:
-            message = f"{one.name} uses {places[one.name]}, but most other processes use {expected}"
+            message = f"{one.name} uses {urls[one.name]}, but most other processes use {expected}"
             remedy = f"Set the same {variable} for all processes, and restart this one"
             finding = Subject(area, setting).error(message, remedy)
             yield replace(finding, services=[one.service], processes=[one.name])
 
 
-def _end(place: str) -> str:
-    parts = urlsplit(place)
+def _scheme_and_path(url: str) -> str:
+    parts = urlsplit(url)
     return f"{parts.scheme.rstrip('s')}:{parts.path or '/'}"
 
 
-def _some(names: Sequence[str]) -> str:
+def _summarize_names(names: Sequence[str]) -> str:
     return names[0] if len(names) == 1 else f"{names[0]} and {len(names) - 1} more"

@@ -10,7 +10,7 @@ _LONG = 0.5
 _FULL = 0.9
 
 
-def look_at_broker(broker: Broker) -> DiagnosticCheck:
+def broker_connection_check(broker: Broker) -> DiagnosticCheck:
     subject = Subject(Area.BROKER, "connection")
 
     async def examine() -> Iterable[Finding]:
@@ -27,7 +27,7 @@ def look_at_broker(broker: Broker) -> DiagnosticCheck:
     return DiagnosticCheck(subject, examine, quick=True)
 
 
-def look_at_queues(broker: Broker, topology: BrokerTopology) -> DiagnosticCheck:
+def queues_check(broker: Broker, topology: BrokerTopology) -> DiagnosticCheck:
     """A check of the length and the consumers of each queue."""
     subject = Subject(Area.BROKER, "queues")
 
@@ -36,7 +36,10 @@ def look_at_queues(broker: Broker, topology: BrokerTopology) -> DiagnosticCheck:
             topology.failed_queue: "gateway"
         }
         try:
-            found = [_judged(name, service, await broker.counts(name)) for name, service in services.items()]
+            found = [
+                _check_queue_counts(name, service, await broker.counts(name))
+                for name, service in services.items()
+            ]
         except BrokerUnavailable as error:
             return [subject.unknown(f"The broker is not responding: {error}")]
         return [one for one in found if one] or [subject.ok("All queues exist, and no messages pile up")]
@@ -44,7 +47,7 @@ def look_at_queues(broker: Broker, topology: BrokerTopology) -> DiagnosticCheck:
     return DiagnosticCheck(subject, examine)
 
 
-def _judged(name: str, service: str, counts: QueueCounts) -> Finding | None:
+def _check_queue_counts(name: str, service: str, counts: QueueCounts) -> Finding | None:
     subject, waiting = Subject(Area.BROKER, name), counts.waiting
     if waiting and counts.consumers == 0:
         return subject.error(

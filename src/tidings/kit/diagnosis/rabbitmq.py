@@ -22,7 +22,7 @@ from tidings.kit.diagnosis.findings import Area, Finding, Subject
 FULL = 3
 """The number of copies of a new queue, if the cluster has enough nodes (`quorum_initial_group_size`)."""
 
-_TAKES_AWAY = ("message-ttl", "expires")
+_EXPIRY_POLICIES = ("message-ttl", "expires")
 _LIMITS = ("max-length", "max-length-bytes")
 _GIBIBYTE = 2**30
 
@@ -44,7 +44,7 @@ class _Queue(msgspec.Struct):
     members: list[str] = []
 
 
-def look_at_rabbitmq(
+def rabbitmq_check(
     session: aiohttp.ClientSession, api_url: str, broker_url: str, topology: BrokerTopology
 ) -> DiagnosticCheck:
     """A check of the nodes, and of the policies on the queues of the topology."""
@@ -54,19 +54,21 @@ def look_at_rabbitmq(
 
     async def examine() -> Iterable[Finding]:
         try:
-            nodes = await _read(session, api_url, "nodes", list[_Node])
-            queues = await _read(session, api_url, f"queues/{quote(vhost, safe='')}", list[_Queue])
+            nodes = await _read_management_api(session, api_url, "nodes", list[_Node])
+            queues = await _read_management_api(
+                session, api_url, f"queues/{quote(vhost, safe='')}", list[_Queue]
+            )
         except (aiohttp.ClientError, OSError, msgspec.MsgspecError) as error:
-            return [_unreadable(subject, error, vhost)]
+            return [_api_error_finding(subject, error, vhost)]
         ours = [queue for queue in queues if queue.name in layout.names]
         running = [node.name for node in nodes if node.running]
-        copies = judge_copies(running, {queue.name: queue.members for queue in ours}, vhost=vhost)
-        return [*map(_judge_node, nodes), *_judge_policies(ours, layout), *copies]
+        copies = check_queue_replicas(running, {queue.name: queue.members for queue in ours}, vhost=vhost)
+        return [*map(_check_node, nodes), *_check_policies(ours, layout), *copies]
 
     return DiagnosticCheck(subject, examine)
 
 
-def _unreadable(subject: Subject, error: Exception, vhost: str) -> Finding:
+def _api_error_finding(subject: Subject, error: Exception, vhost: str) -> Finding:
     status = error.status if isinstance(error, aiohttp.ClientResponseError) else None
     why = f"HTTP {status}" if status else type(error).__name__
     remedy = "Check the address, user and password in TIDINGS_GATEWAY_RABBITMQ_API_URL"
@@ -75,16 +77,16 @@ def _unreadable(subject: Subject, error: Exception, vhost: str) -> Finding:
     return subject.unknown(f"The management API could not be read ({why})", remedy)
 
 
-async def _read(session: aiohttp.ClientSession, api_url: str, what: str, kind: Any) -> Any:  # noqa: ANN401 - as the kind has it
+async def _read_management_api(session: aiohttp.ClientSession, api_url: str, what: str, kind: Any) -> Any:  # noqa: ANN401 - as the kind has it
     base = URL(api_url)
     login = {"Authorization": aiohttp.encode_basic_auth(base.user or "guest", base.password or "guest")}
     url = URL(f"{str(base.with_user(None)).rstrip('/')}/api/{what}", encoded=True)
     limit = aiohttp.ClientTimeout(total=CHECK_TIMEOUT)
-    async with session.get(url, headers=login, timeout=limit, raise_for_status=True) as answer:
-        return msgspec.json.decode(await answer.read(), type=kind)
+    async with session.get(url, headers=login, timeout=limit, raise_for_status=True) as response:
+        return msgspec.json.decode(await response.read(), type=kind)
 
 
-def _judge_node(node: _Node) -> Finding:
+def _check_node(node: _Node) -> Finding:
     subject = Subject(Area.BROKER, node.name)
     if not node.running:
         return subject.error("The node is not running", "Start it. Its log says why it stopped")
@@ -104,14 +106,14 @@ def _judge_node(node: _Node) -> Finding:
     return subject.ok(f"The node runs{free}")
 
 
-def _judge_policies(queues: Iterable[_Queue], layout: Layout) -> Iterable[Finding]:
+def _check_policies(queues: Iterable[_Queue], layout: Layout) -> Iterable[Finding]:
     found: Mapping[tuple[str, str], list[str]] = defaultdict(list)
     for queue in queues:
         definition = queue.effective_policy_definition
         for key in definition if isinstance(definition, dict) else ():
             # RabbitMQ applies the lower limit, which may be the queue's own.
-            is_higher = key == "max-length" and definition[key] >= layout.most(queue.name)
-            if key in {*_TAKES_AWAY, *_LIMITS} and not is_higher:
+            is_higher = key == "max-length" and definition[key] >= layout.max_length(queue.name)
+            if key in {*_EXPIRY_POLICIES, *_LIMITS} and not is_higher:
                 found[queue.operator_policy or queue.policy or "?", key].append(queue.name)
     for (policy, key), names in found.items():
         subject = Subject(Area.BROKER, f"policy {policy}")
@@ -120,13 +122,13 @@ def _judge_policies(queues: Iterable[_Queue], layout: Layout) -> Iterable[Findin
         remedy = (
             "Change its pattern so that it does not match Tidings queues, which declare everything they need"
         )
-        if key in _TAKES_AWAY:
+        if key in _EXPIRY_POLICIES:
             yield subject.error(f"{message}: notifications are lost, or fail before their time", remedy)
         else:
             yield subject.warning(f"{message}: these queues accept fewer messages", remedy)
 
 
-def judge_copies(
+def check_queue_replicas(
     running: Sequence[str], members: Mapping[str, Sequence[str]], *, vhost: str
 ) -> Iterable[Finding]:
     """A finding for each running node that should have copies of queues but has none.

@@ -13,7 +13,7 @@ from tidings.kit.diagnosis.clocks import compare_clock
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.ids import now
 from tidings.kit.redis.hash_slots import check_writes, primaries
-from tidings.kit.redis.servers import REDIS_CALLS, UNREACHABLE, redis_reason, refuse_other_modes
+from tidings.kit.redis.servers import REDIS_CALLS, UNREACHABLE, redis_reason, require_standalone_server
 from tidings.kit.settings import SettingsError
 
 PERMISSIONS = "ACL SETUSER tidings +info +config|get"
@@ -22,7 +22,7 @@ _SECONDS = 2.0
 _TWICE = "notifications may be sent twice"
 
 
-def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
+def redis_check(redis: Redis, *, production: bool) -> DiagnosticCheck:
     """A check of the server with the delivery ledger."""
     server = Subject(Area.CACHE, "redis")
 
@@ -33,17 +33,24 @@ def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
                 await check_writes(redis)
             except ResponseError as error:
                 if "unknown command" in str(error):  # a Sentinel, which was down when the service started
-                    await refuse_other_modes(redis, seconds=_SECONDS)
-                found.append(server.error(_unusable(error), REDIS_CALLS.remedy))
+                    await require_standalone_server(redis, seconds=_SECONDS)
+                found.append(server.error(_describe_redis_failure(error), REDIS_CALLS.remedy))
             nodes = await primaries(redis)
             for node in nodes:
                 options = node.connection_pool.connection_kwargs
                 at = f" at {options['host']}:{options['port']}" if len(nodes) > 1 else ""
                 found.append(await compare_redis_clock(node, at))
                 info = await node.info()
-                found += _memory(info, at), await _persistence(node, info, at, production=production)
+                found += (
+                    _check_memory(info, at),
+                    await _check_persistence(node, info, at, production=production),
+                )
         except SettingsError as error:
-            return [server.error(_unusable(error), "Correct TIDINGS_CACHE_URL, and restart all services")]
+            return [
+                server.error(
+                    _describe_redis_failure(error), "Correct TIDINGS_CACHE_URL, and restart all services"
+                )
+            ]
         except NoPermissionError as error:
             remedy = f"Add the permissions: `{PERMISSIONS}`"
             return [*found, server.unknown(f"The doctor may not read the settings: {error}", remedy)]
@@ -52,7 +59,7 @@ def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
                 "Check whether it runs, whether its certificate is valid, and the address, user and password "
                 "in TIDINGS_CACHE_URL"
             )
-            return [*found, server.error(_unusable(error), remedy)]
+            return [*found, server.error(_describe_redis_failure(error), remedy)]
         return found
 
     return DiagnosticCheck(server, examine)
@@ -64,29 +71,27 @@ async def compare_redis_clock(redis: Redis, at: str = "") -> Finding:
     return compare_clock(f"redis{at}", datetime.fromtimestamp(seconds + microseconds / 1e6, UTC), asked_at)
 
 
-def _unusable(error: Exception) -> str:
+def _describe_redis_failure(error: Exception) -> str:
     return f"It cannot be used ({redis_reason(error).rstrip('.')}): {_TWICE}, and limits do not count"
 
 
-def _memory(info: Mapping[str, Any], at: str) -> Finding:
+def _check_memory(info: Mapping[str, Any], at: str) -> Finding:
     subject = Subject(Area.CACHE, f"redis memory{at}")
-    policy, most, used = (
+    policy, max_memory, used = (
         str(info.get("maxmemory_policy")),
         info.get("maxmemory", 0),
         info.get("used_memory", 0),
     )
-    if most and policy != "noeviction":
+    if max_memory and policy != "noeviction":
         message = f"maxmemory-policy is {policy}. When Redis is full, it deletes keys, and {_TWICE}"
         return subject.error(message, "Set `maxmemory-policy noeviction`, and give Redis enough memory")
-    if most and used >= _FULL * most:
-        message = (
-            f"It uses {used / most:.0%} of its {most / 2**20:,.0f} MiB. When it is full, it rejects writes"
-        )
+    if max_memory and used >= _FULL * max_memory:
+        message = f"It uses {used / max_memory:.0%} of its {max_memory / 2**20:,.0f} MiB. When it is full, it rejects writes"
         return subject.warning(message, "Raise `maxmemory`")
     return subject.ok("It does not evict keys, and has free memory")
 
 
-async def _persistence(redis: Redis, info: Mapping[str, Any], at: str, *, production: bool) -> Finding:
+async def _check_persistence(redis: Redis, info: Mapping[str, Any], at: str, *, production: bool) -> Finding:
     subject = Subject(Area.CACHE, f"redis persistence{at}")
     failed = [
         name for name in ("aof_last_write_status", "rdb_last_bgsave_status") if info.get(name, "ok") != "ok"

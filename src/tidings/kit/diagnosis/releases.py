@@ -13,8 +13,8 @@ from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.servers import UNREACHABLE
 
-LOOK_SECONDS: Final = 2.0
-OUTAGE_LOOKS: Final = 3
+POLL_SECONDS: Final = 2.0
+OUTAGE_POLLS: Final = 3
 """So many failed looks in a row are an outage. After fewer, the gate stays as it is."""
 
 log = structlog.get_logger(__name__)
@@ -25,7 +25,7 @@ class UpgradeGate:
 
     def __init__(self, redis: Redis | None) -> None:
         self._redis = redis
-        self._failed_looks = 0
+        self._failed_polls = 0
         self.is_closed = False
 
     def require(self, feature: str) -> None:
@@ -33,14 +33,14 @@ class UpgradeGate:
         if self.is_closed:
             raise upgrade_in_progress(feature)
 
-    async def look(self) -> None:
+    async def refresh(self) -> None:
         """Read the reports. Without Redis the gate is open, so that an outage refuses nothing."""
         try:
             reports = await process_reports(self._redis).read() if self._redis else []
-            self._failed_looks = 0
+            self._failed_polls = 0
         except UNREACHABLE:
-            self._failed_looks += 1
-            if self._failed_looks < OUTAGE_LOOKS:
+            self._failed_polls += 1
+            if self._failed_polls < OUTAGE_POLLS:
                 return
             reports = []
         earlier = [one.name for one in reports if one.is_of_earlier_release]
@@ -63,7 +63,7 @@ async def open_upgrade_gate(service: str, cache_url: str | None) -> AsyncIterato
     """A gate that is up to date before the first request, and for as long as the block runs."""
     async with open_redis(cache_url) if cache_url else nullcontext() as redis:
         gate = UpgradeGate(redis)
-        await gate.look()
-        job = Job("releases", gate.look, every=LOOK_SECONDS, waits="releases_not_read")
+        await gate.refresh()
+        job = Job("releases", gate.refresh, every=POLL_SECONDS, waits="releases_not_read")
         async with Jobs(service, [job]).running(loops=redis is not None):
             yield gate

@@ -11,7 +11,7 @@ import msgspec
 import structlog
 from redis.asyncio import Redis
 
-from tidings.kit.diagnosis.check_runner import Examination
+from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.diagnosis.findings import Finding, Severity
 from tidings.kit.diagnosis.redis import compare_redis_clock
 from tidings.kit.ids import now
@@ -102,7 +102,7 @@ def process_reports(redis: Redis) -> ReportExchange[ProcessReport]:
 
 @asynccontextmanager
 async def reporting(
-    service: str, release: str, settings: Settings, examination: Examination | None
+    service: str, release: str, settings: Settings, check_runner: CheckRunner | None
 ) -> AsyncIterator[None]:
     """Publish reports for as long as the block runs, if the service has a Redis."""
     url = getattr(settings, "cache_url", None)
@@ -110,11 +110,11 @@ async def reporting(
         yield
         return
     async with open_redis(url) as redis:
-        uses = places_in(settings)
-        report = ProcessReport(service=service, process=_process(), release=release, at=now(), uses=uses)
+        uses = urls_in_use(settings)
+        report = ProcessReport(service=service, process=_host_and_pid(), release=release, at=now(), uses=uses)
         lacks = [name for name in OPTIONAL_SETTINGS if getattr(settings, name, "") is None]
         report = msgspec.structs.replace(report, data_format=DATA_FORMAT, lacks=lacks)
-        reporter = _Reporter(redis, report, examination)
+        reporter = _ProcessReporter(redis, report, check_runner)
         job = Job("report", reporter.write, every=WRITTEN_EVERY, waits="process_not_reported")
         async with Jobs(service, [job]).running():
             yield
@@ -129,17 +129,19 @@ async def report_failed_start(service: str, settings: Settings, error: Exception
         return
     # The first line only says that the service cannot start.
     reason = mask_address(str(error).partition("\n")[2].strip() or str(error))[:MAX_CHARS]
-    report = ProcessReport(service=service, process=_process(), at=now(), failed_start=reason)
+    report = ProcessReport(service=service, process=_host_and_pid(), at=now(), failed_start=reason)
     with suppress(*UNREACHABLE, ValueError):
         async with open_redis(url) as redis:
-            await process_reports(redis).put(_failure(service), report, seconds=FAILURE_KEPT_SECONDS)
+            await process_reports(redis).put(
+                _failed_start_report_name(service), report, seconds=FAILURE_KEPT_SECONDS
+            )
 
 
-class _Reporter:
-    def __init__(self, redis: Redis, report: ProcessReport, examination: Examination | None) -> None:
+class _ProcessReporter:
+    def __init__(self, redis: Redis, report: ProcessReport, check_runner: CheckRunner | None) -> None:
         self._redis = redis
         self._exchange = process_reports(redis)
-        self._examination = examination
+        self._check_runner = check_runner
         self._report = report
         self._failed = False
         self._is_first = True
@@ -147,51 +149,53 @@ class _Reporter:
     async def write(self) -> None:
         """Publish the report. An outage of Redis is only logged when it begins."""
         try:
-            await self._write()
+            await self._check_and_publish_report()
             self._failed = False
         except UNREACHABLE as error:
             if not self._failed:
                 log.warning("process_not_reported", error=redis_reason(error))
             self._failed = True
-            if self._examination is not None:
-                self._examination.process = None  # otherwise the doctor would suspect another Redis
+            if self._check_runner is not None:
+                self._check_runner.process = None  # otherwise the doctor would suspect another Redis
 
-    async def _write(self) -> None:
+    async def _check_and_publish_report(self) -> None:
         if self._is_first and (outdated := await find_outdated(self._redis)):
             log.error("outdated_release_runs", processes=outdated, hint=STOP_OUTDATED)
         self._is_first = False
         found = [await compare_redis_clock(self._redis)]
-        if self._examination is not None:
-            found += await self._examination.glance()
-        problems = [_short(one) for one in found if one.severity is not Severity.OK][:MAX_FINDINGS]
+        if self._check_runner is not None:
+            found += await self._check_runner.run_quick_checks()
+        problems = [_encode_shortened_finding(one) for one in found if one.severity is not Severity.OK][
+            :MAX_FINDINGS
+        ]
         report = msgspec.structs.replace(self._report, at=now(), findings=problems)
         await self._exchange.put(self._report.name, report)
-        if self._examination is not None and self._examination.process is None:
-            await self._exchange.withdraw(_failure(self._report.service))
-            self._examination.process = self._report.process
+        if self._check_runner is not None and self._check_runner.process is None:
+            await self._exchange.withdraw(_failed_start_report_name(self._report.service))
+            self._check_runner.process = self._report.process
 
 
-def places_in(settings: Settings) -> dict[str, str]:
+def urls_in_use(settings: Settings) -> dict[str, str]:
     """Which database, broker, Redis and public address a service uses, without logins."""
     names = ("database_url", "broker_url", "cache_url", "public_url")
-    return {name: place_of(url) for name in names if (url := getattr(settings, name, None))}
+    return {name: url_without_login(url) for name in names if (url := getattr(settings, name, None))}
 
 
-def place_of(url: str) -> str:
+def url_without_login(url: str) -> str:
     """A URL without its login and parameters; a host that is a parameter stays."""
     parts = urlsplit(url)
     hosts = parse_qs(parts.query).get("host", [])
     return f"{parts.scheme}://{parts.netloc.rpartition('@')[2] or ','.join(hosts)}{parts.path}"
 
 
-def _short(finding: Finding) -> msgspec.Raw:
+def _encode_shortened_finding(finding: Finding) -> msgspec.Raw:
     detail = mask_address(finding.detail)[:MAX_CHARS]
     return msgspec.Raw(msgspec.json.encode(msgspec.structs.replace(finding, detail=detail)))
 
 
-def _process() -> str:
+def _host_and_pid() -> str:
     return f"{socket.gethostname()}:{os.getpid()}"
 
 
-def _failure(service: str) -> str:
+def _failed_start_report_name(service: str) -> str:
     return f"{service} at {socket.gethostname()}, failed start"

@@ -20,17 +20,17 @@ class Accents(NamedTuple):
 
 def accents_of(color: str) -> Accents:
     """The colour of a brand, readable on the pages for recipients in both modes."""
-    return Accents(readable(color, on=LIGHT_PAPER), readable(color, on=DARK_PAPER))
+    return Accents(ensure_contrast(color, on=LIGHT_PAPER), ensure_contrast(color, on=DARK_PAPER))
 
 
-def readable(color: str, *, on: str) -> str:
+def ensure_contrast(color: str, *, on: str) -> str:
     """Mix `color` with black or white until text in it is readable on the background `on`.
 
     Colours are written as `#rrggbb`. A colour that is readable already stays as it is.
     """
     target = 0 if contrast("#000000", on) > contrast("#ffffff", on) else 255
     for step in range(_STEPS):
-        red, green, blue = ((one * (_STEPS - step) + target * step) // _STEPS for one in _parsed(color))
+        red, green, blue = ((one * (_STEPS - step) + target * step) // _STEPS for one in _parse_rgb(color))
         if contrast(mixed := f"#{red:02x}{green:02x}{blue:02x}", on) >= MIN_CONTRAST:
             return mixed
     return f"#{target:02x}{target:02x}{target:02x}"
@@ -42,13 +42,13 @@ def contrast(one: str, other: str) -> float:
     return (lighter + 0.05) / (darker + 0.05)
 
 
-def _parsed(color: str) -> bytes:
+def _parse_rgb(color: str) -> bytes:
     return bytes.fromhex(color.removeprefix("#"))
 
 
 def _luminance(color: str) -> float:
     red, green, blue = (
         part / 255 / 12.92 if part / 255 <= 0.04045 else ((part / 255 + 0.055) / 1.055) ** 2.4  # noqa: PLR2004 - sRGB
-        for part in _parsed(color)
+        for part in _parse_rgb(color)
     )
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue

@@ -21,6 +21,6 @@ def storable_time(name: str, moment: datetime) -> datetime:
         raise invalid_field(f"$.{name}", message) from None
 
 
-def written(moment: datetime) -> str:
+def format_time(moment: datetime) -> str:
     """A time in a text, in the format of the API: in UTC, to the second, as `2026-01-31T12:00:00Z`."""
     return moment.astimezone(UTC).isoformat(timespec="seconds").removesuffix("+00:00") + "Z"

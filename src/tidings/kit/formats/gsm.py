@@ -65,8 +65,8 @@ def length_of(text: str) -> Length:
     costly = "".join(dict.fromkeys(character for character in text if character not in _CODES))
     if costly:
         sizes = [1 + (ord(character) > _LONGEST_UTF16) for character in text]
-        return Length(_parts(sizes, alone=70, each=67), costly)
-    return Length(_parts([len(_CODES[character]) for character in text], alone=160, each=153), "")
+        return Length(_count_parts(sizes, alone=70, each=67), costly)
+    return Length(_count_parts([len(_CODES[character]) for character in text], alone=160, each=153), "")
 
 
 def encoded(text: str) -> bytes:
@@ -92,7 +92,7 @@ def without_typography(text: str) -> str:
     return "".join(parts)
 
 
-def _parts(sizes: list[int], *, alone: int, each: int) -> int:
+def _count_parts(sizes: list[int], *, alone: int, each: int) -> int:
     """The number of parts. A character of two places is never split."""
     if sum(sizes) <= alone:
         return 1

@@ -39,9 +39,9 @@ def with_parents(tag: str) -> Iterator[str]:
         subtags.pop()
 
 
-def spelled_tag(text: str) -> str:
+def normalize_tag(text: str) -> str:
     """The text as a tag without extensions and private use; unchanged if it is not a language tag."""
-    tag = _hyphenated(text.strip())
+    tag = _locale_to_tag(text.strip())
     if _PLAIN.fullmatch(tag):
         return tag
     try:
@@ -60,11 +60,11 @@ def known_tag(text: str) -> str:
     Raises:
         ValueError: the text is not a language tag, or its language is not registered.
     """
-    tag = _hyphenated(text.strip())
+    tag = _locale_to_tag(text.strip())
     try:
-        parts = _parts(tag)
+        parts = _parse_subtags(tag)
         if any(kind in _REPLACED for kind, _ in parts):
-            parts = _parts(standardize_tag(tag))
+            parts = _parse_subtags(standardize_tag(tag))
     except RecursionError as error:  # the library calls itself for each subtag
         raise ValueError("A language tag cannot have hundreds of extensions") from error
     language = parts[0][1]
@@ -76,21 +76,23 @@ def known_tag(text: str) -> str:
 
 
 @lru_cache(1_024)
-def same_tags(tag: str) -> set[str]:
+def equivalent_tags(tag: str) -> set[str]:
     """A known tag with each code of its language: `he-IL` and `iw-IL`, `nb` and `no`."""
     language, hyphen, rest = tag.partition("-")
-    usual = _usual_code(language)
-    aliases = (code for code in (*LANGUAGE_REPLACEMENTS, *SAME_LANGUAGE) if _usual_code(code) == usual)
+    usual = _canonical_language_code(language)
+    aliases = (
+        code for code in (*LANGUAGE_REPLACEMENTS, *SAME_LANGUAGE) if _canonical_language_code(code) == usual
+    )
     codes = {language, usual, *aliases}
     return {f"{code}{hyphen}{rest}" for code in codes if _PLAIN.fullmatch(code)}
 
 
-def _usual_code(language: str) -> str:
+def _canonical_language_code(language: str) -> str:
     current: str = LANGUAGE_REPLACEMENTS.get(language, language)
     return SAME_LANGUAGE.get(current, current)
 
 
-def _parts(tag: str) -> list[tuple[str, str]]:
+def _parse_subtags(tag: str) -> list[tuple[str, str]]:
     return parse_tag(tag)  # type: ignore[no-untyped-call, no-any-return] # it has no annotations
 
 
@@ -100,7 +102,7 @@ def _is_registered(language: str) -> bool:
     return Language.get(standardize_tag(language)).is_valid() or language in get_global("likely_subtags")
 
 
-def _hyphenated(text: str) -> str:
+def _locale_to_tag(text: str) -> str:
     if java := _JAVA.fullmatch(text):
         language, region, script = java.groups()
         return "-".join(filter(None, (language, script, region)))

@@ -18,7 +18,7 @@ NO_COUNTRY_CODE: Final = "The number has no country code. Write it like this: +4
 _DOUBLE_ZERO: Final = re.compile(r"^(\(?)00(?=[1-9])")
 _INTERNATIONAL: Final = re.compile(r"\(?(\+|00[1-9][\d\s()./-]{6,}$)")
 
-_SILENT: Final = {
+_CANNOT_RECEIVE_SMS: Final = {
     PhoneNumberType.FIXED_LINE: "a landline",
     PhoneNumberType.TOLL_FREE: "a free service number",
     PhoneNumberType.PREMIUM_RATE: "a premium-rate number",
@@ -28,7 +28,7 @@ _SILENT: Final = {
     PhoneNumberType.VOICEMAIL: "a voicemail number",
 }
 """Numbers that cannot receive text messages."""
-_RESPELT: Final = {
+_MOBILE_VARIANTS: Final = {
     52: (re.compile(r"1(\d{10})"), r"\1"),  # Mexico has dropped the 1 before mobile numbers.
     54: (re.compile(r"([1-3]\d{9})"), r"9\1"),  # In Argentina, only the optional 9 marks a mobile number.
     55: (re.compile(r"(\d\d)([6-9]\d{7})"), r"\g<1>9\2"),  # Brazil has added a ninth digit.
@@ -60,27 +60,27 @@ def normal_phone(text: str, country: str | None = None) -> str:
         if error.error_type == NumberParseException.INVALID_COUNTRY_CODE and not text.strip().startswith("+"):
             raise ValueError(NO_COUNTRY_CODE) from error
         raise ValueError("This is not a phone number. An example is +447900900123") from error
-    has_extension, number = bool(number.extension), _respelt(number)
+    has_extension, number = bool(number.extension), _canonical_mobile_number(number)
     if len(text) > LONGEST or has_extension or not phonenumbers.is_valid_number(number):
         raise ValueError("There is no such phone number. An example is +447900900123")
-    if kind := _SILENT.get(phonenumbers.number_type(number)):
+    if kind := _CANNOT_RECEIVE_SMS.get(phonenumbers.number_type(number)):
         raise ValueError(f"This is {kind}, which cannot receive text messages")
     return phonenumbers.format_number(number, PhoneNumberFormat.E164)
 
 
-def readings_of(text: str, countries: Iterable[str]) -> list[str]:
+def candidate_numbers(text: str, countries: Iterable[str]) -> list[str]:
     """The mobile numbers that a network may mean, which can leave out the plus sign or the country's code.
 
     `countries` are those in which the number is expected.
     """
     text, expected = bare_phone(text), list(countries)
-    abroad = _readings(f"+{re.sub('^(00|011)', '', text).lstrip('+')}", [None])
+    abroad = _parse_for_countries(f"+{re.sub('^(00|011)', '', text).lstrip('+')}", [None])
     if text.startswith("+") or any(country_of(one) in expected for one in abroad):
         return abroad
-    return list(dict.fromkeys(abroad + _readings(text, expected)))
+    return list(dict.fromkeys(abroad + _parse_for_countries(text, expected)))
 
 
-def _readings(text: str, countries: Iterable[str | None]) -> list[str]:
+def _parse_for_countries(text: str, countries: Iterable[str | None]) -> list[str]:
     found = []
     for country in countries:
         with suppress(ValueError):
@@ -94,9 +94,9 @@ def bare_phone(text: str) -> str:
     return re.sub(r"(?i)^tel[:.]\s*", "", visible.replace("\uff0b", "+").strip())
 
 
-def _respelt(number: PhoneNumber) -> PhoneNumber:
+def _canonical_mobile_number(number: PhoneNumber) -> PhoneNumber:
     """The mobile number that another spelling means, or the same number."""
-    pattern, replacement = _RESPELT.get(number.country_code or 0, (None, ""))
+    pattern, replacement = _MOBILE_VARIANTS.get(number.country_code or 0, (None, ""))
     found = pattern and pattern.fullmatch(phonenumbers.national_significant_number(number))
     if not found or phonenumbers.number_type(number) == PhoneNumberType.MOBILE:
         return number

@@ -7,7 +7,7 @@ from datetime import datetime
 from io import StringIO
 from typing import Final, TypeVar
 
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 
 T = TypeVar("T")
 
@@ -34,7 +34,7 @@ def cell(value: object) -> str:
         case bool():
             return str(value).lower()
         case datetime():
-            return written(value)
+            return format_time(value)
     text = _LATER_FORMULA.sub(r"\1'", str(value))
     return f"'{text}" if text.startswith(FORMULA_SIGNS) else text
 
@@ -44,7 +44,7 @@ def with_digits_kept(value: object) -> object:
     return f"'{value}" if isinstance(value, str) and _CHANGED_NUMBER.fullmatch(value) else value
 
 
-def unmarked(text: str) -> str:
+def unescape_cell(text: str) -> str:
     """The text of a cell that `table_text` has written."""
     if text.startswith("'") and _CHANGED_NUMBER.fullmatch(text, 1):
         return text[1:]
@@ -56,7 +56,7 @@ def table_text(rows: Sequence[Sequence[object]], separator: str = ",") -> str:
     cells = [[cell(with_digits_kept(value)) for value in row] for row in rows]
     if separator != ",":
         cells = [[_AFTER_COMMA.sub(r"\1'", one) for one in row] for row in cells]
-    return BYTE_ORDER_MARK + _lines(cells, separator)
+    return BYTE_ORDER_MARK + _format_csv_rows(cells, separator)
 
 
 async def as_csv(rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], object]]) -> AsyncIterator[str]:
@@ -64,20 +64,20 @@ async def as_csv(rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], obj
 
     The first row is read now, so that a rejected request is noticed before anything is written.
     """
-    return _written([row async for row in some(rows, 1)], rows, columns)
+    return _stream_csv([row async for row in take_rows(rows, 1)], rows, columns)
 
 
-async def _written(
+async def _stream_csv(
     first: list[T], rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], object]]
 ) -> AsyncGenerator[str, None]:
-    yield BYTE_ORDER_MARK + _lines([list(columns)])
+    yield BYTE_ORDER_MARK + _format_csv_rows([list(columns)])
     batch = first
     while batch:
-        yield _lines([[cell(value(row)) for value in columns.values()] for row in batch])
-        batch = [row async for row in some(rows, ROWS_AT_ONCE)]
+        yield _format_csv_rows([[cell(value(row)) for value in columns.values()] for row in batch])
+        batch = [row async for row in take_rows(rows, ROWS_AT_ONCE)]
 
 
-async def some(rows: AsyncIterator[T], most: int) -> AsyncGenerator[T, None]:
+async def take_rows(rows: AsyncIterator[T], most: int) -> AsyncGenerator[T, None]:
     """The next rows, at most this many."""
     for _ in range(most):
         try:
@@ -86,7 +86,7 @@ async def some(rows: AsyncIterator[T], most: int) -> AsyncGenerator[T, None]:
             return
 
 
-def _lines(rows: list[list[str]], separator: str = ",") -> str:
+def _format_csv_rows(rows: list[list[str]], separator: str = ",") -> str:
     text = StringIO()
     csv.writer(text, delimiter=separator).writerows(rows)
     return text.getvalue()

@@ -13,7 +13,7 @@ _HIGH, _LOW = rb"[89ab][0-9a-f]{2}", rb"[c-f][0-9a-f]{2}"
 _LONE = re.compile(rb"\\u(?i:d(?:%b(?!\\ud%b)|%b(?<!\\ud%b\\ud%b)))" % (_HIGH, _LOW, _LOW, _HIGH, _LOW))
 
 
-def without_halves(body: bytes) -> bytes:
+def replace_lone_surrogates(body: bytes) -> bytes:
     """The JSON with U+FFFD for each lone surrogate. The time grows only with its length."""
     if b"\0" in body:  # This is not JSON anyway.
         return body
@@ -26,12 +26,17 @@ def encode_json(value: object) -> bytes:
     try:
         return msgspec.json.encode(value)
     except UnicodeEncodeError:
-        return msgspec.json.encode(_whole(msgspec.to_builtins(value, builtin_types=[bytes])))
+        return msgspec.json.encode(
+            _replace_surrogates_in_value(msgspec.to_builtins(value, builtin_types=[bytes]))
+        )
 
 
-def _whole(value: Any) -> Any:  # noqa: ANN401 - plain values of JSON
+def _replace_surrogates_in_value(value: Any) -> Any:  # noqa: ANN401 - plain values of JSON
     if isinstance(value, str):
         return value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
     if isinstance(value, dict):
-        return {_whole(name): _whole(one) for name, one in value.items()}
-    return [_whole(one) for one in value] if isinstance(value, list | tuple) else value
+        return {
+            _replace_surrogates_in_value(name): _replace_surrogates_in_value(one)
+            for name, one in value.items()
+        }
+    return [_replace_surrogates_in_value(one) for one in value] if isinstance(value, list | tuple) else value

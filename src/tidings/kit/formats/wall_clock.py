@@ -46,7 +46,7 @@ def zone_named(name: str) -> ZoneInfo:
         return ZoneInfo(_OF_A_MACHINE.sub("", name))
     # The name may also be that of a folder, of another kind of file, or of a path outside the database.
     except (ZoneInfoNotFoundError, ValueError, OSError) as error:
-        known = _zones().get(_spoken(name)) or _zone_at(name.strip())
+        known = _zones_by_name().get(_normalize_zone_name(name)) or _zone_for_offset(name.strip())
         if known is None:
             message = f"{name!r} is not a time zone of the IANA database, such as Europe/Lisbon"
             raise ValueError(message) from error
@@ -54,8 +54,8 @@ def zone_named(name: str) -> ZoneInfo:
 
 
 @lru_cache(maxsize=1)
-def _zones() -> Mapping[str, str]:
-    """The IANA name for each name, in the form of `_spoken`. The Unicode CLDR maps the names of Windows."""
+def _zones_by_name() -> Mapping[str, str]:
+    """The IANA name for each name, in the form of `_normalize_zone_name`. The Unicode CLDR maps the names of Windows."""
     listed = files("tzdata").joinpath("zones").read_text("utf-8").split()
     named = {
         **get_global("zone_aliases"),  # this includes names that the database has removed
@@ -63,14 +63,14 @@ def _zones() -> Mapping[str, str]:
         **dict(zip(listed, listed, strict=True)),
     }
     del named["Factory"]
-    return {_spoken(name): zone for name, zone in named.items()}
+    return {_normalize_zone_name(name): zone for name, zone in named.items()}
 
 
-def _spoken(name: str) -> str:
+def _normalize_zone_name(name: str) -> str:
     return name.strip().casefold().replace("_", " ")
 
 
-def _zone_at(offset: str) -> str | None:
+def _zone_for_offset(offset: str) -> str | None:
     found = _OFFSET.fullmatch(offset)
     if found is None:
         return None
@@ -78,7 +78,7 @@ def _zone_at(offset: str) -> str | None:
     if int(minutes):
         return _BETWEEN_HOURS.get(f"{sign}{hours:0>2}{minutes}")
     # In these names, the sign is reversed: it says how far Greenwich is from here.
-    return _zones().get(f"etc/gmt{'-' if sign == '+' else '+'}{int(hours)}")
+    return _zones_by_name().get(f"etc/gmt{'-' if sign == '+' else '+'}{int(hours)}")
 
 
 def moment_of(wall: datetime, zone: tzinfo, *, fold: int = 0) -> datetime:
@@ -93,7 +93,7 @@ def moment_of(wall: datetime, zone: tzinfo, *, fold: int = 0) -> datetime:
     # PEP 495: for a skipped time, fold 1 returns a time before the jump, and fold 0 one after it.
     before = wall.replace(tzinfo=zone, fold=1).astimezone(UTC)
     after = wall.replace(tzinfo=zone, fold=0).astimezone(UTC)
-    return _jump(before, after, zone)
+    return _find_clock_change(before, after, zone)
 
 
 def coming_moment_of(wall: datetime, zone: tzinfo, at: datetime) -> datetime:
@@ -102,7 +102,7 @@ def coming_moment_of(wall: datetime, zone: tzinfo, at: datetime) -> datetime:
     return first if first > at else moment_of(wall, zone, fold=1)
 
 
-def _jump(before: datetime, after: datetime, zone: tzinfo) -> datetime:
+def _find_clock_change(before: datetime, after: datetime, zone: tzinfo) -> datetime:
     offset = before.astimezone(zone).utcoffset()
     while after - before > timedelta(seconds=1):
         middle = before + (after - before) / 2

@@ -16,7 +16,7 @@ DEEPEST_HINT = 3
 _STEP = re.compile(r"\w+|\[(?:\d+|\.\.\.)\]")
 
 
-def with_choices(message: str, kind: object, path: str) -> str:
+def add_validation_hint(message: str, kind: object, path: str) -> str:
     """Msgspec's message about the value at `path` of a `kind`, such as `also[0]`, with a hint.
 
     Messages for which there is no hint are returned unchanged.
@@ -25,28 +25,30 @@ def with_choices(message: str, kind: object, path: str) -> str:
         return _BASE64
     if _NO_TIME.fullmatch(message):
         # Msgspec names a standard that requires an offset, even for fields that must not have one.
-        local = any(isinstance(one, inspect.DateTimeType) and one.tz is False for one in _found(kind, path))
+        local = any(
+            isinstance(one, inspect.DateTimeType) and one.tz is False for one in _types_at_path(kind, path)
+        )
         return _LOCAL if local else MOMENT
     if misplaced := _MISPLACED.fullmatch(message):
-        places = " or ".join(f"`{place}`" for place in _places(kind, misplaced[1]))
-        return f"`{misplaced[1]}` belongs in {places}" if places else message
+        paths = " or ".join(f"`{parent}`" for parent in _paths_with_field(kind, misplaced[1]))
+        return f"`{misplaced[1]}` belongs in {paths}" if paths else message
     refused = _REFUSED.fullmatch(message)
-    values = _choices(kind, path) if refused else ()
+    values = _allowed_values_at(kind, path) if refused else ()
     if refused is None or not values:
         return message
     return f"{refused[1]} is not one of {', '.join(f'`{value}`' for value in values)}"
 
 
-def _places(kind: object, name: str) -> list[str]:
+def _paths_with_field(kind: object, name: str) -> list[str]:
     """The objects within a `kind` that have a field `name`, such as `content.email`, as near as possible."""
-    level = [("", one) for one in _alternatives(inspect.type_info(kind))]
+    level = [("", one) for one in _flatten_union(inspect.type_info(kind))]
     for _ in range(DEEPEST_HINT):
         level = [
             (f"{path}.{field.encode_name}".removeprefix("."), inner)
             for path, one in level
             if isinstance(one, inspect.StructType)
             for field in one.fields
-            for inner in _alternatives(field.type)
+            for inner in _flatten_union(field.type)
         ]
         found = [
             path
@@ -58,41 +60,43 @@ def _places(kind: object, name: str) -> list[str]:
     return []
 
 
-def _choices(kind: object, path: str) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(str(value) for one in _found(kind, path) for value in _values(one)))
+def _allowed_values_at(kind: object, path: str) -> tuple[str, ...]:
+    return tuple(
+        dict.fromkeys(str(value) for one in _types_at_path(kind, path) for value in _enum_values(one))
+    )
 
 
-def _found(kind: object, path: str) -> list[inspect.Type]:
-    found = list(_alternatives(inspect.type_info(kind)))
+def _types_at_path(kind: object, path: str) -> list[inspect.Type]:
+    found = list(_flatten_union(inspect.type_info(kind)))
     for step in _STEP.findall(path):
-        found = [inner for one in found for inner in _inside(one, step)]
+        found = [inner for one in found for inner in _child_types(one, step)]
     return found
 
 
-def _alternatives(kind: inspect.Type) -> Iterator[inspect.Type]:
+def _flatten_union(kind: inspect.Type) -> Iterator[inspect.Type]:
     match kind:
         case inspect.Metadata():
-            yield from _alternatives(kind.type)
+            yield from _flatten_union(kind.type)
         case inspect.UnionType():
             for one in kind.types:
-                yield from _alternatives(one)
+                yield from _flatten_union(one)
         case _:
             yield kind
 
 
-def _inside(kind: inspect.Type, step: str) -> Iterator[inspect.Type]:
+def _child_types(kind: inspect.Type, step: str) -> Iterator[inspect.Type]:
     match kind:
         case inspect.StructType():
             for field in kind.fields:
                 if field.encode_name == step:
-                    yield from _alternatives(field.type)
+                    yield from _flatten_union(field.type)
         case inspect.CollectionType():
-            yield from _alternatives(kind.item_type)
+            yield from _flatten_union(kind.item_type)
         case inspect.DictType():
-            yield from _alternatives(kind.value_type)
+            yield from _flatten_union(kind.value_type)
 
 
-def _values(kind: inspect.Type) -> Iterator[object]:
+def _enum_values(kind: inspect.Type) -> Iterator[object]:
     match kind:
         case inspect.EnumType():
             yield from (member.value for member in kind.cls)
@@ -100,5 +104,5 @@ def _values(kind: inspect.Type) -> Iterator[object]:
             yield from kind.values
         # a repeated query parameter: the message does not say which value is invalid
         case inspect.CollectionType():
-            for one in _alternatives(kind.item_type):
-                yield from _values(one)
+            for one in _flatten_union(kind.item_type):
+                yield from _enum_values(one)

@@ -44,12 +44,12 @@ def link_collaborators(handlers: Iterable[HTTPRouteHandler]) -> dict[type, str]:
                 )
             if not optional:
                 required[kind] = f"{name!r} in {handler}"
-        linked = {name: _provider(name, kind) for name, kind in kinds.items()}
+        linked = {name: _dependency_provider(name, kind) for name, kind in kinds.items()}
         handler.dependencies = {**linked, **(handler.dependencies or {})}
     return required
 
 
-def resolve_in_turn(app: Litestar) -> None:
+def resolve_dependencies_sequentially(app: Litestar) -> None:
     """Let the handlers get their dependencies one after the other.
 
     Litestar would start a task for each, which takes longer than the rest of a small request.
@@ -82,7 +82,7 @@ def _collaborators_of(handler: HTTPRouteHandler) -> Iterator[tuple[str, type, bo
 
 
 @cache
-def _provider(_name: str, kind: type) -> Provide:
+def _dependency_provider(_name: str, kind: type) -> Provide:
     """Litestar does not accept one provider under two names, so each name has its own."""
 
     def provide(request: Request[Any, Any, Any]) -> object:

@@ -16,16 +16,16 @@ from litestar.routes import HTTPRoute
 from litestar.serialization import encode_json
 
 from tidings.kit.http.api_page.page import CONTENT_SECURITY_POLICY, page_of
-from tidings.kit.http.field_descriptions import add_meanings
-from tidings.kit.http.problems import refusals, with_refusals
+from tidings.kit.http.field_descriptions import add_field_descriptions
+from tidings.kit.http.problems import error_responses, merge_error_responses
 from tidings.kit.http.query_parameters import has_known_parameters
-from tidings.kit.http.schemas import client_name, corrected
+from tidings.kit.http.schemas import client_name, fix_for_generators
 from tidings.kit.http.webhooks import DescribedWebhook, described_webhooks, types_of
 from tidings.kit.security.auth import BEARER, SERVICE, SESSION, ScopeGuard, from_this_machine, only_services
 
 SCHEMA_PATH = "/schema"
 JSON_PATH = "/openapi.json"
-_OF_ALL = refusals({422: "`unknown_parameter`: A query parameter does not exist"})
+_OF_ALL = error_responses({422: "`unknown_parameter`: A query parameter does not exist"})
 HEADERS = {"Content-Security-Policy": CONTENT_SECURITY_POLICY, "X-Content-Type-Options": "nosniff"}
 
 
@@ -98,8 +98,8 @@ def document_of(app: Litestar, webhooks: Mapping[str, DescribedWebhook]) -> dict
         for name, schema in sorted({**types_of(webhooks), **components["schemas"]}.items())
     }
     whole = msgspec.json.decode(encode_json({**document, "components": {**components, "schemas": schemas}}))
-    add_meanings(whole)
-    return dict(corrected(whole))
+    add_field_descriptions(whole)
+    return dict(fix_for_generators(whole))
 
 
 def operation_id_of(handler: HTTPRouteHandler, _method: object, _path: object) -> str:
@@ -114,7 +114,7 @@ def complete_descriptions(app: Litestar) -> None:
         if isinstance(route, HTTPRoute):
             for handler, _ in route.route_handler_map.values():
                 if has_known_parameters(handler):
-                    handler.responses = with_refusals(handler.responses, {422: _OF_ALL[422]})
+                    handler.responses = merge_error_responses(handler.responses, {422: _OF_ALL[422]})
                 handler.response_description = (
                     handler.response_description or HTTPStatus(handler.status_code).phrase
                 )

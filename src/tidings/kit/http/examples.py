@@ -19,7 +19,7 @@ def example_of(
     *,
     request: object = None,
     requests: Mapping[str, object] | None = None,
-    answer: object = None,
+    response_body: object = None,
     query: Mapping[str, str] | None = None,
 ) -> type[Operation]:
     """An operation whose description shows an example of the request and of the response.
@@ -29,7 +29,7 @@ def example_of(
     optional. Give the result to a route as `operation_class`.
     """
 
-    class Shown(Operation):
+    class OperationWithExamples(Operation):
         def __init__(self, **fields: Any) -> None:  # noqa: ANN401 - those of `Operation`
             super().__init__(**fields)
             if request is not None and isinstance(self.request_body, RequestBody):
@@ -37,7 +37,7 @@ def example_of(
                 sent = msgspec.to_builtins(request, str_keys=True)
                 for name in getattr(request, "undescribed", ()):
                     del sent[name]
-                _show(self.request_body.content, sent)
+                _set_example(self.request_body.content, sent)
             if requests is not None and isinstance(self.request_body, RequestBody):
                 for media_type in self.request_body.content.values():
                     media_type.examples = {
@@ -49,10 +49,10 @@ def example_of(
                     parameter.example = query[parameter.name]
             for status, response in (self.responses or {}).items():
                 succeeds = int(status) < HTTPStatus.MULTIPLE_CHOICES
-                if answer is not None and succeeds and isinstance(response, OpenAPIResponse):
-                    _show(response.content or {}, answer)
+                if response_body is not None and succeeds and isinstance(response, OpenAPIResponse):
+                    _set_example(response.content or {}, response_body)
 
-    return Shown
+    return OperationWithExamples
 
 
 class WithoutBody(Operation):
@@ -64,6 +64,6 @@ class WithoutBody(Operation):
             response.content = None
 
 
-def _show(content: dict[str, OpenAPIMediaType], value: object) -> None:
+def _set_example(content: dict[str, OpenAPIMediaType], value: object) -> None:
     for media_type in content.values():
         media_type.examples = {"example": Example(value=value)}

@@ -20,8 +20,8 @@ from uvicorn.protocols.http.httptools_impl import STATUS_LINE, RequestResponseCy
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.http.callers import connection_end
 from tidings.kit.http.connection import BoundedConnection
-from tidings.kit.http.requests import CORRELATION_ID, begin_request, note_request
-from tidings.kit.telemetry.logs import continue_logging, log_ids
+from tidings.kit.http.requests import CORRELATION_ID, begin_request, record_request
+from tidings.kit.telemetry.logs import log_ids, set_log_ids
 from tidings.kit.telemetry.tracing.spans import tracing
 
 BODY_SECONDS = 0.2
@@ -32,7 +32,7 @@ Application = Callable[..., Any]
 log = structlog.get_logger(__name__)
 
 
-class ShortResponse(NamedTuple):
+class FastPathResponse(NamedTuple):
     """A complete response."""
 
     status: int
@@ -40,11 +40,11 @@ class ShortResponse(NamedTuple):
     body: bytes
 
 
-class PlainRequest:
+class FastPathRequest:
     """A complete request. It gets one response: from the shortcut, or from the application."""
 
     def __init__(
-        self, connection: "ShortcutConnection", cycle: RequestResponseCycle, app: Application
+        self, connection: "FastPathConnection", cycle: RequestResponseCycle, app: Application
     ) -> None:
         self.scope = cast("HTTPScope", cycle.scope)
         self.log_ids: dict[str, Any] = {}
@@ -56,7 +56,7 @@ class PlainRequest:
         self._is_open = True
 
     @property
-    def is_whole(self) -> bool:
+    def is_complete(self) -> bool:
         """Whether the body has arrived."""
         return not self._cycle.more_body
 
@@ -69,7 +69,7 @@ class PlainRequest:
         begin_request(self.scope)
         self.log_ids = log_ids()
 
-    def send(self, response: ShortResponse) -> float | None:
+    def send(self, response: FastPathResponse) -> float | None:
         """Send a response; returns the seconds since the request, or None if there was a response already."""
         if not self._is_open:
             return None
@@ -94,81 +94,81 @@ class PlainRequest:
         cycle.message_event.set()  # the application waits for the same event
 
 
-class Shortcut(Protocol):
+class FastPath(Protocol):
     """Responds to the plain requests of a service."""
 
     def accepts(self, scope: HTTPScope) -> bool:
         """Whether it may respond to a request with this head."""
 
-    def respond(self, requests: Sequence[PlainRequest]) -> None:
+    def respond(self, requests: Sequence[FastPathRequest]) -> None:
         """Respond to each request now or later, or leave it to the application.
 
         It is not async, because all callers pass through it, and would share any wait.
         """
 
 
-def respond_to(responses: Mapping[PlainRequest, ShortResponse]) -> None:
+def respond_to(responses: Mapping[FastPathRequest, FastPathResponse]) -> None:
     """Send responses, and then log and measure them, so that no caller waits for the log line of another."""
     durations = [request.send(response) for request, response in responses.items()]
     for (request, response), seconds in zip(responses.items(), durations, strict=True):
         if seconds is not None:
-            continue_logging(request.log_ids)
-            note_request(request.scope, request.scope["method"], response.status, seconds)
+            set_log_ids(request.log_ids)
+            record_request(request.scope, request.scope["method"], response.status, seconds)
 
 
-def fall_back(requests: Collection[PlainRequest], error: Exception) -> None:
+def fall_back(requests: Collection[FastPathRequest], error: Exception) -> None:
     """After a bug, let the application respond to the requests that have no response yet."""
     log.error("shortcut_failed", requests=len(requests), exc_info=error)
     for one in requests:
         one.leave_to_application()
 
 
-class ShortcutBatcher:
+class FastPathBatcher:
     """Passes requests to a shortcut in batches."""
 
-    def __init__(self, shortcut: Shortcut) -> None:
-        self.accepts = shortcut.accepts
-        self._shortcut = shortcut
-        self._batcher: Batcher[PlainRequest, None] = Batcher(self._respond)
+    def __init__(self, fast_path: FastPath) -> None:
+        self.accepts = fast_path.accepts
+        self._fast_path = fast_path
+        self._batcher: Batcher[FastPathRequest, None] = Batcher(self._dispatch_batch)
         self._waiting: set[asyncio.Task[None]] = set()
 
-    def add(self, request: PlainRequest) -> None:
+    def add(self, request: FastPathRequest) -> None:
         """Respond to a request whose head has arrived."""
         self._batcher.add(request)
 
-    async def _respond(self, requests: list[PlainRequest]) -> Sequence[None]:
-        whole = [one for one in requests if one.is_whole]
+    async def _dispatch_batch(self, requests: list[FastPathRequest]) -> Sequence[None]:
+        complete = [one for one in requests if one.is_complete]
         for one in requests:
-            if not one.is_whole:
+            if not one.is_complete:
                 task = asyncio.create_task(self._wait_for_body(one))
                 self._waiting.add(task)
                 task.add_done_callback(self._waiting.discard)
-        for one in whole:
+        for one in complete:
             one.begin()
         try:
-            self._shortcut.respond(whole)
+            self._fast_path.respond(complete)
         except Exception as error:  # noqa: BLE001 - each request gets a response
-            fall_back(whole, error)
+            fall_back(complete, error)
         return [None] * len(requests)
 
-    async def _wait_for_body(self, request: PlainRequest) -> None:
+    async def _wait_for_body(self, request: FastPathRequest) -> None:
         await request.wait_for_body()
-        if request.is_whole:
+        if request.is_complete:
             self.add(request)
         else:
             request.leave_to_application()
 
 
-class ShortcutConnection(BoundedConnection):
+class FastPathConnection(BoundedConnection):
     """A connection on which a service may have a shortcut.
 
     Uvicorn treats all requests in the same way, so pipelined requests, keep-alive and the shutdown also work
     with a shortcut. It has no public hook before the task of a request, so pyproject.toml limits its version.
     """
 
-    def __init__(self, *arguments: Any, shortcut: ShortcutBatcher | None, **named: Any) -> None:  # noqa: ANN401 - uvicorn's own
+    def __init__(self, *arguments: Any, fast_path: FastPathBatcher | None, **named: Any) -> None:  # noqa: ANN401 - uvicorn's own
         super().__init__(*arguments, **named)
-        self._shortcut = shortcut
+        self._fast_path = fast_path
         self._end: asyncio.Future[None] = self.loop.create_future()
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -177,11 +177,11 @@ class ShortcutConnection(BoundedConnection):
 
     def _start_asgi_task(self, cycle: RequestResponseCycle, app: Application) -> None:
         if (
-            self._shortcut is not None
-            and self._shortcut.accepts(cast("HTTPScope", cycle.scope))
+            self._fast_path is not None
+            and self._fast_path.accepts(cast("HTTPScope", cycle.scope))
             and not self.flow.write_paused  # otherwise, the client does not read its responses
         ):
-            self._shortcut.add(PlainRequest(self, cycle, app))
+            self._fast_path.add(FastPathRequest(self, cycle, app))
         else:
             self.start_application(cycle, app)
 
@@ -191,7 +191,7 @@ class ShortcutConnection(BoundedConnection):
         super()._start_asgi_task(cycle, app)
 
     def write_response(
-        self, cycle: RequestResponseCycle, response: ShortResponse, correlation_id: str
+        self, cycle: RequestResponseCycle, response: FastPathResponse, correlation_id: str
     ) -> None:
         """Send a response in one piece, which saves a system call."""
         # After several requests at once, uvicorn only marks the last one as disconnected.
@@ -211,7 +211,7 @@ class ShortcutConnection(BoundedConnection):
         self.on_response_complete()
 
 
-def connections_of(app: Litestar) -> Callable[..., BoundedConnection]:
+def connection_factory(app: Litestar) -> Callable[..., BoundedConnection]:
     """Creates the connections of a service, with its shortcut unless traces are recorded."""
-    shortcut = None if tracing.begin else app.state.get("shortcut")
-    return partial(ShortcutConnection, shortcut=shortcut and ShortcutBatcher(shortcut))
+    fast_path = None if tracing.begin else app.state.get("fast_path")
+    return partial(FastPathConnection, fast_path=fast_path and FastPathBatcher(fast_path))

@@ -7,7 +7,7 @@ from typing import Any
 
 
 @cache
-def meanings() -> dict[tuple[str, str, str], str]:
+def load_field_descriptions() -> dict[tuple[str, str, str], str]:
     """Each text by its kind (`fields` or `parameters`), its type or operation or `shared`, and its name."""
     return {
         ("parameters" if file.stem == "parameters" else "fields", owner, name): text
@@ -18,19 +18,21 @@ def meanings() -> dict[tuple[str, str, str], str]:
     }
 
 
-def add_meanings(document: dict[str, Any]) -> None:
+def add_field_descriptions(document: dict[str, Any]) -> None:
     """Describe each field and parameter that the code does not describe."""
     for owner, schema in document["components"]["schemas"].items():
         for name, field in schema.get("properties", {}).items():
-            _describe(field, "fields", owner, name)
+            _set_missing_description(field, "fields", owner, name)
     for operation in (one for item in document["paths"].values() for one in item.values()):
         for parameter in operation.get("parameters", ()):
             for node in (parameter["schema"], parameter):  # our pages read the schema's description
-                _describe(node, "parameters", operation["operationId"], parameter["name"])
+                _set_missing_description(node, "parameters", operation["operationId"], parameter["name"])
 
 
-def _describe(node: dict[str, Any], kind: str, owner: str, name: str) -> None:
-    text = meanings().get((kind, owner, name)) or meanings().get((kind, "shared", name))
+def _set_missing_description(node: dict[str, Any], kind: str, owner: str, name: str) -> None:
+    text = load_field_descriptions().get((kind, owner, name)) or load_field_descriptions().get(
+        (kind, "shared", name)
+    )
     # If a field can be unset, Litestar puts its description into its only alternative.
     if text and not any("description" in one for one in (node, *node.get("oneOf", ()))):
         node["description"] = text

@@ -17,10 +17,10 @@ from litestar.exceptions import SerializationException
 from litestar.types import Receive, Scope, Send
 
 from tidings.kit.errors import Unprocessable, UnsupportedMediaType
-from tidings.kit.formats.surrogates import without_halves
+from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.http.problems import field_fault
 from tidings.kit.http.slashes import restore_slashes
-from tidings.kit.http.spellings import respelled
+from tidings.kit.http.spellings import normalize_input
 
 UNNAMED = frozenset({"", "application/x-www-form-urlencoded"})
 """Content types of clients that do not name JSON: `curl -d` names a form."""
@@ -48,29 +48,29 @@ def decode_json(body: bytes) -> Any:  # noqa: ANN401 - any JSON
     if _has_too_many_values(body):
         raise msgspec.DecodeError(f"The JSON has more than {MAX_VALUES:,} values, which is the limit")
     try:
-        return _decode_numbers(body)
+        return _decode_with_float_limit(body)
     except msgspec.DecodeError:
-        if (whole := without_halves(body)) == body:
+        if (whole := replace_lone_surrogates(body)) == body:
             raise
-    return _decode_numbers(whole)
+    return _decode_with_float_limit(whole)
 
 
-def _decode_numbers(body: bytes) -> Any:  # noqa: ANN401 - any JSON
+def _decode_with_float_limit(body: bytes) -> Any:  # noqa: ANN401 - any JSON
     if is_read_quickly(body):
         return _decode(body)
-    return msgspec.json.Decoder(float_hook=_Fractions().read).decode(body)
+    return msgspec.json.Decoder(float_hook=_BoundedFloatParser().read).decode(body)
 
 
 def _has_too_many_values(body: bytes) -> bool:
     """Values are counted by the commas between them, before anything is decoded."""
-    if len(body) < MAX_VALUES or _near_commas(body).count(b",") < MAX_VALUES:
+    if len(body) < MAX_VALUES or _chunks_with_commas(body).count(b",") < MAX_VALUES:
         return False
     most_quotes = 4 * MAX_VALUES  # two for each value, and two for its name
     parts = body.replace(b"\\\\", b"").replace(b'\\"', b"").split(b'"', most_quotes + 1)
     return len(parts) > most_quotes + 1 or b"".join(parts[::2]).count(b",") >= MAX_VALUES
 
 
-def _near_commas(body: bytes) -> bytes:
+def _chunks_with_commas(body: bytes) -> bytes:
     """The body without long pieces that lack a comma, as in attachments. Each has one value at most."""
     pieces = (body[start : start + _PIECE] for start in range(0, len(body), _PIECE))
     return b"".join(piece for piece in pieces if b"," in piece)
@@ -83,12 +83,12 @@ def read_as(kind: type[T], fields: object, *, subject: str = "request") -> T:
         Unprocessable: `invalid_request`, with the invalid field.
     """
     try:
-        return msgspec.convert(respelled(fields, kind), kind, strict=False)
+        return msgspec.convert(normalize_input(fields, kind), kind, strict=False)
     except msgspec.ValidationError as error:
-        raise _invalid(error, kind, subject) from error
+        raise _invalid_request_error(error, kind, subject) from error
 
 
-def _invalid(error: msgspec.ValidationError, kind: object, subject: str) -> Unprocessable:
+def _invalid_request_error(error: msgspec.ValidationError, kind: object, subject: str) -> Unprocessable:
     # The message ends with the path: "Expected `str`, got `int` - at `$.user_id`".
     message, _, at = str(error).partition(" - at `")
     path = at.removesuffix("`") or "$"
@@ -100,7 +100,7 @@ def _invalid(error: msgspec.ValidationError, kind: object, subject: str) -> Unpr
 def is_read_quickly(body: bytes) -> bool:
     """Whether `msgspec` reads all numbers in a time that grows only with the length."""
     # Text can look the same. Its numbers are then read more slowly.
-    return len(body) <= _SHORT or _near_commas(body).translate(_FORM, b"+").count(b"0e000") < _MANY
+    return len(body) <= _SHORT or _chunks_with_commas(body).translate(_FORM, b"+").count(b"0e000") < _MANY
 
 
 class JsonRequest(Request[Any, Any, State]):
@@ -124,20 +124,20 @@ class JsonRequest(Request[Any, Any, State]):
             body = decode_json(content or b"null")
         except msgspec.DecodeError as error:
             raise SerializationException(str(error)) from error
-        wanted = _body_of(self.scope["route_handler"].signature_model)
+        wanted = _body_type(self.scope["route_handler"].signature_model)
         try:
-            return respelled(body, wanted)
+            return normalize_input(body, wanted)
         except msgspec.ValidationError as error:
-            raise _invalid(error, wanted, "request") from error
+            raise _invalid_request_error(error, wanted, "request") from error
 
 
 @lru_cache(maxsize=1_024)
-def _body_of(parameters: type[msgspec.Struct]) -> object:
+def _body_type(parameters: type[msgspec.Struct]) -> object:
     """The type of an operation's body."""
     return next((field.type for field in msgspec.structs.fields(parameters) if field.name == "data"), Any)
 
 
-class _Fractions:
+class _BoundedFloatParser:
     """Reads the numbers of one body that have a fraction or an exponent."""
 
     def __init__(self) -> None:

@@ -11,7 +11,7 @@ from litestar.datastructures import State
 from litestar.di import NamedDependency
 from prometheus_client import CONTENT_TYPE_LATEST, Gauge, generate_latest
 
-from tidings.kit.diagnosis.check_runner import Examination
+from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.diagnosis.findings import Finding
 from tidings.kit.diagnosis.reports import DATA_FORMAT
 from tidings.kit.http.routes import Routes
@@ -59,12 +59,12 @@ async def read_liveness(request: Request[Any, Any, Any]) -> Response[Health]:
 
 @routes.get("/health/ready", summary="Check the service and its dependencies")
 async def read_readiness(request: Request[Any, Any, Any]) -> Response[Health]:
-    return await _readiness(request.app.state)
+    return await _check_readiness(request.app.state)
 
 
 @routes.get("/health", summary="Check the service and its dependencies")
 async def read_health(request: Request[Any, Any, Any]) -> Response[Health]:
-    return await _readiness(request.app.state)
+    return await _check_readiness(request.app.state)
 
 
 @routes.get("/metrics", guards=[from_this_machine], media_type=MediaType.TEXT, include_in_schema=False)
@@ -91,15 +91,15 @@ async def list_jobs() -> list[JobState]:
 # There is no guard, because the intake and the relay, which add this route, do not have the service secret.
 # Like their health, this is not secret.
 @get("/health/findings", include_in_schema=False)
-async def read_findings(examination: NamedDependency[Examination]) -> list[Finding]:
+async def read_findings(examination: NamedDependency[CheckRunner]) -> list[Finding]:
     """For the gateway, which shows this at `GET /v1/diagnosis`."""
     return await examination.findings()
 
 
-async def _readiness(state: State) -> Response[Health]:
+async def _check_readiness(state: State) -> Response[Health]:
     results = await asyncio.gather(
-        *(_ping(check, "fail") for check in state.checks.values()),
-        *(_ping(check, "warn") for check in state.optional_checks.values()),
+        *(_run_health_check(check, "fail") for check in state.checks.values()),
+        *(_run_health_check(check, "warn") for check in state.optional_checks.values()),
     )
     found = {result.status for result in results}
     status: Verdict = "fail" if "fail" in found else "warn" if "warn" in found else "pass"
@@ -108,7 +108,7 @@ async def _readiness(state: State) -> Response[Health]:
     return Response(health, status_code=503 if status == "fail" else 200)
 
 
-async def _ping(check: Callable[[], Awaitable[None]], verdict: Verdict) -> CheckResult:
+async def _run_health_check(check: Callable[[], Awaitable[None]], verdict: Verdict) -> CheckResult:
     started, detail = perf_counter(), None
     try:
         async with asyncio.timeout(CHECK_TIMEOUT):

@@ -15,7 +15,7 @@ from litestar.openapi.spec import Example
 from msgspec import structs
 
 from tidings.kit.errors import FieldFault, Malformed, Problem, ProblemError, Unprocessable
-from tidings.kit.http.choices import MOMENT, with_choices
+from tidings.kit.http.choices import MOMENT, add_validation_hint
 from tidings.kit.http.patterns import in_words
 from tidings.kit.telemetry.logs import log_ids
 
@@ -70,7 +70,7 @@ def render_problem(request: Request[Any, Any, Any], error: Exception) -> Respons
     return Response(problem, status_code=known.status, media_type=PROBLEM_JSON, headers=known.headers)
 
 
-def refusals(specific: Mapping[int, str | None]) -> dict[int, ResponseSpec]:
+def error_responses(specific: Mapping[int, str | None]) -> dict[int, ResponseSpec]:
     """The error responses of an operation for its OpenAPI description: `specific` and those of all.
 
     None leaves out one of the latter.
@@ -85,22 +85,25 @@ def refusals(specific: Mapping[int, str | None]) -> dict[int, ResponseSpec]:
             Problem,
             description=description,
             media_type=PROBLEM_JSON,
-            examples=_examples(HTTPStatus(status), description),
+            examples=_error_examples(HTTPStatus(status), description),
         )
         for status, description in (common | dict(specific)).items()
         if description is not None
     }
 
 
-def with_refusals(
+def merge_error_responses(
     own: Mapping[int, ResponseSpec] | None, more: Mapping[int, ResponseSpec]
 ) -> dict[int, ResponseSpec]:
     """The responses that an operation describes, and `more` of them. Both can describe the same status."""
     known = dict(own or {})
-    return {**known, **{status: _both(known.get(status), spec) for status, spec in more.items()}}
+    return {
+        **known,
+        **{status: _merge_response_specs(known.get(status), spec) for status, spec in more.items()},
+    }
 
 
-def _both(own: ResponseSpec | None, common: ResponseSpec) -> ResponseSpec:
+def _merge_response_specs(own: ResponseSpec | None, common: ResponseSpec) -> ResponseSpec:
     if own is None:
         return common
     if common.description in own.description:
@@ -112,7 +115,7 @@ def _both(own: ResponseSpec | None, common: ResponseSpec) -> ResponseSpec:
     )
 
 
-def _examples(status: HTTPStatus, description: str) -> list[Example]:
+def _error_examples(status: HTTPStatus, description: str) -> list[Example]:
     """One example for each code that `description` names before a colon."""
     codes, _, explained = description.partition(":")
     return [
@@ -134,9 +137,9 @@ def _as_problem(error: Exception, request: Request[Any, Any, Any]) -> ProblemErr
     if isinstance(error, ProblemError):
         return error
     if isinstance(error, ValidationException):
-        return _invalid(error, request)
+        return _validation_problem(error, request)
     if isinstance(error, HTTPException):
-        return _refused_by_framework(error, request)
+        return _framework_problem(error, request)
     if isinstance(error, UNSTORABLE):
         return Unprocessable(
             "The request contains the character U+0000, which cannot be stored", code="invalid_request"
@@ -147,18 +150,22 @@ def _as_problem(error: Exception, request: Request[Any, Any, Any]) -> ProblemErr
     return None
 
 
-def _invalid(error: ValidationException, request: Request[Any, Any, Any]) -> ProblemError:
-    faults = [_fault(item, request) for item in error.extra] if isinstance(error.extra, list) else []
+def _validation_problem(error: ValidationException, request: Request[Any, Any, Any]) -> ProblemError:
+    faults = (
+        [_parse_field_error(item, request) for item in error.extra] if isinstance(error.extra, list) else []
+    )
     named = "; ".join(f"{fault.field}: {fault.message}" for fault in faults) or error.detail
     return Unprocessable(f"The request is not valid: {named}", code="invalid_request", errors=faults)
 
 
-def _fault(item: Any, request: Request[Any, Any, Any]) -> FieldFault:  # noqa: ANN401 - Litestar leaves the shape open
+def _parse_field_error(item: Any, request: Request[Any, Any, Any]) -> FieldFault:  # noqa: ANN401 - Litestar leaves the shape open
     key, message = str(item.get("key", "")), str(item.get("message", ""))
     if message == "'data'":  # Litestar's message for a missing body
         return FieldFault(field="$", message="A JSON body is required")
     field = "$" if key in {"data", ""} else f"$.{key}"
-    fault = field_fault(field, message, *_place(key, request, in_body=item.get("source") == "body"))
+    fault = field_fault(
+        field, message, *_type_and_path_of(key, request, in_body=item.get("source") == "body")
+    )
     if fault.message == MOMENT and item.get("source") == "query":
         return FieldFault(field=fault.field, message=f"{MOMENT}. In a URL, + is written %2B")
     return fault
@@ -168,14 +175,14 @@ def field_fault(field: str, message: str, kind: object, path: str) -> FieldFault
     """Msgspec's message about `field` as an error for callers. The value is at `path` in a `kind`."""
     field = field.removeprefix("key` in `")  # msgspec's place for the name of a field
     named = _NAMED_FIELD.match(message)
-    explained = with_choices(in_words(message), kind, path)
+    explained = add_validation_hint(in_words(message), kind, path)
     for ending, advice in _ADVICE.items():
         if field.endswith(ending) and "matching regex" in message:
             explained = f"{advice}. {explained}"
     return FieldFault(field=f"{field}.{named[1]}" if named else field, message=explained)
 
 
-def _place(key: str, request: Request[Any, Any, Any], *, in_body: bool) -> tuple[object, str]:
+def _type_and_path_of(key: str, request: Request[Any, Any, Any], *, in_body: bool) -> tuple[object, str]:
     """The type of the operation's body or parameter, and the path to `key` in it."""
     handler = request.scope["route_handler"]
     name, path = ("data", key) if in_body else (key, "")
@@ -186,7 +193,7 @@ def _place(key: str, request: Request[Any, Any, Any], *, in_body: bool) -> tuple
     return Any, path
 
 
-def _refused_by_framework(error: HTTPException, request: Request[Any, Any, Any]) -> ProblemError:
+def _framework_problem(error: HTTPException, request: Request[Any, Any, Any]) -> ProblemError:
     code, message = _FRAMEWORK_CODES.get(error.status_code, ("request_refused", error.detail))
     if error.status_code == HTTPStatus.BAD_REQUEST:
         message = f"{message}: {error.detail}"

@@ -25,14 +25,14 @@ from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.diagnosis.reports import report_failed_start, reporting
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.connection import BoundedConnection
-from tidings.kit.http.fast_path import connections_of
-from tidings.kit.http.slow_clients import SlowHeads, limit_bodies
+from tidings.kit.http.fast_path import connection_factory
+from tidings.kit.http.slow_clients import HeaderTimeouts, limit_bodies
 from tidings.kit.settings import HttpSettings, LogSettings, SettingsError, load_settings
-from tidings.kit.telemetry.failures import failures_at_work
-from tidings.kit.telemetry.gauges import GaugeReading
+from tidings.kit.telemetry.failures import current_failures
+from tidings.kit.telemetry.gauges import GaugeRefresher
 from tidings.kit.telemetry.logs import configure_logging
 from tidings.kit.telemetry.loop_delay import watching_loop
-from tidings.kit.telemetry.outage_logger import Waiting
+from tidings.kit.telemetry.outage_logger import OutageLogger
 from tidings.kit.telemetry.tracing.export import open_tracing
 
 OPEN_FILES = 65_536
@@ -81,7 +81,7 @@ class SharedServer:
     The process handles the signals and measures the event loop, instead of each server.
     """
 
-    def __init__(self, metrics_of: str, readings: list[GaugeReading]) -> None:
+    def __init__(self, metrics_of: str, readings: list[GaugeRefresher]) -> None:
         self.metrics_of = metrics_of
         """The service whose port shows the metrics of the whole process."""
         self.readings = readings
@@ -113,15 +113,15 @@ def serving(
     """
 
     async def run(settings: S) -> None:
-        waiting = Waiting("waiting_for_postgresql")
-        failures_at_work.set({})
+        outage = OutageLogger("waiting_for_postgresql")
+        current_failures.set({})
         async with AsyncExitStack() as stack:
             while True:
                 try:
                     app = await stack.enter_async_context(open_app(settings))
                     break
                 except Unavailable as error:
-                    waiting.say(error=error.detail)
+                    outage.log_failure(error=error.detail)
                 await asyncio.sleep(START_AGAIN_SECONDS)
             await serve(app, settings)
 
@@ -137,7 +137,7 @@ def run_process(service: Service[S]) -> None:
         TaskFailed: a long-lived task failed, and the service has stopped.
     """
     settings = service.load_settings(os.environ)
-    with process_of(service.name, settings):
+    with set_up_process(service.name, settings):
         try:
             run_in_loop(service.run(settings))
         except SettingsError as error:
@@ -146,24 +146,24 @@ def run_process(service: Service[S]) -> None:
 
 
 @contextmanager
-def process_of(name: str, settings: LogSettings) -> Iterator[None]:
+def set_up_process(name: str, settings: LogSettings) -> Iterator[None]:
     """Set up the parts that belong to the whole process: log, limits, traces, supervision of tasks."""
     configure_logging(name, settings.log_level, settings.log_format)
     structlog.configure(cache_logger_on_first_use=True)  # faster, but the log cannot be set up again
-    _allow_many_connections()
+    _raise_open_file_limit()
     sys.set_int_max_str_digits(LONGEST_INTEGER)
     with open_tracing(name, os.environ), supervising():
         yield
 
 
-def _allow_many_connections() -> None:
+def _raise_open_file_limit() -> None:
     # The usual limit of 1,024 open files would also limit the number of callers.
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    allowed = OPEN_FILES if most == resource.RLIM_INFINITY else most
-    resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, most))
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    allowed = OPEN_FILES if hard_limit == resource.RLIM_INFINITY else hard_limit
+    resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, hard_limit))
 
 
-def settle_memory() -> None:
+def freeze_startup_objects() -> None:
     """Exclude all existing objects from garbage collection.
 
     Objects from the start are never deleted. Each full collection would visit them, and delay requests by 40
@@ -192,7 +192,7 @@ async def serve(
         limit_bodies(app, settings.slow_client_seconds),
         host=settings.host,
         port=settings.port,
-        http=protocol or connections_of(app),  # type: ignore[arg-type] # it is only called
+        http=protocol or connection_factory(app),  # type: ignore[arg-type] # it is only called
         access_log=False,
         log_config=None,
         server_header=False,
@@ -202,9 +202,9 @@ async def serve(
         timeout_graceful_shutdown=max(1, int(settings.shutdown_seconds)),
     )
     if shared is None:
-        settle_memory()
-    server = _Server(config, app, SlowHeads(settings.slow_client_seconds))
-    async with reporting(app.state.service, app.state.release, settings, app.state.examination):
+        freeze_startup_objects()
+    server = _Server(config, app, HeaderTimeouts(settings.slow_client_seconds))
+    async with reporting(app.state.service, app.state.release, settings, app.state.check_runner):
         await server.serve()
 
 
@@ -215,7 +215,7 @@ class _Server(uvicorn.Server):
     have handed back their work.
     """
 
-    def __init__(self, config: uvicorn.Config, app: Litestar, slow_heads: SlowHeads) -> None:
+    def __init__(self, config: uvicorn.Config, app: Litestar, slow_heads: HeaderTimeouts) -> None:
         super().__init__(config)
         self._service: str = app.state.service
         self._on_stop: Sequence[Callable[[], None]] = app.state.on_stop
@@ -243,11 +243,11 @@ class _Server(uvicorn.Server):
 
         The system resets connections that were not accepted. A proxy would report these requests as failed.
         """
-        listeners = [_copy(listener) for server in self.servers for listener in server.sockets]
+        listeners = [_duplicate_socket(listener) for server in self.servers for listener in server.sockets]
         for server in self.servers:
             server.close()
         loop = asyncio.get_running_loop()
-        for connection in [one for listener in listeners for one in _accept_last(listener)]:
+        for connection in [one for listener in listeners for one in _accept_pending_connections(listener)]:
             await loop.connect_accepted_socket(self._new_protocol, connection)
         await asyncio.sleep(LAST_REQUEST_SECONDS)
         await super().shutdown(sockets)
@@ -287,12 +287,12 @@ class _Server(uvicorn.Server):
                 loop.remove_signal_handler(number)
 
 
-def _copy(listener: socket.socket) -> socket.socket:
+def _duplicate_socket(listener: socket.socket) -> socket.socket:
     """The same listening socket, which stays open when the event loop closes its own."""
     return socket.socket(fileno=os.dup(listener.fileno()))
 
 
-def _accept_last(listener: socket.socket) -> Iterator[socket.socket]:
+def _accept_pending_connections(listener: socket.socket) -> Iterator[socket.socket]:
     """Accept all connections that are waiting, and close the listening socket."""
     with listener:
         listener.setblocking(False)

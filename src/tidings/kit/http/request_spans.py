@@ -16,7 +16,7 @@ UNTRACED = ("/health", "/metrics")
 """Paths that monitoring requests every few seconds."""
 
 
-def record_requests(app: ASGIApp) -> ASGIApp:
+def trace_requests(app: ASGIApp) -> ASGIApp:
     """Middleware for a service that records spans. It must surround all middleware that uses the trace."""
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
@@ -27,7 +27,7 @@ def record_requests(app: ASGIApp) -> ASGIApp:
         known = {"http.request.method": method, "url.scheme": scope["scheme"]}
         with remote_span(method, SpanKind.SERVER, known, Headers.from_scope(scope)) as span:
 
-            async def send_noting(message: Message) -> None:
+            async def send_and_record_status(message: Message) -> None:
                 if message["type"] == "http.response.start":
                     status = int(message["status"])
                     span.note({"http.response.status_code": status})
@@ -36,7 +36,7 @@ def record_requests(app: ASGIApp) -> ASGIApp:
                 await send(message)
 
             try:
-                await app(scope, receive, send_noting)
+                await app(scope, receive, send_and_record_status)
             finally:
                 # A path may contain an address or a signed link. Its template never does.
                 route = scope.get("path_template")

@@ -26,7 +26,7 @@ _QUIET = ("/health", "/metrics")
 _TRACE = (CORRELATION_ID, b"traceparent")
 
 
-def follow_requests(app: ASGIApp) -> ASGIApp:
+def log_requests(app: ASGIApp) -> ASGIApp:
     """Middleware that binds the ids, adds `X-Correlation-ID` to the response, logs and measures.
 
     HEAD is supported wherever GET is (RFC 9110, section 9.3.2).
@@ -53,7 +53,7 @@ def follow_requests(app: ASGIApp) -> ASGIApp:
         try:
             await app(scope, receive, send_with_id)
         finally:
-            note_request(scope, method, status, perf_counter() - started)
+            record_request(scope, method, status, perf_counter() - started)
 
     return middleware
 
@@ -76,7 +76,7 @@ def _without_body(send: Send) -> Send:
     return send_head
 
 
-def note_request(scope: HTTPScope, method: str, status: int, seconds: float) -> None:
+def record_request(scope: HTTPScope, method: str, status: int, seconds: float) -> None:
     """Log and measure a request after its response."""
     route = scope.get("path_template") or "unmatched"
     _request_seconds(method, route, f"{status // 100}xx").observe(seconds)

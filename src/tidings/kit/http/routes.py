@@ -10,7 +10,7 @@ from litestar.types import AnyCallable, Guard
 
 from tidings.kit.http.dry_runs import DRY_RUN
 from tidings.kit.http.durability import READS_ONLY
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.problems import error_responses
 
 Decorator = Callable[[AnyCallable], HTTPRouteHandler]
 
@@ -49,23 +49,23 @@ class Routes:
         return iter(self._handlers)
 
     def get(self, path: str = "", **options: object) -> Decorator:
-        return self._add(get, path, options)
+        return self._add_route(get, path, options)
 
     def post(self, path: str = "", **options: object) -> Decorator:
-        return self._add(post, path, options)
+        return self._add_route(post, path, options)
 
     def put(self, path: str = "", **options: object) -> Decorator:
-        return self._add(put, path, options)
+        return self._add_route(put, path, options)
 
     def patch(self, path: str = "", **options: object) -> Decorator:
-        return self._add(patch, path, options)
+        return self._add_route(patch, path, options)
 
     def delete(self, path: str = "", **options: object) -> Decorator:
-        return self._add(delete, path, options)
+        return self._add_route(delete, path, options)
 
     def route(self, path: str = "", **options: object) -> Decorator:
         """Add a route for the methods in `http_method`."""
-        return self._add(route, path, options)
+        return self._add_route(route, path, options)
 
     def add_dry_run(
         self, of: HTTPRouteHandler, answer: ResponseSpec | None = None, *, name: str, summary: str, text: str
@@ -84,14 +84,14 @@ class Routes:
         changed: dict[str, Any] = {**options, **own, "responses": responses, "opt": marked}
         self._handlers.append(post(f"{path}/dry-run", **changed)(of.fn))
 
-    def _add(self, method: type[HTTPRouteHandler], path: str, own: Mapping[str, object]) -> Decorator:
+    def _add_route(self, method: type[HTTPRouteHandler], path: str, own: Mapping[str, object]) -> Decorator:
         path = self.path + path
         guards = self._guards if method is get else self._write_guards
         options: dict[str, Any] = {"guards": guards, **self._options, **own}
         not_found = {404: self._not_found} if self._not_found and "{" in path else {}
         errors = {**not_found, **self._errors, **options.pop("errors", {})}
         if errors or options["guards"]:
-            options["responses"] = {**options.get("responses", {}), **refusals(errors)}
+            options["responses"] = {**options.get("responses", {}), **error_responses(errors)}
         handler = method(path, **options)
         self._handlers.append(handler)
         self._declared[handler] = path, options

@@ -49,7 +49,7 @@ class StructSchemas(OpenAPISchemaPlugin):
         schema: Schema = theirs.to_openapi_schema(field_definition, schema_creator)
         kind = field_definition.annotation
         if _is_response(kind):
-            schema.required = sorted({*(schema.required or ()), *always_there(kind)})
+            schema.required = sorted({*(schema.required or ()), *always_present_fields(kind)})
         hidden = getattr(kind, "undescribed", ())
         fields = {name: one for name, one in (schema.properties or {}).items() if name not in hidden}
         for name, further in getattr(kind, "also_takes", {}).items():
@@ -58,22 +58,22 @@ class StructSchemas(OpenAPISchemaPlugin):
             kinds.insert(-1, schema_creator.for_field_definition(FieldDefinition.from_annotation(further)))
         first = {name: fields[name] for name in getattr(kind, "shown_first", ()) if name in fields}
         schema.properties = {**first, **fields}
-        if needed := [_one_of(names, fields) for names in getattr(kind, "needs_one_of", ())]:
+        if needed := [_require_one_of(names, fields) for names in getattr(kind, "needs_one_of", ())]:
             # If OpenAPI Generator skips all parts, it wraps each optional field in a type of its own.
             schema.all_of = [Schema(description="It needs one field of each following group"), *needed]
         return schema
 
 
-def _one_of(names: Sequence[str], fields: Mapping[str, Any]) -> Schema:
+def _require_one_of(names: Sequence[str], fields: Mapping[str, Any]) -> Schema:
     """The condition that one of these fields is there and not null."""
 
-    def given(name: str) -> Schema:
+    def require_field(name: str) -> Schema:
         kinds = [one for one in fields[name].one_of if getattr(one, "type", None) != OpenAPIType.NULL]
         return Schema(type=OpenAPIType.OBJECT, properties={name: Schema(one_of=kinds)}, required=[name])
 
     # OpenAPI Generator would require all these fields in Java and Go. It skips a part of `allOf` that has a
     # limit and no type.
-    return Schema(any_of=[given(name) for name in names], min_properties=1)
+    return Schema(any_of=[require_field(name) for name in names], min_properties=1)
 
 
 def _is_response(kind: type[msgspec.Struct]) -> bool:
@@ -81,7 +81,7 @@ def _is_response(kind: type[msgspec.Struct]) -> bool:
     return not kind.__struct_config__.forbid_unknown_fields
 
 
-def always_there(kind: type[msgspec.Struct]) -> list[str]:
+def always_present_fields(kind: type[msgspec.Struct]) -> list[str]:
     """The fields that each value of a struct has as JSON."""
     omits = kind.__struct_config__.omit_defaults
     return [
@@ -99,32 +99,37 @@ def client_name(schema: str) -> str:
     return f"{schema.removeprefix('New')}Request" if _SENT.match(schema) else schema
 
 
-def corrected(node: Any) -> Any:  # noqa: ANN401 - any JSON
+def fix_for_generators(node: Any) -> Any:  # noqa: ANN401 - any JSON
     """A part of a description, with schemas that client generators understand correctly."""
     if isinstance(node, list):
-        return [corrected(item) for item in node]
+        return [fix_for_generators(item) for item in node]
     if not isinstance(node, dict):
         return node
-    return {name: corrected(value) for name, value in _schema(_operation(node)).items()}
+    return {
+        name: fix_for_generators(value) for name, value in _fix_schema(_fix_nullable_bodies(node)).items()
+    }
 
 
-def _operation(node: dict[str, Any]) -> dict[str, Any]:
+def _fix_nullable_bodies(node: dict[str, Any]) -> dict[str, Any]:
     match node:
         # A handler that can respond with 304 returns None for that status, not for 200.
         case {"responses": {"200": {"content": dict(contents)} as found, "304": _} as responses}:
-            return {**node, "responses": {**responses, "200": {**found, "content": _not_null(contents)}}}
+            return {
+                **node,
+                "responses": {**responses, "200": {**found, "content": _without_null_schemas(contents)}},
+            }
         # If a body may be null, it is optional.
         case {"content": dict(contents), "required": True}:
             optional = any({"type": "null"} in one["schema"].get("oneOf", ()) for one in contents.values())
-            return {**node, "content": _not_null(contents), "required": not optional}
+            return {**node, "content": _without_null_schemas(contents), "required": not optional}
     return node
 
 
-def _not_null(contents: Mapping[str, Any]) -> dict[str, Any]:
+def _without_null_schemas(contents: Mapping[str, Any]) -> dict[str, Any]:
     return {kind: {**one, "schema": without_null(one["schema"])} for kind, one in contents.items()}
 
 
-def _schema(node: dict[str, Any]) -> dict[str, Any]:
+def _fix_schema(node: dict[str, Any]) -> dict[str, Any]:
     match node:
         # For a `tuple[X, ...]` with limits, Litestar 2.25 describes the items as "one of X and anything". No
         # X matches that, because each X is both.
@@ -135,14 +140,14 @@ def _schema(node: dict[str, Any]) -> dict[str, Any]:
             node = {**only, **{name: value for name, value in node.items() if name != "oneOf"}}
         # Generators skip an operation with a flag that can only be true, or compare the flag with a text.
         case {"enum": [True, None], **rest}:
-            node = _with_note(rest, "only `true` is allowed")
+            node = _append_to_description(rest, "only `true` is allowed")
         # This format replaces that of the types.
         case {"oneOf": [{"format": _, **kind}, *others], "format": _}:
             node = {**node, "oneOf": [kind, *others]}
     match node:
         case {"$ref": str(ref)}:
-            place, _, name = ref.rpartition("/")
-            return {**node, "$ref": f"{place}/{client_name(name)}"}
+            prefix, _, name = ref.rpartition("/")
+            return {**node, "$ref": f"{prefix}/{client_name(name)}"}
         # in Go, this would be pointers to anything
         case {"additionalProperties": {} as anything} if not anything:
             return {**node, "additionalProperties": True}
@@ -150,19 +155,22 @@ def _schema(node: dict[str, Any]) -> dict[str, Any]:
             return {**node, "pattern": pattern.removesuffix(LINE_END) + "$"}
         case {"type": "object", "properties": dict(members)}:
             required = node.get("required", ())
-            fields = {name: one if name in required else _optional(one) for name, one in members.items()}
+            fields = {
+                name: one if name in required else _move_default_to_description(one)
+                for name, one in members.items()
+            }
             # This default belongs to a field of this type. Clients in Go do not compile with it.
             return {name: value for name, value in node.items() if name != "default"} | {"properties": fields}
     return node
 
 
-def _optional(member: Any) -> Any:  # noqa: ANN401 - any JSON
+def _move_default_to_description(member: Any) -> Any:  # noqa: ANN401 - any JSON
     """Describe the default in words: openapi-typescript treats a field with the keyword as required."""
     match member:
         case {"default": default, **rest}:
-            return _with_note(rest, f"default {json.dumps(default)}")
+            return _append_to_description(rest, f"default {json.dumps(default)}")
     return member
 
 
-def _with_note(schema: Mapping[Any, Any], note: str) -> dict[str, Any]:
+def _append_to_description(schema: Mapping[Any, Any], note: str) -> dict[str, Any]:
     return {**schema, "description": f"{schema['description']}; {note}" if "description" in schema else note}

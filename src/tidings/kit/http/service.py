@@ -13,24 +13,28 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.routes import HTTPRoute
 from litestar.types import ControllerRouterHandler, ExceptionHandlersMap, Scope
 
-from tidings.kit.diagnosis.check_runner import Examination
+from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.http import monitoring
-from tidings.kit.http.collaborators import check_collaborators, link_collaborators, resolve_in_turn
+from tidings.kit.http.collaborators import (
+    check_collaborators,
+    link_collaborators,
+    resolve_dependencies_sequentially,
+)
 from tidings.kit.http.description import SCHEMA_PATH, complete_descriptions, document_of, openapi_config
 from tidings.kit.http.durability import confirm_writes
-from tidings.kit.http.fast_path import Shortcut
+from tidings.kit.http.fast_path import FastPath
 from tidings.kit.http.json_bodies import JsonRequest
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.query_parameters import refuse_unknown_parameters
-from tidings.kit.http.request_spans import record_requests
-from tidings.kit.http.requests import UNLOGGED_PATH, follow_requests
+from tidings.kit.http.request_spans import trace_requests
+from tidings.kit.http.requests import UNLOGGED_PATH, log_requests
 from tidings.kit.http.schemas import StructSchemas
 from tidings.kit.http.slashes import keep_slashes
 from tidings.kit.http.webhooks import DescribedWebhook
 from tidings.kit.postgres.commit_barrier import CommitBarrier
 from tidings.kit.security.auth import Authenticator
 from tidings.kit.settings import HttpSettings
-from tidings.kit.telemetry.gauges import GaugeReading
+from tidings.kit.telemetry.gauges import GaugeRefresher
 from tidings.kit.telemetry.tracing.spans import tracing
 
 MAX_BODY_BYTES = 2 * 1024 * 1024
@@ -70,7 +74,7 @@ class HttpApi:
         """Built when first read. If a process reads it before it forks, its forks share the result."""
         router = _RootRouter("/", route_handlers=[*self.routes, *monitoring.routes])
         routes = [route for route in router.routes if isinstance(route, HTTPRoute)]
-        _correct_options(routes)
+        _replace_options_handlers(routes)
         required = link_collaborators({handler for route in routes for handler in route.route_handlers})
         app = Litestar(
             route_handlers=[router],
@@ -90,7 +94,7 @@ class HttpApi:
             request_max_body_size=self.max_body_bytes,
             logging_config=None,
         )
-        resolve_in_turn(app)
+        resolve_dependencies_sequentially(app)
         complete_descriptions(app)
         return BuiltRoutes(app, required)
 
@@ -108,14 +112,14 @@ def build_app(
     provides: Iterable[object],
     optional_checks: Mapping[str, Check] | None = None,
     on_stop: Sequence[Callable[[], None]] = (),
-    readings: Sequence[GaugeReading] = (),
-    shortcut: Shortcut | None = None,
+    readings: Sequence[GaugeRefresher] = (),
+    fast_path: FastPath | None = None,
 ) -> Litestar:
     """Create an application with the routes of `api` and a state of its own.
 
     `/health/ready` runs the `checks`: a failing one means 503, an optional one only `warn`. Route handlers
     get the objects in `provides` by type: `NamedDependency[<type>]`. When the process stops, `on_stop` is
-    called to end endless responses. `readings` are refreshed before metrics are shown. `shortcut` may respond
+    called to end endless responses. `readings` are refreshed before metrics are shown. `fast_path` may respond
     to plain requests before the framework sees them. A service with a database must provide its
     `CommitBarrier`, which then applies to all writes.
 
@@ -137,16 +141,16 @@ def build_app(
             "metrics_of": api.name,
             "service": api.name,
             "release": api.version,
-            "examination": provided.get(Examination),
-            "shortcut": shortcut,
+            "check_runner": provided.get(CheckRunner),
+            "fast_path": fast_path,
         }
     )
     if isinstance(barrier := provided.get(CommitBarrier), CommitBarrier):
         app.asgi_handler = confirm_writes(app.asgi_handler, barrier)
     # Litestar's own middleware runs after the router, so requests for unknown paths would have no ids.
-    app.asgi_handler = follow_requests(keep_slashes(app.asgi_handler))
+    app.asgi_handler = log_requests(keep_slashes(app.asgi_handler))
     if tracing.begin is not None:
-        app.asgi_handler = record_requests(app.asgi_handler)
+        app.asgi_handler = trace_requests(app.asgi_handler)
     return app
 
 
@@ -160,10 +164,10 @@ def production_checks(settings: HttpSettings, **more: Check) -> dict[str, Check]
     concerns = settings.concerns()
     for name, concern in concerns.items():
         log.warning("degraded", check=name, detail=concern)
-    return {**more, **{name: partial(_warn, concern) for name, concern in concerns.items()}}
+    return {**more, **{name: partial(_raise_settings_warning, concern) for name, concern in concerns.items()}}
 
 
-async def _warn(concern: str) -> None:
+async def _raise_settings_warning(concern: str) -> None:
     raise ValueError(concern)
 
 
@@ -174,7 +178,7 @@ class _RootRouter(Router):
         return self
 
 
-def _correct_options(routes: Iterable[HTTPRoute]) -> None:
+def _replace_options_handlers(routes: Iterable[HTTPRoute]) -> None:
     """Replace Litestar's handlers of OPTIONS, which only list the method that a path got first.
 
     A handler is shared by the paths of one router, whose guards and middleware apply to it. Paths that

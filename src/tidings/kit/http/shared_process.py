@@ -12,10 +12,16 @@ import structlog
 from tidings.kit.concurrency.background import background, has_task_failed
 from tidings.kit.concurrency.event_loop import run_in_loop
 from tidings.kit.diagnosis.reports import report_failed_start
-from tidings.kit.http.process import Service, SharedServer, process_of, settle_memory, shared_server
+from tidings.kit.http.process import (
+    Service,
+    SharedServer,
+    freeze_startup_objects,
+    set_up_process,
+    shared_server,
+)
 from tidings.kit.settings import HttpSettings, LogSettings, SettingsError
-from tidings.kit.telemetry.gauges import GaugeReading
-from tidings.kit.telemetry.logs import service_at_work
+from tidings.kit.telemetry.gauges import GaugeRefresher
+from tidings.kit.telemetry.logs import current_service
 from tidings.kit.telemetry.loop_delay import watching_loop
 
 OVERTIME = 0.25
@@ -45,12 +51,12 @@ def run_together(name: str, services: Sequence[Service[Any]], *, metrics_of: str
     configured, faults = [], []
     for service in services:
         try:
-            configured.append(_Member(service, service.load_settings(os.environ)))
+            configured.append(_HostedService(service, service.load_settings(os.environ)))
         except SettingsError as error:
             faults.append(str(error))
     if faults:
         raise SettingsError("\n".join(faults))
-    with process_of(name, _log_settings([one.settings for one in configured])):
+    with set_up_process(name, _log_settings([one.settings for one in configured])):
         run_in_loop(_SharedProcess(configured, metrics_of).run())
 
 
@@ -60,7 +66,7 @@ def _log_settings(settings: Sequence[HttpSettings]) -> LogSettings:
     return LogSettings(log_level=level, log_format=settings[0].log_format)
 
 
-class _Member:
+class _HostedService:
     """A service of the process."""
 
     def __init__(self, service: Service[Any], settings: HttpSettings) -> None:
@@ -70,15 +76,15 @@ class _Member:
 
     def start(self, server: SharedServer) -> None:
         self.server = server
-        self.task = asyncio.create_task(self._run(), name=self.name)
+        self.task = asyncio.create_task(self._run_service(), name=self.name)
 
     def stop(self) -> None:
         """Let the service finish its work; cancel its start if it does not serve yet."""
         if not self.server.stop():
             self.task.cancel()
 
-    async def _run(self) -> None:
-        service_at_work.set(self.name)
+    async def _run_service(self) -> None:
+        current_service.set(self.name)
         shared_server.set(self.server)
         try:
             await self._service.run(self.settings)
@@ -96,7 +102,7 @@ class _Member:
 class _SharedProcess:
     """Runs until a signal arrives or a service ends, and then stops all services."""
 
-    def __init__(self, members: Sequence[_Member], metrics_of: str) -> None:
+    def __init__(self, members: Sequence[_HostedService], metrics_of: str) -> None:
         self._members = members
         self._metrics_of = metrics_of
         self._seconds = max(one.settings.shutdown_seconds for one in members)
@@ -106,7 +112,7 @@ class _SharedProcess:
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._signalled.set)
-        readings: list[GaugeReading] = []
+        readings: list[GaugeRefresher] = []
         for one in self._members:
             one.start(SharedServer(self._metrics_of, readings))
         tasks = [one.task for one in self._members]
@@ -114,7 +120,7 @@ class _SharedProcess:
             signalled = asyncio.create_task(self._signalled.wait())
             ended, _ = await asyncio.wait([signalled, *tasks], return_when=asyncio.FIRST_COMPLETED)
             signalled.cancel()
-            await self._stop()
+            await self._stop_services()
         # The first error ended the process, and may have caused the others.
         for task in chain((one for one in tasks if one in ended), tasks):
             if task.done() and not task.cancelled():
@@ -122,7 +128,7 @@ class _SharedProcess:
         if signalled not in ended and not has_task_failed():
             raise ServiceEnded(f"{', '.join(one.get_name() for one in tasks if one in ended)} ended")
 
-    async def _stop(self) -> None:
+    async def _stop_services(self) -> None:
         """Stop each service before the services it depends on.
 
         Current work gets the whole shutdown time, and a slow service does not use up the time of the others.
@@ -148,6 +154,6 @@ class _SharedProcess:
         """
         for one in self._members:
             await one.server.listening.wait()
-        settle_memory()
+        freeze_startup_objects()
         with watching_loop():
             await asyncio.Event().wait()

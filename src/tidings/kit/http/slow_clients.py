@@ -14,14 +14,14 @@ from litestar.types import ASGIApp, HTTPScope, Message, Receive, ReceiveMessage,
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 from tidings.kit.errors import TooSlow
-from tidings.kit.http.connection import last_answer, last_request
+from tidings.kit.http.connection import last_request, raw_error_response
 
 BYTES_PER_SECOND = 1024
 """The minimum average rate of a body after its first seconds."""
 
 LARGE_BYTES = 1024 * 1024
 
-_SLOW_HEAD = last_answer(TooSlow("The request did not arrive in time"))
+_SLOW_HEAD = raw_error_response(TooSlow("The request did not arrive in time"))
 
 
 def limit_bodies(app: ASGIApp, seconds: float) -> ASGIApp:
@@ -33,14 +33,14 @@ def limit_bodies(app: ASGIApp, seconds: float) -> ASGIApp:
     Otherwise the connection would be reset, and a client that is still sending would lose the response.
     """
 
-    async def limited(scope: Scope, receive: Receive, send: Send) -> None:
+    async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != ScopeType.HTTP:
             await app(scope, receive, send)
             return
-        body = _Body(receive, seconds)
+        body = _TimedBodyReader(receive, seconds)
 
-        async def send_before_rest(message: Message) -> None:
-            if message["type"] != "http.response.body" or message.get("more_body") or body.is_whole:
+        async def send_then_drain_body(message: Message) -> None:
+            if message["type"] != "http.response.body" or message.get("more_body") or body.is_complete:
                 await send(message)
                 return
             await send({**message, "more_body": True})
@@ -48,26 +48,26 @@ def limit_bodies(app: ASGIApp, seconds: float) -> ASGIApp:
             await send({"type": "http.response.body", "body": b"", "more_body": False})
 
         try:
-            await app(scope, body.receive, send_before_rest if _ends_with_answer(scope) else send)
+            await app(scope, body.receive, send_then_drain_body if _closes_after_response(scope) else send)
         finally:
             if body.size >= LARGE_BYTES:
                 # The traceback of a failed request keeps its body in memory until the garbage collector runs.
                 get_running_loop().call_soon(gc.collect, 1)
 
-    return limited
+    return middleware
 
 
-class _Body:
+class _TimedBodyReader:
     """The rest of a request's body, with its remaining time."""
 
     def __init__(self, receive: Receive, seconds: float) -> None:
         self._receive = receive
         self._left = seconds
-        self.is_whole = False
+        self.is_complete = False
         self.size = 0
 
     async def receive(self) -> ReceiveMessage:
-        if self.is_whole:  # the next message is the end of the connection, which may come much later
+        if self.is_complete:  # the next message is the end of the connection, which may come much later
             return await self._receive()
         now = get_running_loop().time
         started = now()
@@ -79,18 +79,18 @@ class _Body:
         if message["type"] == "http.request":
             self.size += len(message["body"])
             self._left += len(message["body"]) / BYTES_PER_SECOND - (now() - started)
-            self.is_whole = not message["more_body"]
+            self.is_complete = not message["more_body"]
         return message
 
     async def discard(self, seconds: float) -> None:
         """Read until the body is complete, the client disconnects or is too slow, or the time is over."""
         with suppress(TimeoutError, TooSlow):
             async with timeout(seconds):
-                while not self.is_whole and (await self.receive())["type"] == "http.request":
+                while not self.is_complete and (await self.receive())["type"] == "http.request":
                     pass
 
 
-def _ends_with_answer(scope: HTTPScope) -> bool:
+def _closes_after_response(scope: HTTPScope) -> bool:
     """Whether the request has a body, and its connection ends with the response."""
     headers = dict(scope["headers"])
     if b"expect" in headers or headers.keys().isdisjoint((b"content-length", b"transfer-encoding")):
@@ -98,7 +98,7 @@ def _ends_with_answer(scope: HTTPScope) -> bool:
     return scope["http_version"] == "1.0" or headers.get(b"connection", b"").lower() == b"close"
 
 
-class SlowHeads:
+class HeaderTimeouts:
     """Connections on which the server waits for the head of a request, with the start of the wait.
 
     They are checked together from time to time, so requests that arrive in time cost nothing.
@@ -117,7 +117,7 @@ class SlowHeads:
         }
         for connection, since in self._since.items():
             if now - since > self._seconds:
-                _close(connection)
+                _close_slow_connection(connection)
 
 
 def _awaits_head(connection: HttpToolsProtocol) -> bool:
@@ -127,7 +127,7 @@ def _awaits_head(connection: HttpToolsProtocol) -> bool:
     return (last is None or last.response_complete) and connection.timeout_keep_alive_task is None
 
 
-def _close(connection: HttpToolsProtocol) -> None:
+def _close_slow_connection(connection: HttpToolsProtocol) -> None:
     if connection.transport.is_closing():  # After a reset, a write would raise, and end the server.
         return
     last = last_request(connection)

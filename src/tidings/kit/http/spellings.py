@@ -14,9 +14,9 @@ from typing import Any
 
 from msgspec import ValidationError, inspect, json
 
-from tidings.kit.formats.language_tags import spelled_tag
+from tidings.kit.formats.language_tags import normalize_tag
 
-Respell = Callable[[Any], Any]
+Normalizer = Callable[[Any], Any]
 
 _TIME = re.compile(
     r"\s*(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(?::(\d\d)(?:[.,](\d+))?)? ?(?:(Z|UTC|GMT)|([+-]\d\d):?(\d\d)?)?\s*",
@@ -26,7 +26,7 @@ _DATA_URL = re.compile(r"data:[^,]{0,500};base64,")
 _URL_SAFE = str.maketrans("-_", "+/")
 
 
-def respelled(value: Any, kind: object) -> Any:  # noqa: ANN401 - plain values of JSON
+def normalize_input(value: Any, kind: object) -> Any:  # noqa: ANN401 - plain values of JSON
     """Convert all values in `value`, which will become a `kind`, to the spelling that msgspec reads.
 
     `value` is changed in place. Unknown spellings stay, so that msgspec rejects them.
@@ -34,33 +34,33 @@ def respelled(value: Any, kind: object) -> Any:  # noqa: ANN401 - plain values o
     Raises:
         ValidationError: a value is longer than its `longest`. The message ends with the path, as in msgspec.
     """
-    respell = _respelling(kind)
-    return respell(value) if respell else value
+    normalize = _cached_normalizer(kind)
+    return normalize(value) if normalize else value
 
 
-def _source(text: str) -> str:
+def _strip_byte_order_mark(text: str) -> str:
     """Remove the byte-order mark. Editors add it, and it does not belong to the template."""
     return text.removeprefix("\ufeff")
 
 
-def _id(value: object) -> object:
+def _normalize_id(value: object) -> object:
     """Convert a whole number to its digits. `true` is an `int` in Python, but it is not an id."""
     return str(value) if type(value) is int else value
 
 
-def _on_texts(spelling: Callable[[str], str]) -> Respell:
+def _string_normalizer(spelling: Callable[[str], str]) -> Normalizer:
     return lambda value: spelling(value) if isinstance(value, str) else value
 
 
-SPELLINGS: Mapping[str, Respell] = {
-    "language tag": _on_texts(spelled_tag),
-    "source": _on_texts(_source),
-    "id": _id,
+SPELLINGS: Mapping[str, Normalizer] = {
+    "language tag": _string_normalizer(normalize_tag),
+    "source": _string_normalizer(_strip_byte_order_mark),
+    "id": _normalize_id,
     "as the gateway read it": lambda value: value,
 }
 
 
-def _moment(text: str) -> str:
+def _normalize_time(text: str) -> str:
     """Convert ISO 8601 without seconds, and the output of `date`, to RFC 3339, with or without an offset."""
     found = _TIME.fullmatch(text)
     if found is None:
@@ -70,7 +70,7 @@ def _moment(text: str) -> str:
     return f"{day}T{minute}:{second or '00'}{'.' + fraction if fraction else ''}{offset}"
 
 
-def _base64(text: str) -> str:
+def _normalize_base64(text: str) -> str:
     """Convert base64 to one line of the standard alphabet (RFC 4648, section 4), with padding."""
     text = text[found.end() :] if (found := _DATA_URL.match(text)) else text
     if any(space in text for space in "\n\r\t "):
@@ -81,21 +81,27 @@ def _base64(text: str) -> str:
 
 
 @lru_cache(maxsize=1_024)
-def _respelling(kind: object) -> Respell | None:
-    return _of(inspect.type_info(kind))
+def _cached_normalizer(kind: object) -> Normalizer | None:
+    return _build_normalizer(inspect.type_info(kind))
 
 
-def _of(kind: inspect.Type) -> Respell | None:
+def _build_normalizer(kind: inspect.Type) -> Normalizer | None:
     if isinstance(kind, inspect.Metadata):
         extra = kind.extra or {}
-        respell = SPELLINGS.get(extra.get("spelling", "")) or _of(kind.type)
-        return _one_after_the_other([_up_to(extra["longest"]), respell]) if "longest" in extra else respell
+        normalize = SPELLINGS.get(extra.get("spelling", "")) or _build_normalizer(kind.type)
+        return (
+            _chain_normalizers([_length_validator(extra["longest"]), normalize])
+            if "longest" in extra
+            else normalize
+        )
     if isinstance(kind, inspect.DateTimeType | inspect.BytesType):
-        return _on_texts(_moment if isinstance(kind, inspect.DateTimeType) else _base64)
-    return _of_members(kind)
+        return _string_normalizer(
+            _normalize_time if isinstance(kind, inspect.DateTimeType) else _normalize_base64
+        )
+    return _container_normalizer(kind)
 
 
-def _up_to(longest: int) -> Respell:
+def _length_validator(longest: int) -> Normalizer:
     def check(value: object) -> object:
         if (length := len(value if isinstance(value, str) else json.encode(value))) > longest:
             unit = "characters" if isinstance(value, str) else "bytes as JSON"
@@ -105,72 +111,77 @@ def _up_to(longest: int) -> Respell:
     return check
 
 
-def _at(step: str, respell: Respell, value: object) -> object:
+def _normalize_at_path(step: str, normalize: Normalizer, value: object) -> object:
     """Convert a part of a value. `step` is added to the path of an error."""
     try:
-        return respell(value)
+        return normalize(value)
     except ValidationError as error:
         message, _, path = str(error).partition(" - at `$")
         raise ValidationError(f"{message} - at `${step}{path or '`'}") from None
 
 
-def _of_members(kind: inspect.Type) -> Respell | None:
+def _container_normalizer(kind: inspect.Type) -> Normalizer | None:
     match kind:
         case inspect.UnionType():
-            return _one_after_the_other([_of(one) for one in kind.types])
+            return _chain_normalizers([_build_normalizer(one) for one in kind.types])
         case inspect.StructType():
-            return _in_fields({field.encode_name: _of(field.type) for field in kind.fields})
+            return _struct_normalizer(
+                {field.encode_name: _build_normalizer(field.type) for field in kind.fields}
+            )
         case inspect.CollectionType():
-            return _in_items(_of(kind.item_type))
+            return _list_normalizer(_build_normalizer(kind.item_type))
         case inspect.DictType():
-            return _in_members(_of(kind.key_type), _of(kind.value_type))
+            return _dict_normalizer(_build_normalizer(kind.key_type), _build_normalizer(kind.value_type))
     return None
 
 
-def _one_after_the_other(members: list[Respell | None]) -> Respell | None:
+def _chain_normalizers(members: list[Normalizer | None]) -> Normalizer | None:
     known = [one for one in members if one]
 
-    def respell(value: Any) -> Any:  # noqa: ANN401 - plain values of JSON
+    def normalize(value: Any) -> Any:  # noqa: ANN401 - plain values of JSON
         for one in known:
             value = one(value)
         return value
 
-    return respell if known else None
+    return normalize if known else None
 
 
-def _in_fields(fields: Mapping[str, Respell | None]) -> Respell | None:
+def _struct_normalizer(fields: Mapping[str, Normalizer | None]) -> Normalizer | None:
     known = [(name, f".{name}", one) for name, one in fields.items() if one]
 
-    def respell(value: Any) -> Any:  # noqa: ANN401 - the same
+    def normalize(value: Any) -> Any:  # noqa: ANN401 - the same
         if isinstance(value, dict):
             for name, step, one in known:
                 if name in value:
-                    value[name] = _at(step, one, value[name])
+                    value[name] = _normalize_at_path(step, one, value[name])
         return value
 
-    return respell if known else None
+    return normalize if known else None
 
 
-def _in_items(item: Respell | None) -> Respell | None:
+def _list_normalizer(item: Normalizer | None) -> Normalizer | None:
     if item is None:
         return None
     return lambda value: (
-        [_at(f"[{place}]", item, one) for place, one in enumerate(value)]
+        [_normalize_at_path(f"[{index}]", item, one) for index, one in enumerate(value)]
         if isinstance(value, list)
         else value
     )
 
 
-def _in_members(key: Respell | None, member: Respell | None) -> Respell | None:
+def _dict_normalizer(key: Normalizer | None, member: Normalizer | None) -> Normalizer | None:
     if key is None and member is None:
         return None
 
-    def respell(value: Any) -> Any:  # noqa: ANN401 - the same
+    def normalize(value: Any) -> Any:  # noqa: ANN401 - the same
         if not isinstance(value, dict):
             return value
         names = {name: key(name) if key else name for name in value}
         if len(set(names.values())) < len(names):
             return value  # both `pt_BR` and `pt-BR`: the meaning is unclear
-        return {names[name]: _at("[...]", member, one) if member else one for name, one in value.items()}
+        return {
+            names[name]: _normalize_at_path("[...]", member, one) if member else one
+            for name, one in value.items()
+        }
 
-    return respell
+    return normalize

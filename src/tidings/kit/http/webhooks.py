@@ -16,7 +16,7 @@ from litestar.openapi.spec import (
     RequestBody,
 )
 
-from tidings.kit.http.schemas import always_there
+from tidings.kit.http.schemas import always_present_fields
 
 TYPES = "#/components/schemas/"
 
@@ -38,7 +38,7 @@ class DescribedWebhook:
 
 def described_webhooks(webhooks: Mapping[str, DescribedWebhook]) -> dict[str, PathItem | Reference]:
     """Each webhook as a request to the caller's own URL."""
-    return {name: PathItem(post=_operation(name, webhook)) for name, webhook in webhooks.items()}
+    return {name: PathItem(post=_webhook_operation(name, webhook)) for name, webhook in webhooks.items()}
 
 
 def types_of(webhooks: Mapping[str, DescribedWebhook]) -> dict[str, Any]:
@@ -47,7 +47,7 @@ def types_of(webhooks: Mapping[str, DescribedWebhook]) -> dict[str, Any]:
     _, schemas = msgspec.json.schema_components(kinds, ref_template=f"{TYPES}{{name}}")
     for kind in kinds:
         schema = schemas[kind.__name__]
-        schema["required"] = always_there(kind)
+        schema["required"] = always_present_fields(kind)
         for field in msgspec.structs.fields(kind):
             member = schema["properties"][field.encode_name]
             member.pop("default", None)
@@ -59,7 +59,7 @@ def types_of(webhooks: Mapping[str, DescribedWebhook]) -> dict[str, Any]:
     return schemas
 
 
-def _operation(name: str, webhook: DescribedWebhook) -> Operation:
+def _webhook_operation(name: str, webhook: DescribedWebhook) -> Operation:
     body = OpenAPIMediaType(
         schema=Reference(ref=f"{TYPES}{type(webhook.example).__name__}"),
         examples={"example": Example(value=webhook.example)},

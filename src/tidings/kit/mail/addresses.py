@@ -47,19 +47,19 @@ def normal_email(address: str) -> str:
     # The check of a domain costs most, and many users share one.
     if len(address) <= _MAX_PLAIN_CHARS and (plain := _PLAIN.fullmatch(address)):
         return f"{plain[1]}@{_normal_domain(plain[2])}"
-    return _validated(address)
+    return _validate_address(address)
 
 
 @lru_cache(maxsize=4_096)
 def _normal_domain(domain: str) -> str:
-    return _validated(f"a@{domain}").removeprefix("a@")
+    return _validate_address(f"a@{domain}").removeprefix("a@")
 
 
-def _validated(address: str) -> str:
+def _validate_address(address: str) -> str:
     # Names below `test` cannot be registered (RFC 6761), so they are rejected, except the sandbox's domain.
-    pretended = address.lower().endswith(f"@{SANDBOX_DOMAIN}")
+    is_sandbox = address.lower().endswith(f"@{SANDBOX_DOMAIN}")
     try:
-        return validate_email(address, check_deliverability=False, test_environment=pretended).normalized
+        return validate_email(address, check_deliverability=False, test_environment=is_sandbox).normalized
     except EmailNotValidError as error:
         raise ValueError(f"{error} An example is 'ada@example.com'") from error
 

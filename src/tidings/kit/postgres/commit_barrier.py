@@ -10,7 +10,7 @@ from time import monotonic
 from typing import Final
 
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.concurrency.fair_queuing import URGENT, Flow
+from tidings.kit.concurrency.fair_queuing import URGENT, TrafficClass
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.connection import PRIMARY_ID
 
@@ -22,7 +22,7 @@ select ({PRIMARY_ID}), (
     limit 1 for key share
 )
 """  # noqa: S608 - our own query
-_FLOW: Final = Flow(URGENT, "commit barrier")
+_TRAFFIC_CLASS: Final = TrafficClass(URGENT, "commit barrier")
 """All callers share the barrier, so it must not wait for a connection behind the statements of one."""
 
 
@@ -31,7 +31,7 @@ class CommitBarrier:
 
     def __init__(self, commit: Callable[[], Awaitable[str]]) -> None:
         self._commit = commit
-        self._batches: Batcher[None, str] = Batcher(self._commit_for_all)
+        self._batches: Batcher[None, str] = Batcher(self._commit_for_batch)
         self._used_at: dict[str, float] = {}
         self._interrupted_at = 0.0
         self._confirmed_until = 0.0
@@ -56,14 +56,14 @@ class CommitBarrier:
         await self._wait_for_standby(since)
 
     async def _wait_for_standby(self, since: float) -> None:
-        primary_id = await self._batches.add(None, _FLOW)
+        primary_id = await self._batches.add(None, _TRAFFIC_CLASS)
         if any(used_at >= since for other, used_at in self._used_at.items() if other != primary_id):
             raise Unavailable(
                 "PostgreSQL has restarted or failed over. Send the same request again",
                 code="database_unavailable",
             )
 
-    async def _commit_for_all(self, callers: list[None]) -> Sequence[str]:
+    async def _commit_for_batch(self, callers: list[None]) -> Sequence[str]:
         began = monotonic()
         primary_id = await self._commit()
         self._confirmed_until = began

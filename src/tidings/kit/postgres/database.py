@@ -12,15 +12,15 @@ import structlog
 from asyncpg.pool import PoolConnectionProxy
 
 from tidings.kit.concurrency.background import background
-from tidings.kit.concurrency.fair_queuing import current_flow
+from tidings.kit.concurrency.fair_queuing import current_traffic_class
 from tidings.kit.concurrency.timeouts import SteadyTimer
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.commit_barrier import EMPTY_COMMIT, CommitBarrier
-from tidings.kit.postgres.indexes import build_beside
-from tidings.kit.postgres.migrations import CONNECT_TIMEOUT, Migrator, when_there
-from tidings.kit.postgres.pool_slots import PoolPlaces
-from tidings.kit.postgres.pooler import PoolerConnection, check_search_path, keep_settings
-from tidings.kit.postgres.session_limits import for_pool
+from tidings.kit.postgres.indexes import build_indexes_concurrently
+from tidings.kit.postgres.migrations import CONNECT_TIMEOUT, Migrator, retry_until_available
+from tidings.kit.postgres.pool_slots import PoolSlots
+from tidings.kit.postgres.pooler import PoolerConnection, check_search_path, store_role_settings
+from tidings.kit.postgres.session_limits import pool_limits_sql
 from tidings.kit.postgres.urls import CONNECT_SHARE, close_pool, create_pool
 from tidings.kit.settings import StorageSettings
 from tidings.kit.telemetry.failures import CallKind
@@ -33,7 +33,7 @@ ACQUIRE_SHARE = 0.8
 """The part of that time in which a connection must be available."""
 PLAN_SECONDS = 3_600
 """How long a connection keeps the plan of a statement. Planning for many partitions takes up to 50 ms."""
-_PASSING = (
+_TRANSIENT_ERRORS = (
     OSError,
     asyncpg.PostgresConnectionError,
     asyncpg.InterfaceError,
@@ -73,19 +73,19 @@ class Database:
     """
 
     def __init__(
-        self, pool: asyncpg.Pool, *, patience: float = DATABASE_TIMEOUT, keeps_plans: bool = True
+        self, pool: asyncpg.Pool, *, min_timeout: float = DATABASE_TIMEOUT, keeps_plans: bool = True
     ) -> None:
         self._keeps_plans = keeps_plans
         self._pool = pool
-        self._places = PoolPlaces(pool.get_max_size())
-        self._patience = patience
-        self.barrier = CommitBarrier(self._commit_nothing)
+        self._slots = PoolSlots(pool.get_max_size())
+        self._min_timeout = min_timeout
+        self.barrier = CommitBarrier(self._run_empty_commit)
 
     @asynccontextmanager
     async def connection(
         self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
     ) -> AsyncIterator[Connection]:
-        """A connection for at most `limit` seconds, or `patience` if longer.
+        """A connection for at most `limit` seconds, or `min_timeout` if longer.
 
         `limit` is at most `LONGEST_USE`. Each statement is committed separately. `by_key` is for frequent
         statements that find each row by a key (`kit/postgres/session_plans.py`).
@@ -94,12 +94,15 @@ class Database:
             Unavailable: PostgreSQL cannot be reached, hangs or cannot do it now (a deadlock, a full disk), or
                 the current flow gets no connection for four fifths of the patience.
         """
-        seconds, abandoning = max(limit, self._patience), list[asyncio.Task[None]]()
-        holder, wait = (current_flow.get(), limit > DATABASE_TIMEOUT), self._patience * ACQUIRE_SHARE
+        seconds, abandoning = max(limit, self._min_timeout), list[asyncio.Task[None]]()
+        holder, wait = (
+            (current_traffic_class.get(), limit > DATABASE_TIMEOUT),
+            self._min_timeout * ACQUIRE_SHARE,
+        )
         try:
             async with (
-                self._places.taken(holder, wait),
-                self._pool.acquire(timeout=self._patience) as connection,
+                self._slots.hold_slot(holder, wait),
+                self._pool.acquire(timeout=self._min_timeout) as connection,
             ):
                 self.barrier.note_use(connection.primary_id)  # type: ignore[attr-defined] # the proxy passes it on
                 abandon, plans = connection.abandon, connection.plans  # type: ignore[attr-defined] # the proxy passes them on
@@ -108,14 +111,14 @@ class Database:
                     await plans.choose(connection.execute, by_key=by_key and self._keeps_plans)
                     with plans.in_use():
                         yield connection
-                except (*_PASSING, asyncio.CancelledError):
+                except (*_TRANSIENT_ERRORS, asyncio.CancelledError):
                     self.barrier.note_interruption()
                     raise
                 finally:
                     timer.cancel()
                     if abandoning:
                         await abandoning[0]  # the connection keeps its place in the pool until then
-        except (*_PASSING, TimeoutError, AttributeError) as error:
+        except (*_TRANSIENT_ERRORS, TimeoutError, AttributeError) as error:
             # If a statement is abandoned between two of its steps, asyncpg raises an `AttributeError`.
             if isinstance(error, AttributeError) and not abandoning:
                 raise
@@ -170,9 +173,9 @@ class Database:
 
     async def ping(self) -> None:
         """Raise unless PostgreSQL can commit: it responds, accepts writes and reaches its standby."""
-        await self._commit_nothing()
+        await self._run_empty_commit()
 
-    async def _commit_nothing(self) -> str:
+    async def _run_empty_commit(self) -> str:
         async with self.connection() as connection:
             primary_id: str = await connection.fetchval(EMPTY_COMMIT)
             if primary_id != connection.primary_id:  # type: ignore[attr-defined] # the proxy passes it on
@@ -195,7 +198,7 @@ def open_storage(
         schema=service,
         package=f"tidings.{service}",
         pool_size=pool_size,
-        patience=settings.database_seconds,
+        min_timeout=settings.database_seconds,
         migrating=settings.migrate,
     )
 
@@ -208,37 +211,45 @@ async def open_database(
     schema: str,
     package: str,
     pool_size: int = 10,
-    patience: float = DATABASE_TIMEOUT,
+    min_timeout: float = DATABASE_TIMEOUT,
     migrating: bool = True,
 ) -> AsyncIterator[Database]:
     """Migrate the service's `schema` and open a connection pool for it.
 
     `package` contains `migrations/NNNN_*.sql`. Without `migrating`, wait until another process has run them.
-    One connection is opened now, and others when they are needed. `patience` is the minimum time limit, in
+    One connection is opened now, and others when they are needed. `min_timeout` is the minimum time limit, in
     seconds, for each use of a connection. With a `direct_url`, which must lead directly to PostgreSQL, `url`
     may lead to a pooler that gives each transaction another session.
 
     Raises:
         SettingsError: PostgreSQL rejects the login, or lacks something. If it is down, this waits for it.
     """
-    migrator = Migrator(url, schema, package, direct_url, patience)
+    migrator = Migrator(url, schema, package, direct_url, min_timeout)
     large = await (migrator.migrate() if migrating else migrator.wait())
-    options = _options(schema, patience) if direct_url is None else _options_behind_pooler(schema, patience)
+    options = (
+        _direct_pool_options(schema, min_timeout)
+        if direct_url is None
+        else _options_behind_pooler(schema, min_timeout)
+    )
     pool = await create_pool(
         url,
         min_size=0,
         max_size=pool_size,
-        timeout=patience * CONNECT_SHARE,
+        timeout=min_timeout * CONNECT_SHARE,
         max_cached_statement_lifetime=PLAN_SECONDS,
         **options,
     )
-    building = [build_beside(direct_url or url, schema=schema, indexes=large)] if large else []
+    building = [build_indexes_concurrently(direct_url or url, schema=schema, indexes=large)] if large else []
     try:
         if direct_url is not None:
-            await migrator.run(partial(keep_settings, schema=schema, timeout=max(CONNECT_TIMEOUT, patience)))
-        await when_there(partial(_open_first_connection, pool, max(CONNECT_TIMEOUT, patience)), url, schema)
+            await migrator.run(
+                partial(store_role_settings, schema=schema, timeout=max(CONNECT_TIMEOUT, min_timeout))
+            )
+        await retry_until_available(
+            partial(_open_first_connection, pool, max(CONNECT_TIMEOUT, min_timeout)), url, schema
+        )
         async with background(*building):
-            yield Database(pool, patience=patience, keeps_plans=direct_url is None)
+            yield Database(pool, min_timeout=min_timeout, keeps_plans=direct_url is None)
     finally:
         await close_pool(pool)
 
@@ -247,11 +258,13 @@ async def _open_first_connection(pool: asyncpg.Pool, seconds: float) -> None:
     await pool.release(await pool.acquire(timeout=seconds))
 
 
-def _options(schema: str, patience: float) -> dict[str, Any]:
+def _direct_pool_options(schema: str, min_timeout: float) -> dict[str, Any]:
     async def prepare(connection: asyncpg.Connection) -> None:
-        await _prepare(connection)
+        await _register_json_codecs(connection)
         # Supabase's pooler keeps a session for each client, but may ignore its `server_settings`.
-        await connection.execute(f'set search_path = "{schema}"; set jit = off; {for_pool(patience)}')
+        await connection.execute(
+            f'set search_path = "{schema}"; set jit = off; {pool_limits_sql(min_timeout)}'
+        )
 
     # By default, PostgreSQL compiles statements that seem expensive, such as searches that may use only one
     # index. This takes seconds, and running them a millisecond.
@@ -261,10 +274,10 @@ def _options(schema: str, patience: float) -> dict[str, Any]:
     }
 
 
-def _options_behind_pooler(schema: str, patience: float) -> dict[str, Any]:
+def _options_behind_pooler(schema: str, min_timeout: float) -> dict[str, Any]:
     async def prepare(connection: PoolerConnection) -> None:
-        connection.limits = for_pool(patience, local=True)
-        await _prepare(connection)
+        connection.limits = pool_limits_sql(min_timeout, local=True)
+        await _register_json_codecs(connection)
         await check_search_path(connection, schema)
 
     return {
@@ -275,12 +288,12 @@ def _options_behind_pooler(schema: str, patience: float) -> dict[str, Any]:
     }
 
 
-async def _prepare(connection: asyncpg.Connection) -> None:
+async def _register_json_codecs(connection: asyncpg.Connection) -> None:
     for name in ("json", "jsonb"):
         await connection.set_type_codec(
-            name, schema="pg_catalog", encoder=_encode, decoder=msgspec.json.decode, format="text"
+            name, schema="pg_catalog", encoder=_encode_json, decoder=msgspec.json.decode, format="text"
         )
 
 
-def _encode(value: Any) -> str:  # noqa: ANN401 - JSON takes many types
+def _encode_json(value: Any) -> str:  # noqa: ANN401 - JSON takes many types
     return msgspec.json.encode(value).decode()

@@ -14,12 +14,12 @@ import asyncpg
 import structlog
 
 from tidings.kit.postgres.pooler import is_from_pooler
-from tidings.kit.postgres.session_limits import for_schema_changes, lock_wait
+from tidings.kit.postgres.session_limits import lock_timeout_sql, migration_limits_sql
 from tidings.kit.postgres.urls import connected
 
 SMALL_BYTES: Final = 32 * 1024 * 1024
 """On a table of this size, an index takes only a moment, so writers can wait for it."""
-AGAIN_SECONDS: Final = 1.0
+RETRY_SECONDS: Final = 1.0
 """The pause after a conflict with another process."""
 
 log = structlog.get_logger(__name__)
@@ -35,10 +35,10 @@ class Index(NamedTuple):
 
 async def missing_indexes(connection: asyncpg.Connection, package: str) -> list[Index]:
     """The indexes of `package` that do not exist, or are not finished."""
-    return await _missing(connection, _wanted(package))
+    return await _filter_missing_indexes(connection, _read_declared_indexes(package))
 
 
-async def build_small(connection: asyncpg.Connection, package: str) -> list[Index]:
+async def build_small_indexes(connection: asyncpg.Connection, package: str) -> list[Index]:
     """Build missing indexes on small tables, in the transaction of the migration. Returns the others."""
     missing = await missing_indexes(connection, package)
     begun = {row["name"] for row in await connection.fetch(_BEGUN, [one.name for one in missing])}
@@ -51,57 +51,59 @@ async def build_small(connection: asyncpg.Connection, package: str) -> list[Inde
     return large
 
 
-async def build_beside(url: str, *, schema: str, indexes: Sequence[Index]) -> None:
+async def build_indexes_concurrently(url: str, *, schema: str, indexes: Sequence[Index]) -> None:
     """Build indexes while the tables are in use, and return when all exist.
 
     With several processes, one builds them. If it is killed, another one continues.
     """
     while True:
         try:
-            if await _build_alone(url, schema, indexes):
+            if await _build_under_lock(url, schema, indexes):
                 return
         except Exception as error:  # On a broken connection, asyncpg raises even `ValueError`.
             log.warning("indexes_wait", schema=schema, error=str(error) or repr(error))
             if is_from_pooler(error):
                 raise
-        await asyncio.sleep(AGAIN_SECONDS)
+        await asyncio.sleep(RETRY_SECONDS)
 
 
-async def _build_alone(url: str, schema: str, indexes: Sequence[Index]) -> bool:
+async def _build_under_lock(url: str, schema: str, indexes: Sequence[Index]) -> bool:
     """Build the indexes, unless another process does so; in that case, return False."""
     async with connected(url, server_settings={"search_path": schema}) as connection:
-        await connection.execute(f'set search_path = "{schema}"; {for_schema_changes(local=False)}')
+        await connection.execute(f'set search_path = "{schema}"; {migration_limits_sql(local=False)}')
         # This lock belongs to the session. Waiting for it in a transaction would make the other process wait,
         # too.
-        if not await connection.fetchval(_TRY_ALONE, f"tidings-indexes-{schema}"):
-            return not await _missing(connection, indexes)
-        for index in await _missing(connection, indexes):
+        if not await connection.fetchval(_TRY_LOCK, f"tidings-indexes-{schema}"):
+            return not await _filter_missing_indexes(connection, indexes)
+        for index in await _filter_missing_indexes(connection, indexes):
             log.info("index_begun", index=index.name)
-            await _build(connection, index)
+            await _build_index(connection, index)
             log.info("index_built", index=index.name)
         return True
 
 
-async def _build(connection: asyncpg.Connection, index: Index) -> None:
+async def _build_index(connection: asyncpg.Connection, index: Index) -> None:
     if not await connection.fetchval(_IS_PARTITIONED, index.table):
-        await _build_on(connection, index.name, index.table, index.rest)
+        await _create_index_concurrently(connection, index.name, index.table, index.rest)
         return
     # PostgreSQL cannot build an index of a partitioned table in the background, but that of each partition.
-    await _in_a_moment(
+    await _execute_with_lock_timeout(
         connection, f"create index if not exists {index.name} on only {index.table} {index.rest}"
     )
     for row in await connection.fetch(_PARTITIONS_WITHOUT, index.table, index.name):
         name = row["partition"] + index.name.removeprefix(index.table)
-        await _build_on(connection, name, row["partition"], index.rest)
-        await _in_a_moment(connection, f"alter index {index.name} attach partition {name}")
+        await _create_index_concurrently(connection, name, row["partition"], index.rest)
+        await _execute_with_lock_timeout(connection, f"alter index {index.name} attach partition {name}")
 
 
-async def _in_a_moment(connection: asyncpg.Connection, statement: str) -> None:
+async def _execute_with_lock_timeout(connection: asyncpg.Connection, statement: str) -> None:
     """Run a statement that locks the table, unless it would have to wait."""
-    await connection.execute(f"{lock_wait()}; {statement}")
+    await connection.execute(f"{lock_timeout_sql()}; {statement}")
 
 
-async def _build_on(connection: asyncpg.Connection, name: str, table: str, rest: str) -> None:
+async def _create_index_concurrently(
+    connection: asyncpg.Connection, name: str, table: str, rest: str
+) -> None:
     if not await connection.fetch(_NOT_VALID, [name]):
         return
     # An interrupted build leaves an unusable index.
@@ -109,20 +111,20 @@ async def _build_on(connection: asyncpg.Connection, name: str, table: str, rest:
     await connection.execute(f"create index concurrently {name} on {table} {rest}")
 
 
-def _wanted(package: str) -> list[Index]:
+def _read_declared_indexes(package: str) -> list[Index]:
     script = Path(str(files(package))) / "migrations" / "indexes.sql"
     text = script.read_text() if script.exists() else ""
     return [Index(*found.groups()) for found in _INDEX.finditer(text)]
 
 
-async def _missing(connection: asyncpg.Connection, indexes: Sequence[Index]) -> list[Index]:
+async def _filter_missing_indexes(connection: asyncpg.Connection, indexes: Sequence[Index]) -> list[Index]:
     rows = await connection.fetch(_NOT_VALID, [index.name for index in indexes])
     missing = {row["name"] for row in rows}
     return [index for index in indexes if index.name in missing]
 
 
 _INDEX: Final = re.compile(r"^create index (\w+) on (\w+)\s++([^;]++);", re.MULTILINE)
-_TRY_ALONE: Final = "select pg_try_advisory_lock(hashtext($1))"
+_TRY_LOCK: Final = "select pg_try_advisory_lock(hashtext($1))"
 _NOT_VALID: Final = """
 select name from unnest($1::text[]) as name
 where not exists (select from pg_index where indexrelid = to_regclass(name) and indisvalid)

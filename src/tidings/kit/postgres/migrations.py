@@ -12,12 +12,12 @@ from urllib.parse import urlsplit
 import asyncpg
 import structlog
 
-from tidings.kit.postgres.indexes import Index, build_small, missing_indexes
+from tidings.kit.postgres.indexes import Index, build_small_indexes, missing_indexes
 from tidings.kit.postgres.pooler import OTHER_SESSION, is_from_pooler
-from tidings.kit.postgres.session_limits import KEEPALIVES, TABLE_WAIT, for_schema_changes, lock_wait
+from tidings.kit.postgres.session_limits import KEEPALIVES, TABLE_WAIT, lock_timeout_sql, migration_limits_sql
 from tidings.kit.postgres.urls import connected
 from tidings.kit.settings import SettingsError
-from tidings.kit.telemetry.outage_logger import Waiting
+from tidings.kit.telemetry.outage_logger import OutageLogger
 
 CONNECT_TIMEOUT = 5.0
 """How long a starting service waits for its first connection, unless its setting is longer."""
@@ -26,7 +26,7 @@ DIRECT_URL_SETTING = "DATABASE_DIRECT_URL"
 
 PAUSE = 1.0
 LONGEST_TABLE_WAIT = 3.2
-_AWAY = (
+_TRANSIENT_ERRORS = (
     OSError,
     asyncpg.PostgresConnectionError,
     asyncpg.OperatorInterventionError,  # the server is starting or shutting down
@@ -46,7 +46,7 @@ _FORBIDDEN = (
     asyncpg.InvalidSchemaNameError,  # PostgreSQL also raises this if the role may not use the schema
 )
 
-_TAKE_TURN = "select pg_advisory_xact_lock(hashtext($1))"
+_LOCK_MIGRATIONS = "select pg_advisory_xact_lock(hashtext($1))"
 """One process migrates. The others wait, and then find that nothing is missing."""
 _HOLDERS = """
 select distinct virtualtransaction,
@@ -82,7 +82,7 @@ T = TypeVar("T")
 log = structlog.get_logger(__name__)
 
 
-class Missing(NamedTuple):
+class MissingMigrations(NamedTuple):
     """The names of the migrations that a schema lacks. Its indexes are only listed once it has them all."""
 
     migrations: list[str]
@@ -90,35 +90,37 @@ class Missing(NamedTuple):
 
 
 class Migrator(NamedTuple):
-    """The migrations of `package` for a schema. Each method waits for PostgreSQL, as `when_there` does."""
+    """The migrations of `package` for a schema. Each method waits for PostgreSQL, as `retry_until_available` does."""
 
     url: str
     schema: str
     package: str
     direct_url: str | None = None
-    patience: float = CONNECT_TIMEOUT
+    min_timeout: float = CONNECT_TIMEOUT
 
     async def run(self, work: Callable[[str], Awaitable[T]]) -> T:
         """Call `work` with the URL that leads directly to PostgreSQL."""
         url, setting = (self.direct_url, DIRECT_URL_SETTING) if self.direct_url else (self.url, URL_SETTING)
-        return await when_there(partial(work, url), url, self.schema, setting)
+        return await retry_until_available(partial(work, url), url, self.schema, setting)
 
     async def migrate(self) -> list[Index]:
         """Run the missing migrations. Returns the indexes that have to be built in the background."""
-        return await self.run(lambda url: migrate(url, self.schema, self.package, self.patience))
+        return await self.run(lambda url: migrate(url, self.schema, self.package, self.min_timeout))
 
-    async def missing(self) -> Missing:
-        return await self.run(lambda url: _missing(url, self.schema, self.package, self.patience))
+    async def missing(self) -> MissingMigrations:
+        return await self.run(
+            lambda url: _find_missing_migrations(url, self.schema, self.package, self.min_timeout)
+        )
 
     async def wait(self) -> None:
         """Return once another process has run all migrations."""
-        waiting = Waiting("waiting_for_migrations")
+        waiting = OutageLogger("waiting_for_migrations")
         while lacking := (await self.missing()).migrations:
-            waiting.say(schema=self.schema, missing=lacking, hint="run `tidings migrate`")
+            waiting.log_failure(schema=self.schema, missing=lacking, hint="run `tidings migrate`")
             await asyncio.sleep(PAUSE)
 
 
-async def when_there(
+async def retry_until_available(
     work: Callable[[], Awaitable[T]], url: str, schema: str, setting: str = URL_SETTING
 ) -> T:
     """Do `work` as soon as PostgreSQL at `url` responds, without a time limit. `setting` names the URL.
@@ -126,91 +128,95 @@ async def when_there(
     Raises:
         SettingsError: waiting would not help, because the login is rejected, or a permission is missing.
     """
-    waiting, place = Waiting("waiting_for_postgresql"), _place(url)
+    waiting, address = OutageLogger("waiting_for_postgresql"), _address_without_login(url)
     while True:
         try:
             return await work()
-        except (*_AWAY, *OTHER_SESSION) as error:
+        except (*_TRANSIENT_ERRORS, *OTHER_SESSION) as error:
             if is_from_pooler(error):
                 direct = f"TIDINGS_{schema.upper()}_{DIRECT_URL_SETTING}"
                 why = f"it leads to a pooler such as PgBouncer. Set {direct} to PostgreSQL itself"
-                raise _refused(schema, setting, place, f"{why}, with the same role") from error
-            waiting.say(at=place, error=str(error) or type(error).__name__)
+                raise _unusable_url_error(schema, setting, address, f"{why}, with the same role") from error
+            waiting.log_failure(at=address, error=str(error) or type(error).__name__)
         except _REFUSED as error:
-            raise _refused(schema, setting, place, f"{error}. Correct it") from error
+            raise _unusable_url_error(schema, setting, address, f"{error}. Correct it") from error
         except asyncpg.InterfaceError as error:  # the connection ended within a transaction
-            waiting.say(at=place, error=str(error))
+            waiting.log_failure(at=address, error=str(error))
         except _FORBIDDEN as error:
             owner = urlsplit(url).username
             remedy = (
                 f"Its role has to own the schema {schema}. Where there is none yet, an administrator makes "
                 f'it: CREATE SCHEMA {schema} AUTHORIZATION "{owner}";'
             )
-            raise _refused(schema, setting, place, f"{error}. {remedy}") from error
+            raise _unusable_url_error(schema, setting, address, f"{error}. {remedy}") from error
         await asyncio.sleep(PAUSE)
 
 
-def _refused(schema: str, setting: str, place: str, why: str) -> SettingsError:
+def _unusable_url_error(schema: str, setting: str, address: str, why: str) -> SettingsError:
     return SettingsError(
         f"The {schema} service cannot start.\n"
-        f"  TIDINGS_{schema.upper()}_{setting} is not usable at {place}: {why}"
+        f"  TIDINGS_{schema.upper()}_{setting} is not usable at {address}: {why}"
     )
 
 
-def _place(url: str) -> str:
+def _address_without_login(url: str) -> str:
     """The address in the URL, without the login."""
     parts = urlsplit(url)
     return f"{parts.netloc.rpartition('@')[2]}{parts.path}"
 
 
-async def migrate(url: str, schema: str, package: str, patience: float = CONNECT_TIMEOUT) -> list[Index]:
+async def migrate(url: str, schema: str, package: str, min_timeout: float = CONNECT_TIMEOUT) -> list[Index]:
     """Run the missing `migrations/NNNN_*.sql` of `package` in one transaction.
 
     Many processes may call this at the same time. If there is no `schema`, it is created. Returns the indexes
     on large tables, which have to be built in the background. If a table is in use for long, as during a
     backup, this gives way to the requests behind it, and tries again until it succeeds.
     """
-    waiting, wait, before = Waiting("migration_waits_for_lock"), TABLE_WAIT, None
-    async with connected(url, timeout=max(CONNECT_TIMEOUT, patience)) as connection:
+    waiting, wait, before = OutageLogger("migration_waits_for_lock"), TABLE_WAIT, None
+    async with connected(url, timeout=max(CONNECT_TIMEOUT, min_timeout)) as connection:
         await connection.execute(KEEPALIVES)
         while True:
             with suppress(asyncpg.LockNotAvailableError, asyncpg.DeadlockDetectedError):
                 # No savepoint: a migration asks whether its own transaction has created the schema.
                 async with connection.transaction():
-                    await connection.execute(for_schema_changes(local=True))
-                    await connection.execute(_TAKE_TURN, f"tidings-migrate-{schema}")
+                    await connection.execute(migration_limits_sql(local=True))
+                    await connection.execute(_LOCK_MIGRATIONS, f"tidings-migrate-{schema}")
                     if before is not None:
                         # The pause is within the turn, so that many processes delay requests as one does.
                         await asyncio.sleep(PAUSE)
                         holders = await connection.fetch(_HOLDERS, schema)
                         lasting = [one["who"] for one in holders if one in before]
-                        waiting.say(schema=schema, blocked_by=lasting or ["short transactions"])
+                        waiting.log_failure(schema=schema, blocked_by=lasting or ["short transactions"])
                         # Requests that keep overlapping, or lock in another order, would otherwise win.
                         wait = TABLE_WAIT if lasting else min(wait * 2, LONGEST_TABLE_WAIT)
                     before = await connection.fetch(_HOLDERS, schema)
-                    return await _run_missing(connection, schema, package, wait)
+                    return await _run_missing_migrations(connection, schema, package, wait)
 
 
-async def _run_missing(connection: asyncpg.Connection, schema: str, package: str, wait: float) -> list[Index]:
-    done = await _done(connection, schema)
-    scripts = {number: script for number, script in _scripts(package).items() if number not in done}
+async def _run_missing_migrations(
+    connection: asyncpg.Connection, schema: str, package: str, wait: float
+) -> list[Index]:
+    done = await _read_applied_migrations(connection, schema)
+    scripts = {number: script for number, script in _migration_scripts(package).items() if number not in done}
     if scripts:
         await connection.execute(_STOP_AUTOVACUUM)
-    await connection.execute(lock_wait(wait))
+    await connection.execute(lock_timeout_sql(wait))
     for number, script in scripts.items():
         await connection.execute(script.read_text())
         await connection.execute("insert into migrations (number) values ($1)", number)
     if scripts:
         await connection.execute(_LOG_NEW_SEQUENCES)
-    large = await build_small(connection, package)
+    large = await build_small_indexes(connection, package)
     for script in scripts.values():
         log.info("migrated", schema=schema, migration=script.stem)
     return large
 
 
-async def _missing(url: str, schema: str, package: str, patience: float) -> Missing:
+async def _find_missing_migrations(
+    url: str, schema: str, package: str, min_timeout: float
+) -> MissingMigrations:
     # The doctor may come through a pooler, so nothing outlasts the transaction.
-    timeout = max(CONNECT_TIMEOUT, patience)
+    timeout = max(CONNECT_TIMEOUT, min_timeout)
     async with connected(url, timeout=timeout, writable=False, statement_cache_size=0) as connection:
         await connection.execute(f'begin; set local search_path to "{schema}"')
         for table, column in (("migrations", "number"), ("alembic_version", "version_num")):
@@ -219,19 +225,21 @@ async def _missing(url: str, schema: str, package: str, patience: float) -> Miss
                 break
         else:
             done = set()
-        lacking = [script.stem for number, script in _scripts(package).items() if number not in done]
+        lacking = [
+            script.stem for number, script in _migration_scripts(package).items() if number not in done
+        ]
         indexes = [] if lacking else await missing_indexes(connection, package)
         await connection.execute("commit")
-    return Missing(lacking, [index.name for index in indexes])
+    return MissingMigrations(lacking, [index.name for index in indexes])
 
 
-def _scripts(package: str) -> dict[str, Path]:
+def _migration_scripts(package: str) -> dict[str, Path]:
     """The migrations of a package by number, in order."""
     scripts = sorted((Path(str(files(package))) / "migrations").glob("[0-9]*.sql"))
     return {script.name.partition("_")[0]: script for script in scripts}
 
 
-async def _done(connection: asyncpg.Connection, schema: str) -> set[str]:
+async def _read_applied_migrations(connection: asyncpg.Connection, schema: str) -> set[str]:
     """The numbers of the migrations that have run. Afterwards, `schema` is the search path."""
     # `if not exists` alone would need the permission to create schemas, even if the schema exists.
     if await connection.fetchval("select to_regnamespace($1) is null", schema):

@@ -11,7 +11,7 @@ from typing import Any, Final
 import asyncpg
 
 from tidings.kit.postgres.connection import Connection
-from tidings.kit.postgres.session_limits import for_schema_changes
+from tidings.kit.postgres.session_limits import migration_limits_sql
 from tidings.kit.postgres.urls import connected
 
 OTHER_SESSION: Final = (asyncpg.DuplicatePreparedStatementError, asyncpg.InvalidSQLStatementNameError)
@@ -41,17 +41,17 @@ class PoolerConnection(Connection):
     """Statements that set the time limits of a transaction. They are sent together with its start."""
 
     async def fetch(self, query: str, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - as asyncpg has it
-        async with self._one_session():
+        async with self._pin_session():
             return await super().fetch(query, *args, **options)
 
     async def fetchrow(self, query: str, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - the same
         """The first row."""
-        async with self._one_session():
+        async with self._pin_session():
             return await super().fetchrow(query, *args, **options)
 
     async def fetchval(self, query: str, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - the same
         """The first column of the first row."""
-        async with self._one_session():
+        async with self._pin_session():
             return await super().fetchval(query, *args, **options)
 
     async def execute(self, query: str, *args: Any, **options: Any) -> str:  # noqa: ANN401 - the same
@@ -60,15 +60,15 @@ class PoolerConnection(Connection):
             return await super().execute(f"{query};{self.limits}", **options)
         if not args and not self.is_in_transaction():
             return await super().execute(query, **options)
-        async with self._one_session():
+        async with self._pin_session():
             return await super().execute(query, *args, **options)
 
     async def executemany(self, command: str, args: Iterable[Sequence[Any]], **options: Any) -> None:  # noqa: ANN401 - the same
-        async with self._one_session():
+        async with self._pin_session():
             await super().executemany(command, args, **options)
 
     @asynccontextmanager
-    async def _one_session(self) -> AsyncIterator[None]:
+    async def _pin_session(self) -> AsyncIterator[None]:
         async with nullcontext() if self.is_in_transaction() else self.transaction():
             try:
                 yield
@@ -85,14 +85,14 @@ def is_from_pooler(error: BaseException) -> bool:
     return isinstance(error, OTHER_SESSION)
 
 
-async def keep_settings(url: str, schema: str, *, timeout: float) -> None:  # noqa: ASYNC109 - asyncpg's
+async def store_role_settings(url: str, schema: str, *, timeout: float) -> None:  # noqa: ASYNC109 - asyncpg's
     """Set the search path to `schema`, and `jit` to off, in new sessions of the role.
 
     Poolers do not pass on the settings of a client. `url` leads directly to PostgreSQL.
     """
     async with connected(url, timeout=timeout) as connection:
         await connection.execute(
-            f"{for_schema_changes(local=True)}; {_SETTINGS_OF_ROLE.format(schema=schema)}"
+            f"{migration_limits_sql(local=True)}; {_SETTINGS_OF_ROLE.format(schema=schema)}"
         )
 
 

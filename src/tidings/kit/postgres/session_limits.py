@@ -36,45 +36,45 @@ end $$
 """
 
 
-def for_pool(patience: float, *, local: bool = False) -> str:
+def pool_limits_sql(min_timeout: float, *, local: bool = False) -> str:
     """Limits for a service's pool. `local` ones end with the transaction, as a pooler needs it.
 
     Requests and long jobs share these sessions, so this is the limit of the longest job. `Database` cancels
     each statement at its own limit, which costs no round trip before.
     """
-    seconds = max(LONGEST_USE, patience)
-    return _limits(statement=seconds, idle=seconds, local=local)
+    seconds = max(LONGEST_USE, min_timeout)
+    return _limits_sql(statement=seconds, idle=seconds, local=local)
 
 
-def for_broker(seconds: float) -> str:
+def broker_limits_sql(seconds: float) -> str:
     """Limits for a session of the broker, whose client waits for so many seconds."""
-    return _limits(statement=seconds, idle=seconds, local=False)
+    return _limits_sql(statement=seconds, idle=seconds, local=False)
 
 
-def for_schema_changes(*, local: bool) -> str:
-    """Limits for migrations and index builds, which take as long as their tables need. See `lock_wait`."""
-    return _limits(statement=0, idle=60, local=local)
+def migration_limits_sql(*, local: bool) -> str:
+    """Limits for migrations and index builds, which take as long as their tables need. See `lock_timeout_sql`."""
+    return _limits_sql(statement=0, idle=60, local=local)
 
 
-def for_guest(seconds: float) -> str:
+def application_limits_sql(seconds: float) -> str:
     """Limits for one transaction in an application's database. The application's `lock_timeout` stays."""
-    return _timeouts(statement=seconds - 1, idle=seconds, scope="local")
+    return _timeouts_sql(statement=seconds - 1, idle=seconds, scope="local")
 
 
-def lock_wait(seconds: float = TABLE_WAIT) -> str:
+def lock_timeout_sql(seconds: float = TABLE_WAIT) -> str:
     """The limit for each lock in the rest of a transaction. 0 seconds mean no limit."""
     return f"set local lock_timeout = '{seconds:g}s'"
 
 
-def _limits(*, statement: float, idle: float, local: bool) -> str:
+def _limits_sql(*, statement: float, idle: float, local: bool) -> str:
     """A statement may wait for locks as long as it may run. 0 seconds mean no limit."""
     scope = "local" if local else "session"
-    timeouts = _timeouts(statement=statement, idle=idle, scope=scope)
+    timeouts = _timeouts_sql(statement=statement, idle=idle, scope=scope)
     limits = f"{timeouts}; set {scope} lock_timeout = 0; {_WHERE_SUPPORTED.format(scope=scope)}"
     return limits if local else f"{limits}; {KEEPALIVES}"
 
 
-def _timeouts(*, statement: float, idle: float, scope: str) -> str:
+def _timeouts_sql(*, statement: float, idle: float, scope: str) -> str:
     # A warning is the only sign of a commit that has stopped waiting for its standby.
     return (
         f"set {scope} client_min_messages = warning; "

@@ -80,7 +80,7 @@ class _Primary:
     host: str | None = None
     connections: WeakSet[Connection] = field(default_factory=WeakSet)
 
-    def follow(self, host: str, connection: Connection) -> None:
+    def register_connection(self, host: str, connection: Connection) -> None:
         """Remember a new connection. Those to a former primary may never get a response, so they end."""
         self.host = host
         for other in list(self.connections):
@@ -98,12 +98,12 @@ def create_pool(url: str, **options: Any) -> "asyncpg.Pool[Any]":  # noqa: ANN40
     defaults: dict[str, Any] = {
         "connection_class": Connection,
         "max_inactive_connection_lifetime": IDLE_SECONDS,
-        "reset": _leave_as_it_is,
+        "reset": _skip_connection_reset,
     }
     return asyncpg.create_pool(url, connect=cast("Any", connect), **(defaults | options))
 
 
-async def _leave_as_it_is(_connection: asyncpg.Connection) -> None:
+async def _skip_connection_reset(_connection: asyncpg.Connection) -> None:
     """Skip the reset between two uses: it costs a round trip, and behind a pooler it reaches another session.
 
     So all settings and locks of a statement must end with its transaction, except those of `SessionPlans`.
@@ -137,16 +137,16 @@ async def connect(
     """
     options.setdefault("connection_class", Connection)
     address = urlsplit(url)
-    parameters = _supported(dict(parse_qsl(address.query, strict_parsing=bool(address.query))))
+    parameters = _filter_url_parameters(dict(parse_qsl(address.query, strict_parsing=bool(address.query))))
     writable &= "target_session_attrs" not in parameters and "PGTARGETSESSIONATTRS" not in os.environ
-    if tls := _tls_of_system(parameters):
+    if tls := _system_tls_context(parameters):
         options["ssl"] = tls
     primary = _PRIMARIES[url]
     hosts = split_hosts(address, parameters, first=primary.host)
     connect_to_host = partial(_connect_to_host, writable=writable, timeout=timeout, **options)
     host, connection = await connect_to_any(hosts, connect_to_host, timeout)
     if connection.primary_id:
-        primary.follow(host.name, connection)
+        primary.register_connection(host.name, connection)
     return connection
 
 
@@ -167,8 +167,8 @@ async def _connect_to_host(url: str, *, writable: bool, **options: Any) -> Conne
 
 async def _require_writes(connection: Connection) -> None:
     """Ask the server. `read-write` would trust a pooler, which describes the first server that it has met."""
-    question = "begin; select where current_setting('transaction_read_only')::boolean"
-    if await connection.execute(question) == "SELECT 1":
+    query = "begin; select where current_setting('transaction_read_only')::boolean"
+    if await connection.execute(query) == "SELECT 1":
         # The transaction stays open, so that a pooler discards its session.
         raise asyncpg.TargetServerAttributeNotMatched("The server is a standby, or read-only")
     await connection.execute("commit")
@@ -183,18 +183,18 @@ async def connected(
 ) -> AsyncIterator[asyncpg.Connection]:
     """A connection for work without a time limit, such as a migration. After a failover, that work fails."""
 
-    async def look_for_new_primary() -> None:
+    async def poll_for_new_primary() -> None:
         while True:
             await asyncio.sleep(check_seconds)
             with suppress(Exception):  # the work may still succeed, and reports its own errors
                 await (await connect(url)).close()
 
     connection = await connect(url, **options)
-    looking = asyncio.create_task(look_for_new_primary())
+    polling = asyncio.create_task(poll_for_new_primary())
     try:
         yield connection
     finally:
-        looking.cancel()
+        polling.cancel()
         await connection.close()
 
 
@@ -204,7 +204,7 @@ def is_verified(connection: asyncpg.Connection) -> bool:
     return context is not None and bool(context.check_hostname)
 
 
-def _supported(parameters: dict[str, str]) -> dict[str, str]:
+def _filter_url_parameters(parameters: dict[str, str]) -> dict[str, str]:
     """The parameters without those that have no effect here.
 
     Raises:
@@ -221,7 +221,7 @@ def _supported(parameters: dict[str, str]) -> dict[str, str]:
     return {name: value for name, value in parameters.items() if name not in _WITHOUT_EFFECT}
 
 
-def _tls_of_system(parameters: dict[str, str]) -> ssl.SSLContext | None:
+def _system_tls_context(parameters: dict[str, str]) -> ssl.SSLContext | None:
     """TLS with the system's authorities, if a certificate is to be verified and the URL names no authority.
 
     asyncpg does not support channel binding, which detects a server in between. So does verifying the
@@ -232,7 +232,7 @@ def _tls_of_system(parameters: dict[str, str]) -> ssl.SSLContext | None:
     authority = parameters.get("sslrootcert") or os.environ.get("PGSSLROOTCERT")
     mode = parameters.get("sslmode") or os.environ.get("PGSSLMODE")
     verified = mode in {"verify-ca", "verify-full"}
-    if authority != _SYSTEM and (authority or not verified or os.access(_own_authority(), os.R_OK)):
+    if authority != _SYSTEM and (authority or not verified or os.access(_default_ca_path(), os.R_OK)):
         return None
     if lacking := {"sslcrl", "ssl_min_protocol_version", "ssl_max_protocol_version"} & parameters.keys():
         raise ValueError(f"Name an sslrootcert in the URL as well: {', '.join(sorted(lacking))} needs it")
@@ -244,6 +244,6 @@ def _tls_of_system(parameters: dict[str, str]) -> ssl.SSLContext | None:
     return context
 
 
-def _own_authority() -> str:
+def _default_ca_path() -> str:
     """The default path of an authority in libpq and asyncpg. Without a home folder, no such file exists."""
     return os.path.expanduser("~/.postgresql/root.crt")  # noqa: PTH111 - that of `Path` raises there

@@ -20,15 +20,15 @@ from redis.maint_notifications import MaintNotificationsConfig
 
 from tidings.kit.concurrency.background import background
 from tidings.kit.redis.cluster import Cluster
-from tidings.kit.redis.hash_slots import tagged
-from tidings.kit.redis.sentinel import Primary, PrimaryConnection, PrimaryTlsConnection
+from tidings.kit.redis.hash_slots import with_hash_tag
+from tidings.kit.redis.sentinel import PrimaryConnection, PrimaryTlsConnection, PrimaryTracker
 from tidings.kit.redis.servers import (
     UNREACHABLE,
     Address,
-    OnceMoreAfterFailover,
+    FailoverRetry,
     on_new_server,
     redis_reason,
-    refuse_other_modes,
+    require_standalone_server,
 )
 from tidings.kit.settings import SettingsError
 
@@ -38,7 +38,7 @@ CACHE_ERRORS = Counter(
     ["call"],
 )
 
-_KEEP = """
+_SET_BOUNDED = """
 redis.call('set', KEYS[1], ARGV[1], 'ex', ARGV[2])
 local size = string.len(ARGV[1])
 if redis.call('zadd', KEYS[2], ARGV[3], size .. ':' .. KEYS[1]) == 1 then
@@ -72,7 +72,7 @@ class Cache:
 
     def __init__(self, redis: Redis, prefix: str) -> None:
         self._redis = redis
-        self._prefix = tagged(redis, prefix)
+        self._prefix = with_hash_tag(redis, prefix)
 
     async def get_many(self, keys: Sequence[str]) -> list[bytes | None]:
         """The values in the order of `keys`; None for missing ones."""
@@ -81,7 +81,7 @@ class Cache:
         try:
             found = await self._redis.mget([self._prefix + key for key in keys])
         except UNREACHABLE as error:
-            count_error("get", error)
+            report_cache_error("get", error)
             return [None] * len(keys)
         return [value if isinstance(value, bytes) else None for value in found]
 
@@ -94,18 +94,18 @@ class Cache:
                     pipe.set(self._prefix + key, value, ex=seconds)
                 await pipe.execute()
         except UNREACHABLE as error:
-            count_error("set", error)
+            report_cache_error("set", error)
 
-    async def keep(self, key: str, value: bytes, *, seconds: int, limit_bytes: int) -> None:
+    async def set_bounded(self, key: str, value: bytes, *, seconds: int, limit_bytes: int) -> None:
         """Store a value for a time.
 
         All values stored in this way share `limit_bytes`; the oldest are deleted first.
         """
         keys = [self._prefix + key, f"{self._prefix}:ages", f"{self._prefix}:bytes"]
         try:
-            await self._redis.eval(_KEEP, len(keys), *keys, value, seconds, time.time(), limit_bytes)
+            await self._redis.eval(_SET_BOUNDED, len(keys), *keys, value, seconds, time.time(), limit_bytes)
         except UNREACHABLE as error:
-            count_error("set", error)
+            report_cache_error("set", error)
 
 
 @asynccontextmanager
@@ -123,7 +123,7 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
     Raises:
         SettingsError: the URL cannot be read, or does not fit its server.
     """
-    kind, servers, name, options = _read_url(url)
+    kind, servers, name, options = _parse_cache_url(url)
     sentinel_login = {part: options.pop(f"sentinel_{part}", None) for part in ("username", "password")}
     pool = partial(
         BlockingConnectionPool,
@@ -131,32 +131,32 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
         timeout=seconds,
         socket_timeout=seconds,
         socket_connect_timeout=seconds,
-        retry=OnceMoreAfterFailover(),
+        retry=FailoverRetry(),
         driver_info=_DRIVER,
         # With these notifications, the pool would hand out connections that the server has closed.
         maint_notifications_config=MaintNotificationsConfig(enabled=False),
     )
     pool = partial(pool, **options)
-    connect = on_new_server(partial(_delete, deleting)) if deleting else None
+    connect = on_new_server(partial(_delete_key, deleting)) if deleting else None
     async with AsyncExitStack() as stack:
 
-        def closed_later(client: Redis) -> Redis:
-            stack.push_async_callback(_close, client)
+        def close_on_exit(client: Redis) -> Redis:
+            stack.push_async_callback(_close_client, client)
             return client
 
         if kind == "cluster":
-            yield closed_later(Cluster(servers, pool, deleting))
+            yield close_on_exit(Cluster(servers, pool, deleting))
             return
         if kind == "sentinel":
             pools = [pool(host=host, port=port, db=0, **sentinel_login) for host, port in servers]
-            primary = Primary(name, [closed_later(Redis.from_pool(one)) for one in pools])
+            primary = PrimaryTracker(name, [close_on_exit(Redis.from_pool(one)) for one in pools])
             await stack.enter_async_context(background(primary.follow()))
             has_tls = options.get("connection_class") is SSLConnection
             pool = partial(
                 pool, primary=primary, connection_class=PrimaryTlsConnection if has_tls else PrimaryConnection
             )
-        redis = closed_later(Redis.from_pool(pool(redis_connect_func=connect)))
-        await refuse_other_modes(redis, seconds=seconds)
+        redis = close_on_exit(Redis.from_pool(pool(redis_connect_func=connect)))
+        await require_standalone_server(redis, seconds=seconds)
         yield redis
 
 
@@ -165,7 +165,7 @@ def fails_over(redis: Redis) -> bool:
     return type(redis) is Cluster or "primary" in redis.connection_pool.connection_kwargs
 
 
-def _read_url(url: str) -> tuple[str, list[Address], str, dict[str, Any]]:
+def _parse_cache_url(url: str) -> tuple[str, list[Address], str, dict[str, Any]]:
     """The word after `+` in the scheme, the servers, the primary's name, and the options of connections."""
     scheme, _, kind = url.partition("://")[0].partition("+")
     if not kind:
@@ -184,17 +184,17 @@ def _read_url(url: str) -> tuple[str, list[Address], str, dict[str, Any]]:
     raise SettingsError(f"TIDINGS_CACHE_URL must have the form {scheme}+{kind}://host:port,host:port{path}")
 
 
-async def _close(redis: Redis) -> None:
+async def _close_client(redis: Redis) -> None:
     with suppress(*UNREACHABLE):  # a slow server may not confirm the end of a TLS connection in time
         await redis.aclose()
 
 
-async def _delete(key: str, connection: Connection) -> None:
+async def _delete_key(key: str, connection: Connection) -> None:
     await connection.send_command("DEL", key)
     await connection.read_response()
 
 
-class _OwnConnection(Redis):
+class _DedicatedClient(Redis):
     """A client that sends each command straight to one connection, and stays closed after `aclose`.
 
     The library's own way needs twice the CPU time, and a task that delays each command.
@@ -205,17 +205,19 @@ class _OwnConnection(Redis):
         self._seconds = pool.connection_kwargs.get("socket_timeout")
         options: dict[str, Any] = {**pool.connection_kwargs, "socket_timeout": None}
         self._own: Connection | None = cast("Connection", pool.connection_class(**options))
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def execute_command(self, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - as the library has it
-        async with self._turn:
+        async with self._lock:
             if (own := self._own) is None:
                 raise RedisError("The client is closed")
             return await own.retry.call_with_retry(
-                partial(self._ask, own, args, options), lambda _: own.disconnect()
+                partial(self._send_command, own, args, options), lambda _: own.disconnect()
             )
 
-    async def _ask(self, own: Connection, args: tuple[Any, ...], options: Mapping[str, Any]) -> object:
+    async def _send_command(
+        self, own: Connection, args: tuple[Any, ...], options: Mapping[str, Any]
+    ) -> object:
         try:
             async with asyncio.timeout(self._seconds):
                 await own.send_packed_command(
@@ -228,13 +230,13 @@ class _OwnConnection(Redis):
     async def aclose(self, close_connection_pool: bool | None = None) -> None:  # noqa: FBT001 - as above
         own, self._own = self._own, None
         if own is not None:
-            async with self._turn:  # a command may be connecting
+            async with self._lock:  # a command may be connecting
                 await own.disconnect(nowait=True)
         await super().aclose(close_connection_pool)
 
 
 @asynccontextmanager
-async def own_connection(redis: Redis) -> AsyncIterator[Redis]:
+async def dedicated_connection(redis: Redis) -> AsyncIterator[Redis]:
     """A client with a connection of its own, for frequent calls that are made one after the other.
 
     Taking a connection from the pool for each call needs about as much of the processor as the call. The
@@ -243,13 +245,13 @@ async def own_connection(redis: Redis) -> AsyncIterator[Redis]:
     if type(redis) is Cluster:  # it has one connection to each node
         yield redis
         return
-    own = _OwnConnection(redis.connection_pool)
+    own = _DedicatedClient(redis.connection_pool)
     try:
         yield own
     finally:
         await own.aclose()
 
 
-def count_error(call: str, error: Exception) -> None:
+def report_cache_error(call: str, error: Exception) -> None:
     CACHE_ERRORS.labels(call).inc()
     log.warning("cache_unavailable", call=call, error=redis_reason(error))

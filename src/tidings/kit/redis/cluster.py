@@ -51,7 +51,7 @@ class Cluster(Redis):
         self._seconds = self.connection_pool.connection_kwargs["socket_timeout"]
         self._slots: dict[int, Address] = {}
         self._known: set[Address] = set()
-        self._maps: Batcher[None, None] = Batcher(self._read_map)
+        self._maps: Batcher[None, None] = Batcher(self._read_slot_map)
         self._mapped_at = -inf
         self._nodes: dict[Address, tuple[Redis, Batcher[Sequence[Command], Any]]] = {}
         self._scripts: dict[str, str] = {}
@@ -61,13 +61,13 @@ class Cluster(Redis):
 
     async def execute_command(self, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - as the library has it
         if args[0] == "MGET":
-            return await self._read(args[1:])
+            return await self._get_across_slots(args[1:])
         until = monotonic() + self._seconds
         while monotonic() < until:
             with suppress(exceptions.TryAgainError):  # its slot is moving, and neither node has all its keys
-                return await self._route(args, options)
+                return await self._route_command(args, options)
             await asyncio.sleep(PAUSE_SECONDS)
-        return await self._route(args, options)
+        return await self._route_command(args, options)
 
     def pipeline(self, transaction: bool = True, shard_hint: str | None = None) -> Pipeline:  # noqa: FBT001, FBT002 - as above
         return _Pipeline(self, transaction, shard_hint)
@@ -88,38 +88,42 @@ class Cluster(Redis):
         While a slot is moving, each key gets its own command, because one of the two nodes can then run it.
         `into` has a place for each key. It gets the answers that arrive, even if another slot fails.
         """
-        answers: list[Any] = into or [None] * len(keys)
+        replies: list[Any] = into or [None] * len(keys)
 
-        async def ask(positions: list[int], *, is_last: bool = False) -> None:
+        async def send_for_keys(positions: list[int], *, is_last: bool = False) -> None:
             try:
-                found = await self._route(command(positions), {})
+                found = await self._route_command(command(positions), {})
             except exceptions.ResponseError as error:
                 # A key is also "non local" in a moving slot after the script itself has deleted it.
                 if is_last or not (isinstance(error, exceptions.TryAgainError) or "non local" in str(error)):
                     raise
-                await _all([ask(some, is_last=True) for some in _grouped(keys, positions, str)])
+                await _gather_all(
+                    [send_for_keys(some, is_last=True) for some in _group_key_positions(keys, positions, str)]
+                )
             else:
-                for position, answer in zip(positions, found or (), strict=False):
-                    answers[position] = answer
+                for position, reply in zip(positions, found or (), strict=False):
+                    replies[position] = reply
 
-        await _all([ask(some) for some in _grouped(keys, range(len(keys)), _slot_of)])
-        return answers
+        await _gather_all(
+            [send_for_keys(some) for some in _group_key_positions(keys, range(len(keys)), _slot_of)]
+        )
+        return replies
 
     async def primaries(self) -> dict[str, Redis]:
         """A client for each primary, by a key of that primary that is free for checks."""
         if not self._slots:
             await self._maps.add(None)
-        return {key: self._node(address)[0] for address, key in self._checks.items()}
+        return {key: self._node_client_and_batcher(address)[0] for address, key in self._checks.items()}
 
     async def aclose(self, close_connection_pool: bool | None = None) -> None:  # noqa: FBT001 - as above
         self._is_closed = True
         await self._maps.join()
-        for node, line in self._nodes.values():
-            await line.join()
+        for node, batcher in self._nodes.values():
+            await batcher.join()
             with suppress(*UNREACHABLE):
                 await node.aclose(close_connection_pool)
 
-    async def _read(self, keys: Sequence[str]) -> list[Any]:
+    async def _get_across_slots(self, keys: Sequence[str]) -> list[Any]:
         while True:
             known = self.new_servers
             if self._deleting and self._deleted_at != known:
@@ -129,16 +133,16 @@ class Cluster(Redis):
             if not self._deleting or self.new_servers == known:
                 return values
 
-    async def _route(self, args: Sequence[Any], options: Mapping[str, Any]) -> Any:  # noqa: ANN401 - any answer
+    async def _route_command(self, args: Sequence[Any], options: Mapping[str, Any]) -> Any:  # noqa: ANN401 - any answer
         keys = args[3:] if args[0] in {"EVAL", "EVALSHA"} else args[1:]
         slot, importing = _slot_of(str(keys[0]) if keys else ""), None
         for _ in range(5):
             address = importing or await self._primary_of(slot)
             asking: list[Command] = [(["ASKING"], {})] if importing else []
             try:
-                return await self._node(address)[1].add([*asking, (args, options)])
+                return await self._node_client_and_batcher(address)[1].add([*asking, (args, options)])
             except exceptions.MovedError as moved:
-                await self._update_map()
+                await self._refresh_slot_map()
                 self._slots[slot], importing = (moved.host or address[0], moved.port), None
             except exceptions.AskError as asked:
                 importing = asked.host or address[0], asked.port
@@ -150,7 +154,7 @@ class Cluster(Redis):
                 count_rejection(error)
                 raise
             except UNREACHABLE as error:
-                await self._update_map()
+                await self._refresh_slot_map()
                 if not isinstance(error, _NotSent) or self._slots.get(slot) == address:
                     raise
                 importing = None
@@ -165,12 +169,12 @@ class Cluster(Redis):
             raise exceptions.ConnectionError(f"No node of the cluster has the slot {slot}")
         return self._slots[slot]
 
-    async def _update_map(self) -> None:
+    async def _refresh_slot_map(self) -> None:
         if monotonic() >= self._mapped_at + MAP_SECONDS and not self._is_closed:
             with suppress(*UNREACHABLE):
                 await self._maps.add(None)
 
-    async def _read_map(self, callers: list[None]) -> list[None]:
+    async def _read_slot_map(self, callers: list[None]) -> list[None]:
         pool = self.connection_pool
         options = {**pool.connection_kwargs, "connection_class": pool.connection_class}
         # The seeds stay, because all nodes may get new addresses behind their names.
@@ -200,14 +204,16 @@ class Cluster(Redis):
                 self._checks.setdefault(address, key)
         return callers
 
-    def _node(self, address: Address) -> tuple[Redis, Batcher[Sequence[Command], Any]]:
+    def _node_client_and_batcher(self, address: Address) -> tuple[Redis, Batcher[Sequence[Command], Any]]:
         if address not in self._nodes:
-            pool = self._pool(host=address[0], port=address[1], redis_connect_func=on_new_server(self._note))
+            pool = self._pool(
+                host=address[0], port=address[1], redis_connect_func=on_new_server(self._count_new_server)
+            )
             node = Redis.from_pool(pool)
-            self._nodes[address] = node, Batcher(partial(_send, node))
+            self._nodes[address] = node, Batcher(partial(_send_batch, node))
         return self._nodes[address]
 
-    async def _note(self, _: Connection) -> None:
+    async def _count_new_server(self, _: Connection) -> None:
         self.new_servers += 1
 
 
@@ -220,10 +226,12 @@ class _Pipeline(Pipeline):
 
     async def execute(self, raise_on_error: bool = True) -> list[Any]:  # noqa: ARG002, FBT001, FBT002 - as above
         commands, self.command_stack = self.command_stack, []
-        return await _all([self._cluster.execute_command(*args, **options) for args, options in commands])
+        return await _gather_all(
+            [self._cluster.execute_command(*args, **options) for args, options in commands]
+        )
 
 
-async def _send(node: Redis, batch: list[Sequence[Command]]) -> list[Any]:
+async def _send_batch(node: Redis, batch: list[Sequence[Command]]) -> list[Any]:
     """Send lists of commands in one round trip. Returns the last answer to each list, or its error."""
     try:
         connection = await node.connection_pool.get_connection()  # type: ignore[no-untyped-call] # untyped
@@ -233,14 +241,14 @@ async def _send(node: Redis, batch: list[Sequence[Command]]) -> list[Any]:
         await connection.send_packed_command(
             [hiredis.pack_command((*args[0].split(), *args[1:])) for some in batch for args, _ in some]
         )
-        answers: list[Any] = [None] * len(batch)
+        replies: list[Any] = [None] * len(batch)
         for position, some in enumerate(batch):
             for args, options in some:
                 try:
-                    answers[position] = await node.parse_response(connection, args[0], **options)
+                    replies[position] = await node.parse_response(connection, args[0], **options)
                 except exceptions.ResponseError as error:
-                    answers[position] = error
-        return answers
+                    replies[position] = error
+        return replies
     except BaseException:
         await connection.disconnect(nowait=True)  # the next commands would get the remaining answers
         raise
@@ -248,7 +256,7 @@ async def _send(node: Redis, batch: list[Sequence[Command]]) -> list[Any]:
         await node.connection_pool.release(connection)
 
 
-async def _all(calls: Sequence[Awaitable[Any]]) -> list[Any]:
+async def _gather_all(calls: Sequence[Awaitable[Any]]) -> list[Any]:
     """The results of all calls. An error is only raised after all have ended, so that none arrives late."""
     results = await asyncio.gather(*calls, return_exceptions=True)
     if errors := [one for one in results if isinstance(one, BaseException)]:
@@ -257,7 +265,9 @@ async def _all(calls: Sequence[Awaitable[Any]]) -> list[Any]:
     return results
 
 
-def _grouped(keys: Sequence[str], positions: Sequence[int], by: Callable[[str], object]) -> list[list[int]]:
+def _group_key_positions(
+    keys: Sequence[str], positions: Sequence[int], by: Callable[[str], object]
+) -> list[list[int]]:
     groups: dict[object, list[int]] = {}
     for position in positions:
         groups.setdefault(by(keys[position]), []).append(position)

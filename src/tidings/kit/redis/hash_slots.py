@@ -11,7 +11,7 @@ from tidings.kit.redis.cluster import Cluster
 _WHOLE = slice(None)
 
 
-def tagged(redis: Redis, key: str, tag: slice = _WHOLE) -> str:
+def with_hash_tag(redis: Redis, key: str, tag: slice = _WHOLE) -> str:
     """The name of a key in `redis`. In a cluster, keys share a slot if their part `tag` is the same."""
     if type(redis) is not Cluster:  # `isinstance` is slow for these classes, and this runs for each key
         return key
@@ -19,7 +19,7 @@ def tagged(redis: Redis, key: str, tag: slice = _WHOLE) -> str:
     return f"{key[:start]}{{{key[start:stop]}}}{key[stop:]}"
 
 
-class ListScript:
+class PerKeyScript:
     """A script that treats each of its keys alone, and is safe to repeat.
 
     It answers for each key, or not at all. A single server runs it once, and a cluster once for each slot.
@@ -40,10 +40,10 @@ class ListScript:
         """Run the script. It gets the `shared` arguments, and then equally many `own` ones for each key."""
         if type(self._redis) is not Cluster:
             try:  # the library's own way costs each call several microseconds more
-                answers = await self._execute("EVALSHA", self._script.sha, len(keys), *keys, *shared, *own)
+                replies = await self._execute("EVALSHA", self._script.sha, len(keys), *keys, *shared, *own)
             except NoScriptError:
-                answers = await self._script(keys, [*shared, *own])
-            return answers or []
+                replies = await self._script(keys, [*shared, *own])
+            return replies or []
         each = len(own) // len(keys)
 
         def command(some: list[int]) -> Sequence[Any]:
@@ -65,4 +65,4 @@ async def check_writes(redis: Redis) -> None:
     """
     keys = list(await redis.primaries()) if type(redis) is Cluster else ["check:first", "check:second"]
     script = "for _, key in ipairs(KEYS) do redis.call('set', key, '1', 'ex', '1') end"
-    await ListScript(redis, script)(keys, ())
+    await PerKeyScript(redis, script)(keys, ())

@@ -18,9 +18,9 @@ class ReportExchange(Generic[R]):
     A report is valid for `seconds` after it was written, so that a killed process is soon forgotten.
     """
 
-    def __init__(self, redis: Redis, place: str, kind: type[R], *, seconds: int) -> None:
+    def __init__(self, redis: Redis, key_prefix: str, kind: type[R], *, seconds: int) -> None:
         self._redis = redis
-        self._names = place
+        self._names = key_prefix
         """A sorted set of the names. A search for keys by pattern would read everything in Redis."""
         self._kind = kind
         self._seconds = seconds

@@ -10,11 +10,11 @@ from redis.asyncio.sentinel import MasterNotFoundError
 
 from tidings.kit.redis.servers import UNREACHABLE, Address
 
-ASK_SECONDS = 0.5
+POLL_SECONDS = 0.5
 """How often Sentinel is asked. After a planned failover, the old primary still accepts writes for seconds."""
 
 
-class Primary:
+class PrimaryTracker:
     """The server that the `sentinels` know by this `name`. Without them, its last `address` stays in use."""
 
     def __init__(self, name: str, sentinels: Sequence[Redis]) -> None:
@@ -23,7 +23,7 @@ class Primary:
         self._sentinel.sentinels = list(sentinels)
         self.address: Address | None = None
 
-    async def find(self) -> Address:
+    async def discover_address(self) -> Address:
         """Ask the Sentinels for the address."""
         try:
             address: Address = await self._sentinel.discover_master(self._name)
@@ -38,9 +38,9 @@ class Primary:
     async def follow(self) -> None:
         """Keep the address up to date until this is cancelled."""
         while True:
-            await asyncio.sleep(ASK_SECONDS)
+            await asyncio.sleep(POLL_SECONDS)
             with suppress(*UNREACHABLE):
-                await self.find()
+                await self.discover_address()
 
 
 class PrimaryConnection(Connection):
@@ -49,12 +49,12 @@ class PrimaryConnection(Connection):
     The library's own stays until a write is rejected, so two processes could decide on different servers.
     """
 
-    def __init__(self, *, primary: Primary, **options: Any) -> None:  # noqa: ANN401 - as the library has it
+    def __init__(self, *, primary: PrimaryTracker, **options: Any) -> None:  # noqa: ANN401 - as the library has it
         super().__init__(**options)
         self._primary = primary
 
     async def _connect(self) -> None:
-        self.host, self.port = self._primary.address or await self._primary.find()
+        self.host, self.port = self._primary.address or await self._primary.discover_address()
         await super()._connect()  # type: ignore[no-untyped-call] # not in the stubs
 
     async def send_packed_command(

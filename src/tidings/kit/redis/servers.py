@@ -54,7 +54,7 @@ def redis_reason(error: Exception) -> str:
     return reason.partition(", with args")[0].partition(" script: ")[0] or type(error).__name__
 
 
-class OnceMoreAfterFailover(Retry):
+class FailoverRetry(Retry):
     """Repeats a command on a new connection if the server rejected it as a replica. Nothing else is repeated.
 
     After a failover, the old primary may keep its connections. It still responds on them, but rejects writes,
@@ -79,7 +79,7 @@ class OnceMoreAfterFailover(Retry):
             return await super().call_with_retry(do, fail, is_retryable, with_failure_count)
         except ResponseError as error:
             count_rejection(error)
-            if not _is_of_a_replica(error):
+            if not _is_replica_error(error):
                 raise
             await (fail(error, 1) if with_failure_count else fail(error))
         return await super().call_with_retry(do, fail, is_retryable, with_failure_count)
@@ -88,7 +88,7 @@ class OnceMoreAfterFailover(Retry):
 def count_rejection(error: ResponseError) -> None:
     """Count a rejected command for the doctor, unless the client only has to load a script or try again."""
     if not isinstance(error, NoScriptError | TryAgainError):
-        REDIS_CALLS.failed(redis_reason(error), outage=_is_of_a_replica(error))
+        REDIS_CALLS.failed(redis_reason(error), outage=_is_replica_error(error))
 
 
 def on_new_server(act: Callable[[Connection], Awaitable[None]]) -> Callable[[Connection], Awaitable[None]]:
@@ -108,7 +108,7 @@ def on_new_server(act: Callable[[Connection], Awaitable[None]]) -> Callable[[Con
     return connect
 
 
-async def refuse_other_modes(redis: Redis, *, seconds: float) -> None:
+async def require_standalone_server(redis: Redis, *, seconds: float) -> None:
     """Return if the server is an ordinary one. Without a response, this is unknown, and it returns.
 
     Raises:
@@ -124,6 +124,6 @@ async def refuse_other_modes(redis: Redis, *, seconds: float) -> None:
         raise SettingsError(f"TIDINGS_CACHE_URL leads to {other}")
 
 
-def _is_of_a_replica(error: ResponseError) -> bool:
+def _is_replica_error(error: ResponseError) -> bool:
     # For scripts, Redis 6 reports this inside another error.
     return isinstance(error, ReadOnlyError | MasterDownError) or "READONLY" in str(error)

@@ -57,14 +57,14 @@ class KeyRing(Generic[K]):
         if key_id in self._keys and monotonic() < self._fresh_until:
             return self._keys[key_id]
         has_begun = self._is_fetching
-        failure = await self._share_refresh()
+        failure = await self._join_key_refresh()
         if has_begun and key_id not in self._keys:  # the key may be newer than that fetch
-            failure = await self._share_refresh()
+            failure = await self._join_key_refresh()
         if failure is not None and key_id not in self._keys:
             raise failure
         return self._keys.get(key_id)
 
-    async def _share_refresh(self) -> Unavailable | None:
+    async def _join_key_refresh(self) -> Unavailable | None:
         if self._refreshing is None or self._refreshing.done():
             self._refreshing = asyncio.create_task(self._refresh_keys())
         return await asyncio.shield(self._refreshing)
@@ -111,7 +111,7 @@ class AccessTokens:
             key_id = jwt.get_unverified_header(token).get("kid")
             key = await self._ring.find(key_id) if isinstance(key_id, str) else None
             if key is None:
-                raise _invalid("it names no signing key that is in use")
+                raise _invalid_token_error("it names no signing key that is in use")
             claims: Claims = jwt.decode(
                 token,
                 key,
@@ -126,7 +126,7 @@ class AccessTokens:
                 "The access token has expired. Get another one with POST /v1/tokens", code="expired_token"
             ) from error
         except jwt.InvalidTokenError as error:
-            raise _invalid(str(error)) from error
+            raise _invalid_token_error(str(error)) from error
         return claims
 
 
@@ -156,5 +156,5 @@ def key_from_text(text: str) -> Ed25519PublicKey:
     return Ed25519PublicKey.from_public_bytes(decode_base64url(text))
 
 
-def _invalid(why: str) -> Unauthenticated:
+def _invalid_token_error(why: str) -> Unauthenticated:
     return Unauthenticated(f"The access token is not valid: {why}", code="invalid_token")

@@ -15,15 +15,15 @@ from litestar.connection import ASGIConnection
 from litestar.datastructures import State
 from litestar.handlers import BaseRouteHandler
 
-from tidings.kit.concurrency.fair_queuing import FLOW_HEADER, Flow, current_flow
+from tidings.kit.concurrency.fair_queuing import TRAFFIC_CLASS_HEADER, TrafficClass, current_traffic_class
 from tidings.kit.errors import Forbidden, Unauthenticated
 from tidings.kit.formats.base64url import decode_base64url
 from tidings.kit.ids import now
 
 ALGORITHM = "HS256"
 LIFETIME = timedelta(minutes=5)
-KEPT = LIFETIME - timedelta(minutes=1)
-EVERYTHING = "*"
+CACHE_LIFETIME = LIFETIME - timedelta(minutes=1)
+ALL_SCOPES = "*"
 BEARER = "bearer"
 SESSION = "session"
 SERVICE = "service"
@@ -54,7 +54,7 @@ class Principal(msgspec.Struct, frozen=True, kw_only=True):
     senders: tuple[str, ...] = ()
 
     def may(self, scope: str) -> bool:
-        return scope in self.scopes or EVERYTHING in self.scopes
+        return scope in self.scopes or ALL_SCOPES in self.scopes
 
 
 class _TokenHeader(msgspec.Struct, frozen=True):
@@ -79,12 +79,12 @@ class ServiceTokens:
         self._service = service
         self._secret = secret
         self._accepted = (secret, *others)
-        self._kept: TTLCache[tuple[str, ...], str] = TTLCache(1_000, KEPT.total_seconds())
+        self._cached_tokens: TTLCache[tuple[str, ...], str] = TTLCache(1_000, CACHE_LIFETIME.total_seconds())
 
     def sign(
         self,
         audience: str,
-        scopes: Sequence[str] = (EVERYTHING,),
+        scopes: Sequence[str] = (ALL_SCOPES,),
         *,
         on_behalf_of: str | None = None,
         sandbox: bool = False,
@@ -98,9 +98,9 @@ class ServiceTokens:
         """
         subject = on_behalf_of or self._service
         name = (audience, subject, str(sandbox), " ".join(senders), *scopes)
-        kept = self._kept.get(name)
-        if kept is not None:
-            return kept
+        cached = self._cached_tokens.get(name)
+        if cached is not None:
+            return cached
         moment = now()
         claims = {
             "iss": self._service,
@@ -113,7 +113,7 @@ class ServiceTokens:
             "senders": list(senders),
         }
         token = jwt.encode(claims, self._secret, algorithm=ALGORITHM)
-        self._kept[name] = token
+        self._cached_tokens[name] = token
         return token
 
     def check(self, token: str) -> Principal:
@@ -123,7 +123,7 @@ class ServiceTokens:
             Unauthenticated: wrong signature, audience or algorithm, or expired.
         """
         try:
-            claims = self._claims(token)
+            claims = self._decode_claims(token)
         except jwt.InvalidTokenError as error:
             raise Unauthenticated(f"This is neither an API key nor a valid service token: {error}") from error
         scopes = frozenset(str(claims.get("scope", "")).split())
@@ -131,7 +131,7 @@ class ServiceTokens:
         senders = tuple(claims.get("senders", ()))
         return Principal(owner=claims["sub"], kind="service", scopes=scopes, sandbox=sandbox, senders=senders)
 
-    def _claims(self, token: str) -> dict[str, Any]:
+    def _decode_claims(self, token: str) -> dict[str, Any]:
         *others, last = self._accepted
         for secret in others:
             with suppress(jwt.InvalidSignatureError):
@@ -207,27 +207,27 @@ async def authenticated(connection: ASGIConnection[Any, Any, Any, Any], _handler
     authenticator: Authenticator = connection.app.state.authenticator
     header = connection.headers.get("authorization")
     connection.scope["user"] = await authenticator.authenticate(header)
-    named = connection.headers.get(FLOW_HEADER, "") if connection.user.kind == "service" else ""
-    current_flow.set(Flow.of_caller(connection.user.owner, named))
+    named = connection.headers.get(TRAFFIC_CLASS_HEADER, "") if connection.user.kind == "service" else ""
+    current_traffic_class.set(TrafficClass.of_caller(connection.user.owner, named))
 
 
 @dataclass(frozen=True, slots=True)
 class ScopeGuard:
     """A route guard: the caller must be authenticated and have `scope`, or the `other` one.
 
-    With `free_here`, requests from this machine need no credential, and others may also use the metrics
+    With `allows_loopback`, requests from this machine need no credential, and others may also use the metrics
     token. The OpenAPI description of the route says the same.
     """
 
     scope: str
-    free_here: bool = False
+    allows_loopback: bool = False
     other: str | None = None
 
     async def __call__(
         self, connection: ASGIConnection[Any, Any, Any, Any], handler: BaseRouteHandler
     ) -> None:
         """Accept or reject the request."""
-        if self.free_here and (_is_from_here(connection) or _shows_metrics_token(connection)):
+        if self.allows_loopback and (_is_local_request(connection) or _has_metrics_token(connection)):
             return
         await authenticated(connection, handler)
         if not any(connection.user.may(scope) for scope in self._scopes):
@@ -239,14 +239,14 @@ class ScopeGuard:
     def security(self, scheme: str = BEARER) -> list[dict[str, list[str]]]:
         """The accepted credentials, as in OpenAPI 3.1: one of these is enough. `{}` means no credential."""
         credentials: list[dict[str, list[str]]] = [{scheme: [scope]} for scope in self._scopes]
-        return [{}, *credentials] if self.free_here else credentials
+        return [{}, *credentials] if self.allows_loopback else credentials
 
     @property
     def _scopes(self) -> list[str]:
         return [self.scope] if self.other is None else [self.scope, self.other]
 
 
-def _is_from_here(connection: ASGIConnection[Any, Any, Any, Any]) -> bool:
+def _is_local_request(connection: ASGIConnection[Any, Any, Any, Any]) -> bool:
     """Whether a request comes from this machine, and was not forwarded by a proxy."""
     if connection.client is None or connection.client.host not in LOOPBACK:
         return False
@@ -258,7 +258,7 @@ def _is_from_here(connection: ASGIConnection[Any, Any, Any, Any]) -> bool:
     return bool(addresses) and LOOPBACK.issuperset(addresses)
 
 
-def _shows_metrics_token(connection: ASGIConnection[Any, Any, Any, Any]) -> bool:
+def _has_metrics_token(connection: ASGIConnection[Any, Any, Any, Any]) -> bool:
     """Whether a request contains the metrics token, which a monitoring system can use for all services."""
     token = connection.app.state.metrics_token
     given = connection.headers.get("authorization", "").removeprefix("Bearer ")
@@ -270,7 +270,7 @@ def requires(scope: str, other: str | None = None) -> ScopeGuard:
     return ScopeGuard(scope, other=other)
 
 
-from_this_machine = ScopeGuard("metrics:read", free_here=True)
+from_this_machine = ScopeGuard("metrics:read", allows_loopback=True)
 """A route guard for metrics and schemas: open on loopback, otherwise with `metrics:read` or the metrics
 token."""
 

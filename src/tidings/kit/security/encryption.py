@@ -28,7 +28,7 @@ class Unsealable(ValueError):
 def seal(secret: str, content_id: str, content: bytes, *, purpose: str = SIGNING_KEYS) -> bytes:
     """Encrypt `content`. Reading it needs the service secret and the same id and purpose."""
     nonce = os.urandom(NONCE_BYTES)
-    return nonce + _cipher(secret, purpose).encrypt(nonce, content, content_id.encode())
+    return nonce + _derive_cipher(secret, purpose).encrypt(nonce, content, content_id.encode())
 
 
 def unseal(secrets: Sequence[str], content_id: str, sealed: bytes, *, purpose: str = SIGNING_KEYS) -> bytes:
@@ -40,13 +40,13 @@ def unseal(secrets: Sequence[str], content_id: str, sealed: bytes, *, purpose: s
     nonce, encrypted = sealed[:NONCE_BYTES], sealed[NONCE_BYTES:]
     for secret in secrets if encrypted else ():
         with suppress(InvalidTag):
-            return _cipher(secret, purpose).decrypt(nonce, encrypted, content_id.encode())
+            return _derive_cipher(secret, purpose).decrypt(nonce, encrypted, content_id.encode())
     if sealed:  # tokens of builds before 1.0 may contain nothing to decrypt
         _UNSEALING.failed(f"no secret fits ({purpose})")
     raise Unsealable(f"{content_id} ({purpose}) cannot be read with this service secret")
 
 
-def _cipher(secret: str, purpose: str) -> AESGCM:
+def _derive_cipher(secret: str, purpose: str) -> AESGCM:
     # The secret also signs service tokens and links. A derived key (RFC 5869) keeps these uses apart.
     derived = HKDF(algorithm=SHA256(), length=32, salt=None, info=purpose.encode())
     return AESGCM(derived.derive(secret.encode()))

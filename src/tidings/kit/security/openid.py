@@ -110,7 +110,7 @@ class OpenIdProvider:
             url = f"{self.issuer.rstrip('/')}/.well-known/openid-configuration"
             found = await self.ask("GET", url, ProviderMetadata)
             if found.issuer != self.issuer:
-                raise _away(f"{url} is that of another issuer", found.issuer)
+                raise _report_unavailable(f"{url} is that of another issuer", found.issuer)
             self._metadata, self._fresh_until = found, monotonic() + METADATA_SECONDS
         return self._metadata
 
@@ -121,7 +121,11 @@ class OpenIdProvider:
             Unavailable: the provider is not responding, or has no keys.
         """
         found = await self.ask("GET", (await self.metadata()).jwks_uri, _KeySet)
-        keys = {str(data.get("kid", "")): key for data in found.keys if (key := _key_of(data)) is not None}
+        keys = {
+            str(data.get("kid", "")): key
+            for data in found.keys
+            if (key := _parse_public_key(data)) is not None
+        }
         return keys | ({"": next(iter(keys.values()))} if len(keys) == 1 else {})
 
     async def userinfo(self, access_token: str) -> Mapping[str, Any]:
@@ -147,15 +151,19 @@ class OpenIdProvider:
         try:
             async with self._http.request(
                 method, url, timeout=timeout, allow_redirects=False, **content
-            ) as answer:
-                body = await answer.read()
-            if not answer.ok:
-                raise _away(f"{url} answers {answer.status}", body[:1_000].decode(errors="replace"))
+            ) as response:
+                body = await response.read()
+            if not response.ok:
+                raise _report_unavailable(
+                    f"{url} answers {response.status}", body[:1_000].decode(errors="replace")
+                )
             return msgspec.json.decode(body, type=kind)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise _away(f"{url} does not answer", repr(error)) from error
+            raise _report_unavailable(f"{url} does not answer", repr(error)) from error
         except msgspec.DecodeError as error:
-            raise _away(f"{url} answers something else than a provider does", str(error)) from error
+            raise _report_unavailable(
+                f"{url} answers something else than a provider does", str(error)
+            ) from error
 
 
 def nonce_of(secret: str) -> str:
@@ -163,7 +171,7 @@ def nonce_of(secret: str) -> str:
     return as_text(sha256(secret.encode()).digest())
 
 
-def _key_of(data: Mapping[str, Any]) -> VerificationKeyOfProvider | None:
+def _parse_public_key(data: Mapping[str, Any]) -> VerificationKeyOfProvider | None:
     """A public key of a set (RFC 7517). Symmetric keys are ignored: everyone who reads them could sign."""
     if data.get("use", "sig") != "sig":
         return None
@@ -178,6 +186,6 @@ def _key_of(data: Mapping[str, Any]) -> VerificationKeyOfProvider | None:
     return VerificationKeyOfProvider(key.key, algorithms) if algorithms else None
 
 
-def _away(what: str, why: str) -> Unavailable:
+def _report_unavailable(what: str, why: str) -> Unavailable:
     log.warning("openid_unavailable", what=what, why=why)
     return Unavailable(f"The OpenID provider is not responding: {what}", code="openid_unavailable")

@@ -20,7 +20,7 @@ from aiohttp.abc import AbstractResolver, ResolveResult
 from yarl import URL
 
 from tidings.kit.security.public_addresses import is_public
-from tidings.kit.telemetry.tracing.calls import recorded_calls
+from tidings.kit.telemetry.tracing.calls import client_trace_configs
 
 _CHUNK_BYTES: Final = 64 * 1024
 _MAX_URL_CHARS: Final = 8_000
@@ -85,7 +85,7 @@ class Outbound:
             NotConnected: the same, and nothing was sent.
         """
         parsed = checked_url(url, self._allow)
-        where = _place(parsed)
+        where = _host_and_port(parsed)
         try:
             async with (
                 asyncio.timeout(seconds) as timeout,
@@ -98,18 +98,18 @@ class Outbound:
                     # Connecting has its own limit, so that the total time can only run out after the request
                     # was sent.
                     timeout=aiohttp.ClientTimeout(total=None, connect=seconds / 2),
-                ) as answer,
+                ) as response,
             ):
-                untimed = partial(_call_untimed, timeout, on_size) if on_size else None
-                return await _read(answer, limit_bytes, where, untimed)
+                untimed = partial(_call_with_timeout_paused, timeout, on_size) if on_size else None
+                return await _read_response(response, limit_bytes, where, untimed)
         except aiohttp.ConnectionTimeoutError as error:
             raise NotConnected(f"{where} took no connection within {seconds / 2:g} s") from error
         except TimeoutError as error:
             raise Unreachable(f"{where} did not answer within {seconds:g} s") from error
         except (aiohttp.ClientConnectorError, UnicodeError) as error:
-            raise NotConnected(f"{where} cannot be reached: {_why(error)}") from error
+            raise NotConnected(f"{where} cannot be reached: {_describe_failure(error)}") from error
         except (aiohttp.ClientError, OSError) as error:
-            raise Unreachable(f"{where} cannot be reached: {_why(error)}") from error
+            raise Unreachable(f"{where} cannot be reached: {_describe_failure(error)}") from error
 
 
 @asynccontextmanager
@@ -133,7 +133,7 @@ async def open_outbound(
         timeout=aiohttp.ClientTimeout(total=None),
         cookie_jar=aiohttp.DummyCookieJar(),
         trust_env=False,
-        trace_configs=recorded_calls(),
+        trace_configs=client_trace_configs(),
     ) as session:
         yield Outbound(session, allow)
 
@@ -148,13 +148,13 @@ def checked_url(url: str, allow: frozenset[str] = frozenset()) -> URL:
         raise ForbiddenAddress(f"A URL has at most {_MAX_URL_CHARS} characters")
     try:
         parsed = exact_url(url)
-        place = _place(parsed)
+        host_and_port = _host_and_port(parsed)
     except ValueError as error:
         raise ForbiddenAddress("The URL is malformed") from error
     if parsed.scheme not in {"http", "https"} or not parsed.raw_host:
         raise ForbiddenAddress("Only http:// and https:// URLs with a host can be asked")
-    if place not in allow and _ends_in_number(parsed.raw_host) and not is_public(parsed.raw_host):
-        raise ForbiddenAddress(f"{place} is not a public address")
+    if host_and_port not in allow and _ends_in_number(parsed.raw_host) and not is_public(parsed.raw_host):
+        raise ForbiddenAddress(f"{host_and_port} is not a public address")
     return parsed
 
 
@@ -201,7 +201,9 @@ class _CheckedResolver(AbstractResolver):
         await self._resolver.close()
 
 
-async def _call_untimed(deadline: asyncio.Timeout, on_size: OnSize, smallest: int, largest: int) -> None:
+async def _call_with_timeout_paused(
+    deadline: asyncio.Timeout, on_size: OnSize, smallest: int, largest: int
+) -> None:
     now = asyncio.get_running_loop().time
     remaining = (deadline.when() or 0) - now()
     deadline.reschedule(None)
@@ -209,16 +211,16 @@ async def _call_untimed(deadline: asyncio.Timeout, on_size: OnSize, smallest: in
     deadline.reschedule(now() + remaining)
 
 
-async def _read(
-    answer: aiohttp.ClientResponse, limit_bytes: int, where: str, on_size: OnSize | None
+async def _read_response(
+    response: aiohttp.ClientResponse, limit_bytes: int, where: str, on_size: OnSize | None
 ) -> Fetched:
-    failed = answer.status >= HTTPStatus.MULTIPLE_CHOICES
+    failed = response.status >= HTTPStatus.MULTIPLE_CHOICES
     too_large = TooLarge(f"{where} answered with more than {limit_bytes} bytes")
-    if not failed and answer.content_length is not None and answer.content_length > limit_bytes:
+    if not failed and response.content_length is not None and response.content_length > limit_bytes:
         raise too_large
-    declared = None if "Content-Encoding" in answer.headers else answer.content_length
+    declared = None if "Content-Encoding" in response.headers else response.content_length
     body = bytearray()
-    async for chunk in answer.content.iter_chunked(_CHUNK_BYTES):
+    async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
         if on_size is not None:
             if failed:
                 break
@@ -229,7 +231,7 @@ async def _read(
                 raise too_large
             del body[limit_bytes:]
             break
-    return Fetched(answer.status, answer.content_type, bytes(body), answer.headers)
+    return Fetched(response.status, response.content_type, bytes(body), response.headers)
 
 
 def _ends_in_number(host: str) -> bool:
@@ -238,12 +240,12 @@ def _ends_in_number(host: str) -> bool:
     return ":" in host or last.isdigit() or last.startswith("0x")
 
 
-def _place(url: URL) -> str:
+def _host_and_port(url: URL) -> str:
     host = f"[{url.raw_host}]" if url.raw_host and ":" in url.raw_host else url.raw_host
     return f"{host}:{url.port}"
 
 
-def _why(error: Exception) -> str:
+def _describe_failure(error: Exception) -> str:
     """The kind of failure. The operating system's own message could reveal the addresses behind a name."""
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
         return "its certificate is not valid"

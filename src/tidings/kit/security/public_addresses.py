@@ -62,13 +62,13 @@ def is_public(address: str) -> bool:
 def _is_public(address: IPv4Address | IPv6Address) -> bool:
     if isinstance(address, IPv4Address):
         return not any(address in network for network in _SPECIAL_V4)
-    embedded = _embedded(address)
+    embedded = _embedded_ipv4(address)
     if embedded is not None:
         return _is_public(embedded)
     return address in _GLOBAL_UNICAST_V6 and not any(address in network for network in _SPECIAL_V6)
 
 
-def _embedded(address: IPv6Address) -> IPv4Address | None:
+def _embedded_ipv4(address: IPv6Address) -> IPv4Address | None:
     if address in _NAT64:
         return IPv4Address(int(address) & 0xFFFFFFFF)
     return address.ipv4_mapped or address.sixtofour

@@ -50,7 +50,7 @@ def read(secrets: Sequence[str], purpose: str, token: str) -> dict[str, str]:
 
 def read_bytes(secrets: Sequence[str], purpose: str, token: str) -> tuple[bytes, str]:
     """Like `read`, for content in any format. Also returns the secret that signed it."""
-    signature, content = parts_of(token)
+    signature, content = split_token(token)
     signed = [one for one in secrets if hmac.compare_digest(signature, _signature(one, purpose, content))]
     # Decoding ignores foreign characters and spare bits, but only the exact token is valid.
     if not signed or as_text(signature + content) != token:
@@ -58,7 +58,7 @@ def read_bytes(secrets: Sequence[str], purpose: str, token: str) -> tuple[bytes,
     return content, signed[0]
 
 
-def parts_of(token: str) -> tuple[bytes, bytes]:
+def split_token(token: str) -> tuple[bytes, bytes]:
     """The signature and the content of a token, unchecked.
 
     Raises:
@@ -77,15 +77,15 @@ def seal(secret: str, owner: bytes, value: bytes) -> bytes:
     The nonce is derived from the value, so a message that is rendered again has the same link.
     """
     nonce = _signature(secret, "nonce", owner + value)[:_NONCE_BYTES]
-    return nonce + _with_key_stream(secret, owner + nonce, value)
+    return nonce + _xor_with_key_stream(secret, owner + nonce, value)
 
 
 def unseal(secret: str, owner: bytes, sealed: bytes) -> bytes:
     """The value that `seal` has encrypted."""
-    return _with_key_stream(secret, owner + sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:])
+    return _xor_with_key_stream(secret, owner + sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:])
 
 
-def _with_key_stream(secret: str, nonce: bytes, value: bytes) -> bytes:
+def _xor_with_key_stream(secret: str, nonce: bytes, value: bytes) -> bytes:
     stream = shake_256(_signature(secret, "key stream", nonce)).digest(len(value))
     return (int.from_bytes(value) ^ int.from_bytes(stream)).to_bytes(len(value))
 
@@ -96,13 +96,13 @@ def as_text(raw: bytes) -> str:
 
 
 def _signature(secret: str, purpose: str, content: bytes) -> bytes:
-    signer = _signer(secret, purpose).copy()  # costs half as much as a new one
+    signer = _derive_signer(secret, purpose).copy()  # costs half as much as a new one
     signer.update(content)
     return signer.finalize()[:SIGNATURE_BYTES]
 
 
 @lru_cache(maxsize=32)
-def _signer(secret: str, purpose: str) -> HMAC:
+def _derive_signer(secret: str, purpose: str) -> HMAC:
     # The secret also signs service tokens. A derived key (RFC 5869) keeps the two uses apart.
     info = f"tidings signed link: {purpose}".encode()
     return HMAC(HKDF(algorithm=SHA256(), length=32, salt=None, info=info).derive(secret.encode()), SHA256())

@@ -55,7 +55,7 @@ def sign(
         (
             method,
             quote(url.raw_path or "/", safe="/~"),
-            _query(url),
+            _canonical_query(url),
             *(f"{name}:{value}" for name, value in canonical),
             "",
             names,
@@ -70,7 +70,7 @@ def sign(
     return {**complete, "Authorization": f"{_ALGORITHM} {named}"}
 
 
-def _query(url: URL) -> str:
+def _canonical_query(url: URL) -> str:
     return "&".join(
         sorted(f"{quote(name, safe='~')}={quote(value, safe='~')}" for name, value in url.query.items())
     )

@@ -12,21 +12,21 @@ class CallFailed(Exception):
 
 def pickled_failure(error: BaseException) -> bytes:
     """The response of a failed call. The caller can read it, whatever the error contains."""
-    return _pickled_itself(error) or _pickled((False, _described(error)))
+    return _try_pickle_error(error) or _pickle_response((False, _as_call_failed(error)))
 
 
-def _pickled_itself(error: BaseException) -> bytes | None:
+def _try_pickle_error(error: BaseException) -> bytes | None:
     if not isinstance(error, Exception):
         return None  # native code raises such errors when it panics, and they would end the caller
     try:
-        response = _pickled((False, error))
+        response = _pickle_response((False, error))
         pickle.loads(response)  # noqa: S301 - written here
     except Exception:  # noqa: BLE001 - what an error holds may raise anything when it is pickled
         return None
     return response
 
 
-def _described(error: BaseException) -> CallFailed:
+def _as_call_failed(error: BaseException) -> CallFailed:
     failure = CallFailed(f"{type(error).__name__}: {error}")
     for note in getattr(error, "__notes__", ()):
         failure.add_note(note)
@@ -42,16 +42,16 @@ class _Pickler(pickle.Pickler):
             return NotImplemented
         reduced: Any = value.__reduce__()
         _, args, *state = reduced
-        return _restored, (kind, args), *state
+        return _restore_exception, (kind, args), *state
 
 
-def _pickled(response: tuple[bool, Exception]) -> bytes:
+def _pickle_response(response: tuple[bool, Exception]) -> bytes:
     written = io.BytesIO()
     _Pickler(written).dump(response)
     return written.getvalue()
 
 
-def _restored(kind: type[Exception], args: tuple[object, ...]) -> Exception:
+def _restore_exception(kind: type[Exception], args: tuple[object, ...]) -> Exception:
     native: Any = next(base for base in kind.__mro__ if base.__module__ == "builtins")
     error: Exception = native.__new__(kind, *args)
     native.__init__(error, *args)

@@ -36,10 +36,12 @@ class ProcessPool:
             LimitExceeded: the call exceeded a limit.
             Exception: the error that the function raised.
         """
-        call: asyncio.Task[Any] = asyncio.create_task(self._call(pickle.dumps((function, args, kwargs))))
+        call: asyncio.Task[Any] = asyncio.create_task(
+            self._call_in_process(pickle.dumps((function, args, kwargs)))
+        )
         self._calls.add(call)
         call.add_done_callback(self._calls.discard)
-        call.add_done_callback(_seen)
+        call.add_done_callback(_mark_error_retrieved)
         # The response must be read even if the caller has gone, because the next one comes after it.
         result: T = await asyncio.shield(call)
         return result
@@ -47,7 +49,7 @@ class ProcessPool:
     async def start(self) -> None:
         """Start a process, so that the first call does not wait for its imports."""
         if not self._all:
-            self._idle.append(await self._start())
+            self._idle.append(await self._start_process())
 
     async def close(self) -> None:
         """End all processes, including busy ones."""
@@ -59,23 +61,23 @@ class ProcessPool:
                 os.killpg(process.pid, signal.SIGKILL)
             await process.wait()
 
-    async def _call(self, request: bytes) -> object:
+    async def _call_in_process(self, request: bytes) -> object:
         async with self._slots:
-            process = self._idle.pop() if self._idle else await self._start()
+            process = self._idle.pop() if self._idle else await self._start_process()
             try:
-                answer = await _ask(process, request)
+                response = await _send_request(process, request)
             # it was killed from outside, perhaps while idle
             except (ConnectionError, asyncio.IncompleteReadError):
                 self._all.discard(process)
-                process = await self._start()
-                answer = await _ask(process, request)
+                process = await self._start_process()
+                response = await _send_request(process, request)
             self._idle.append(process)
-        succeeded, value = pickle.loads(answer)  # noqa: S301 - from a process of our own
+        succeeded, value = pickle.loads(response)  # noqa: S301 - from a process of our own
         if not succeeded:
             raise value
         return value
 
-    async def _start(self) -> asyncio.subprocess.Process:
+    async def _start_process(self) -> asyncio.subprocess.Process:
         process = await asyncio.create_subprocess_exec(
             sys.executable,
             "-m",
@@ -102,7 +104,7 @@ async def open_pool(
         await pool.close()
 
 
-async def _ask(process: asyncio.subprocess.Process, request: bytes) -> bytes:
+async def _send_request(process: asyncio.subprocess.Process, request: bytes) -> bytes:
     if process.stdin is None or process.stdout is None:
         raise TypeError
     process.stdin.writelines([HEAD.pack(len(request)), request])
@@ -111,7 +113,7 @@ async def _ask(process: asyncio.subprocess.Process, request: bytes) -> bytes:
     return await process.stdout.readexactly(length)
 
 
-def _seen(call: asyncio.Task[Any]) -> None:
+def _mark_error_retrieved(call: asyncio.Task[Any]) -> None:
     # Otherwise asyncio would log the errors of calls whose callers have gone.
     if not call.cancelled():
         call.exception()

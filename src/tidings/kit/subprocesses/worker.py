@@ -16,7 +16,7 @@ from typing import BinaryIO, NoReturn
 from tidings.kit.subprocesses.errors import pickled_failure
 from tidings.kit.subprocesses.limits import HEAD, Cause, LimitExceeded, ProcessLimits, cause_of
 
-WORN = 3
+RECYCLE_EXIT_CODE = 3
 """The exit code of a process that uses too much memory. A new one replaces it."""
 
 STACK = 4 * 1024 * 1024
@@ -31,7 +31,7 @@ def main() -> None:
     """Process calls from standard input until it ends."""
     seconds, memory, *modules = sys.argv[1:]
     limits = ProcessLimits(seconds=float(seconds), memory=int(memory))
-    answers = os.fdopen(os.dup(1), "wb")
+    responses = os.fdopen(os.dup(1), "wb")
     os.dup2(2, 1)  # for the output of libraries
     os.nice(5)  # delivering messages has priority
     gc.disable()  # imports leave little garbage
@@ -42,36 +42,36 @@ def main() -> None:
     while True:
         forked = os.fork()
         if forked == 0:
-            _answer_calls(limits, answers)
+            _serve_calls(limits, responses)
         _, status = os.waitpid(forked, 0)
         if os.WIFSIGNALED(status):
-            _write(answers, pickled_failure(LimitExceeded(cause_of(os.WTERMSIG(status)))))
-        elif os.WEXITSTATUS(status) != WORN:
+            _write_response(responses, pickled_failure(LimitExceeded(cause_of(os.WTERMSIG(status)))))
+        elif os.WEXITSTATUS(status) != RECYCLE_EXIT_CODE:
             return
 
 
-def _answer_calls(limits: ProcessLimits, answers: BinaryIO) -> NoReturn:
+def _serve_calls(limits: ProcessLimits, responses: BinaryIO) -> NoReturn:
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     os.dup2(os.open(os.devnull, os.O_WRONLY), 2)  # the response already says how a call ended
     _, longest = resource.getrlimit(resource.RLIMIT_STACK)
     resource.setrlimit(resource.RLIMIT_STACK, (STACK, longest))
-    most = _address_space() + limits.memory
-    resource.setrlimit(resource.RLIMIT_AS, (most, most))
-    enough = _resident() + GROWTH_KIB
+    max_bytes = _virtual_memory_bytes() + limits.memory
+    resource.setrlimit(resource.RLIMIT_AS, (max_bytes, max_bytes))
+    enough = _peak_memory_kib() + GROWTH_KIB
     while head := sys.stdin.buffer.read(HEAD.size):
         request = sys.stdin.buffer.read(*HEAD.unpack(head))
         signal.setitimer(signal.ITIMER_PROF, limits.seconds)
         signal.setitimer(signal.ITIMER_REAL, limits.seconds * IDLE_FACTOR)
-        answer = _called(request)
+        response = _run_pickled_call(request)
         signal.setitimer(signal.ITIMER_PROF, 0)
         signal.setitimer(signal.ITIMER_REAL, 0)
-        _write(answers, answer)
-        if _resident() > enough:
-            os._exit(WORN)
+        _write_response(responses, response)
+        if _peak_memory_kib() > enough:
+            os._exit(RECYCLE_EXIT_CODE)
     os._exit(0)
 
 
-def _called(request: bytes) -> bytes:
+def _run_pickled_call(request: bytes) -> bytes:
     try:
         function, args, kwargs = pickle.loads(request)  # noqa: S301 - from the process that started this one
         return pickle.dumps((True, function(*args, **kwargs)))
@@ -84,18 +84,18 @@ def _called(request: bytes) -> bytes:
         return pickled_failure(error)
 
 
-def _write(answers: BinaryIO, answer: bytes) -> None:
-    answers.write(HEAD.pack(len(answer)))
-    answers.write(answer)
-    answers.flush()
+def _write_response(responses: BinaryIO, response: bytes) -> None:
+    responses.write(HEAD.pack(len(response)))
+    responses.write(response)
+    responses.flush()
 
 
-def _address_space() -> int:
+def _virtual_memory_bytes() -> int:
     with open("/proc/self/statm", encoding="ascii") as sizes:  # noqa: PTH123 - as fast as it gets
         return int(sizes.read().split()[0]) * resource.getpagesize()
 
 
-def _resident() -> int:
+def _peak_memory_kib() -> int:
     """The highest memory use so far, in KiB."""
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 

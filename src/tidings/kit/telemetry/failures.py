@@ -12,7 +12,7 @@ OUTAGE_SECONDS: Final = 60
 
 Failures = dict["CallKind", tuple[deque[float], str]]
 """The times of the last failures of each kind, and the last reason."""
-failures_at_work: ContextVar[Failures | None] = ContextVar("failures_at_work", default=None)
+current_failures: ContextVar[Failures | None] = ContextVar("current_failures", default=None)
 """The failures of the service that is running. Without it, none are counted."""
 
 
@@ -27,7 +27,7 @@ class CallKind:
 
     def failed(self, reason: str, *, outage: bool = False) -> None:
         """Count a failure. An `outage` counts once a minute, so that a restart causes no finding."""
-        if (failures := failures_at_work.get()) is not None:
+        if (failures := current_failures.get()) is not None:
             times, _ = failures.get(self, (deque[float](maxlen=FAILURES_NEEDED), ""))
             if not (outage and times and monotonic() - times[-1] < OUTAGE_SECONDS):
                 times.append(monotonic())
@@ -35,7 +35,7 @@ class CallKind:
 
     def succeeded(self) -> None:
         """Forget the failures so far. Call this if only failures in a row are a problem."""
-        (failures_at_work.get() or {}).pop(self, None)
+        (current_failures.get() or {}).pop(self, None)
 
 
 def still_failing(failures: Failures) -> dict[CallKind, str]:

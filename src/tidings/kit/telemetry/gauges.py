@@ -8,13 +8,13 @@ import structlog
 
 READ_EVERY = 10.0
 """Seconds for which a reading is reused."""
-PATIENCE = 2.0
+READ_TIMEOUT = 2.0
 """How long a scrape waits for a reading. A monitoring system gives up after 10 s, and then has no metrics."""
 
 log = structlog.get_logger(__name__)
 
 
-class GaugeReading:
+class GaugeRefresher:
     """Gauges whose values need a query. `read` sets them.
 
     If that fails, `forget` removes the values, because outdated ones would look valid.
@@ -24,15 +24,15 @@ class GaugeReading:
         self._read = read
         self._forget = forget
         self._good_until = 0.0
-        self._one_at_a_time = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def __call__(self) -> None:
         """Read the values again, unless the last reading is recent enough."""
-        async with self._one_at_a_time:
+        async with self._lock:
             if monotonic() < self._good_until:
                 return
             try:
-                async with asyncio.timeout(PATIENCE):
+                async with asyncio.timeout(READ_TIMEOUT):
                     await self._read()
             except Exception as error:  # noqa: BLE001 - whatever it is, all other metrics are shown
                 log.warning("reading_failed", error=repr(error))

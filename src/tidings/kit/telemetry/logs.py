@@ -19,12 +19,12 @@ from cachetools.func import ttl_cache
 from structlog.typing import EventDict, Processor, WrappedLogger
 
 from tidings.kit.ids import now
-from tidings.kit.telemetry.outage_logger import SAY_EVERY
-from tidings.kit.telemetry.output import steady_output
+from tidings.kit.telemetry.outage_logger import LOG_INTERVAL
+from tidings.kit.telemetry.output import failsafe_stdout
 
-service_at_work: ContextVar[str | None] = ContextVar("service_at_work", default=None)
+current_service: ContextVar[str | None] = ContextVar("current_service", default=None)
 """The service that is logging, if a process runs several."""
-span_under_way: ContextVar[str | None] = ContextVar("span_under_way", default=None)
+current_span: ContextVar[str | None] = ContextVar("current_span", default=None)
 """The `traceparent` of the current span, if `kit/telemetry/tracing` records one.
 
 If the work belongs to several spans, this contains all of them, separated by commas.
@@ -47,13 +47,13 @@ _Renderer = Callable[[WrappedLogger, str, EventDict], str]
 def configure_logging(service: str, level: str = "info", layout: Literal["json", "console"] = "json") -> None:
     """Send the logs of structlog and the standard library to stdout as lines of `service`: JSON, or text.
 
-    In a process that runs several services, `service_at_work` names the service of a line. Libraries only log
+    In a process that runs several services, `current_service` names the service of a line. Libraries only log
     warnings and errors, whatever the level. Logging never raises: unusual values are logged as text, and
     lines that cannot be written are lost.
     """
-    output = steady_output()
-    shared: list[Processor] = [structlog.stdlib.add_log_level, _add_context(service)]
-    renderer = _safe(_renderer(layout, colors=output.isatty()))
+    output = failsafe_stdout()
+    shared: list[Processor] = [structlog.stdlib.add_log_level, _log_context_processor(service)]
+    renderer = _safe_renderer(_create_log_renderer(layout, colors=output.isatty()))
     structlog.configure(
         processors=[*shared, _RepeatFilter(), renderer],
         wrapper_class=structlog.make_filtering_bound_logger(level),
@@ -93,7 +93,7 @@ class _RepeatFilter:
         if method != "warning" or "error" not in event or "correlation_id" in event:
             return event
         if monotonic() >= self._forget_at:
-            self._seen, self._forget_at = set(), monotonic() + SAY_EVERY
+            self._seen, self._forget_at = set(), monotonic() + LOG_INTERVAL
         warning = " ".join(_as_text(value) for name, value in event.items() if name != "timestamp")
         if warning in self._seen:
             raise structlog.DropEvent
@@ -101,14 +101,14 @@ class _RepeatFilter:
         return event
 
 
-def _renderer(layout: Literal["json", "console"], *, colors: bool) -> _Renderer:
+def _create_log_renderer(layout: Literal["json", "console"], *, colors: bool) -> _Renderer:
     if layout == "json":
         return _as_json
     # A richer traceback would show the values of variables.
     return structlog.dev.ConsoleRenderer(colors=colors, exception_formatter=structlog.dev.plain_traceback)
 
 
-def _safe(renderer: _Renderer) -> _Renderer:
+def _safe_renderer(renderer: _Renderer) -> _Renderer:
     """A renderer that masks addresses, and never raises."""
 
     def render(logger: WrappedLogger, method: str, event: EventDict) -> str:
@@ -141,7 +141,7 @@ def trace_headers() -> dict[str, str]:
     headers = {}
     if correlation_id:
         headers["x-correlation-id"] = str(correlation_id)
-    if recorded := span_under_way.get():
+    if recorded := current_span.get():
         headers["traceparent"] = recorded
     elif traceparent:
         headers["traceparent"] = next_span(str(traceparent))
@@ -153,12 +153,12 @@ def continue_trace(headers: Mapping[str, str]) -> tuple[str, str]:
     correlation_id = headers.get("x-correlation-id", "")
     if not _CORRELATION_ID.fullmatch(correlation_id):
         correlation_id = _random_hex(16)
-    traceparent = span_under_way.get() or next_span(headers.get("traceparent", ""))
-    continue_logging({"correlation_id": correlation_id, "traceparent": traceparent})
+    traceparent = current_span.get() or next_span(headers.get("traceparent", ""))
+    set_log_ids({"correlation_id": correlation_id, "traceparent": traceparent})
     return correlation_id, traceparent
 
 
-def continue_logging(ids: Mapping[str, object]) -> None:
+def set_log_ids(ids: Mapping[str, object]) -> None:
     """Add these ids, and no others, to the log lines that follow."""
     _log_ids.set(ids)
 
@@ -190,21 +190,21 @@ def _random_hex(size: int) -> str:
 
 def mask_address(text: str) -> str:
     """Shorten every email address and phone number in `text`: `a…@example.com`, `+44…23`."""
-    return _PHONE.sub(r"\1\2…\3", _WORD.sub(_masked, text))
+    return _PHONE.sub(r"\1\2…\3", _WORD.sub(_mask_email_match, text))
 
 
-def _masked(word: re.Match[str]) -> str:
+def _mask_email_match(word: re.Match[str]) -> str:
     return f"{word[1]}…@{word[2]}" if word[2] else word[0]
 
 
-def _add_context(service: str) -> Processor:
-    def add(logger: WrappedLogger, method: str, event: EventDict) -> EventDict:
+def _log_context_processor(service: str) -> Processor:
+    def add_context(logger: WrappedLogger, method: str, event: EventDict) -> EventDict:
         if "exc_info" in event:
             event = structlog.processors.format_exc_info(logger, method, event)
         at = msgspec.to_builtins(now())
-        return {**_log_ids.get(), **event, "timestamp": at, "service": service_at_work.get() or service}
+        return {**_log_ids.get(), **event, "timestamp": at, "service": current_service.get() or service}
 
-    return add
+    return add_context
 
 
 def _may_have_address(text: str) -> bool:

@@ -13,7 +13,7 @@ from prometheus_client import Histogram
 from tidings.kit.telemetry.logs import log_ids
 
 INTERVAL = 0.1
-HELD_UP_SECONDS = 0.25
+BLOCKED_SECONDS = 0.25
 """From this delay on, the cause is logged."""
 SHOWN_FRAMES = 6
 _OURS = f"{__name__.partition('.')[0]}."
@@ -30,19 +30,22 @@ log = structlog.get_logger(__name__)
 @contextmanager
 def watching_loop() -> Iterator[None]:
     """Measure the running loop of the main thread, for as long as the block runs."""
-    watch = _LoopWatch(asyncio.get_running_loop())
-    before, timer = signal.signal(signal.SIGALRM, watch.look), signal.getitimer(signal.ITIMER_REAL)
+    monitor = _LoopDelayMonitor(asyncio.get_running_loop())
+    before, timer = (
+        signal.signal(signal.SIGALRM, monitor.record_blocking_stack),
+        signal.getitimer(signal.ITIMER_REAL),
+    )
     signal.siginterrupt(signal.SIGALRM, False)
-    watch.wait()
+    monitor.schedule_measurement()
     try:
         yield
     finally:
-        watch.stop()
+        monitor.stop()
         signal.signal(signal.SIGALRM, before)
         signal.setitimer(signal.ITIMER_REAL, *timer)
 
 
-class _LoopWatch:
+class _LoopDelayMonitor:
     """Sets an alarm ten times a second. It only goes off if the loop is too late to set the next one.
 
     The signal handler then interrupts the code that blocks the loop, and records its stack and ids. Otherwise
@@ -55,11 +58,11 @@ class _LoopWatch:
         self._seen: dict[str, object] | None = None
         self._next: asyncio.TimerHandle | None = None
 
-    def wait(self) -> None:
+    def schedule_measurement(self) -> None:
         """Set the next alarm."""
         self._due = monotonic() + INTERVAL
-        self._next = self._loop.call_later(INTERVAL, self._measure)
-        signal.setitimer(signal.ITIMER_REAL, INTERVAL + HELD_UP_SECONDS)
+        self._next = self._loop.call_later(INTERVAL, self._measure_delay)
+        signal.setitimer(signal.ITIMER_REAL, INTERVAL + BLOCKED_SECONDS)
 
     def stop(self) -> None:
         """Stop measuring."""
@@ -67,19 +70,19 @@ class _LoopWatch:
         if self._next is not None:
             self._next.cancel()
 
-    def look(self, _signal: int, frame: FrameType | None) -> None:
-        self._seen = {**log_ids(), "during": _stack(frame)}
+    def record_blocking_stack(self, _signal: int, frame: FrameType | None) -> None:
+        self._seen = {**log_ids(), "during": _summarize_stack(frame)}
 
-    def _measure(self) -> None:
+    def _measure_delay(self) -> None:
         late = max(0.0, monotonic() - self._due)
         LOOP_DELAY.observe(late)
         if self._seen is not None:
             log.warning("event_loop_held_up", seconds=round(late, 3), **self._seen)
             self._seen = None
-        self.wait()
+        self.schedule_measurement()
 
 
-def _stack(frame: FrameType | None) -> list[str]:
+def _summarize_stack(frame: FrameType | None) -> list[str]:
     """The running call, and the calls in our own code that led to it, the innermost first."""
     calls: list[str] = []
     while frame is not None and len(calls) < SHOWN_FRAMES:

@@ -4,24 +4,24 @@ from time import monotonic
 
 import structlog
 
-SAY_EVERY = 30.0
+LOG_INTERVAL = 30.0
 
 log = structlog.get_logger(__name__)
 
 
-class Waiting:
+class OutageLogger:
     """Logs the event `name` when the wait starts, and then every half minute."""
 
     def __init__(self, name: str) -> None:
         self._name = name
-        self._say_at = 0.0
+        self._next_log_at = 0.0
 
-    def say(self, **fields: object) -> None:
+    def log_failure(self, **fields: object) -> None:
         """Report another failed attempt."""
-        if monotonic() >= self._say_at:
-            self._say_at = monotonic() + SAY_EVERY
+        if monotonic() >= self._next_log_at:
+            self._next_log_at = monotonic() + LOG_INTERVAL
             log.warning(self._name, **fields)
 
     def end(self) -> None:
         """Report success, so that the next wait is logged again."""
-        self._say_at = 0.0
+        self._next_log_at = 0.0

@@ -13,17 +13,19 @@ _lost = Counter(
 )
 
 
-def steady_output() -> TextIO:
+def failsafe_stdout() -> TextIO:
     """The current standard output. Writing never raises: text that cannot be written is lost, and counted."""
     try:
         descriptor = sys.stdout.fileno() if sys.stdout else None
     except io.UnsupportedOperation:  # code in this process reads it, so there is no disk or pipe
         return sys.stdout
     # Do not buffer: lost text would be tried again, and would block the text after it.
-    return io.TextIOWrapper(_SteadyBytes(descriptor), "utf-8", errors="backslashreplace", write_through=True)
+    return io.TextIOWrapper(
+        _FailsafeWriter(descriptor), "utf-8", errors="backslashreplace", write_through=True
+    )
 
 
-class _SteadyBytes(io.BufferedIOBase):
+class _FailsafeWriter(io.BufferedIOBase):
     name = "<stdout>"
 
     def __init__(self, descriptor: int | None) -> None:

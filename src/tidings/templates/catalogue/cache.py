@@ -66,7 +66,7 @@ class Catalogue:
         if found is None:
             raise await self._store.absent(template_id, version)
         found = await self._bounded(found)
-        await self._cache.keep(
+        await self._cache.set_bounded(
             key, msgspec.json.encode(found), seconds=CACHED_SECONDS, limit_bytes=CACHED_BYTES
         )
         return found

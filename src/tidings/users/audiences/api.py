@@ -64,7 +64,7 @@ routes = Routes(
 
 @routes.get(
     summary="List the audiences",
-    operation_class=example_of(answer=Audiences(audiences=[EXAMPLE])),
+    operation_class=example_of(response_body=Audiences(audiences=[EXAMPLE])),
     errors={400: "`bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_audiences(audience_store: Store, cursor: Cursor = None, limit: PageSize = 50) -> Audiences:
@@ -79,7 +79,8 @@ async def list_audiences(audience_store: Store, cursor: Cursor = None, limit: Pa
     "/{audience_id:str}",
     summary="Add or replace an audience",
     operation_class=example_of(
-        requests={"A list": {"name": "Beta testers"}, "A filter": msgspec.to_builtins(PRO)}, answer=EXAMPLE
+        requests={"A list": {"name": "Beta testers"}, "A filter": msgspec.to_builtins(PRO)},
+        response_body=EXAMPLE,
     ),
     request_max_body_size=MAX_FILTER_BYTES,
     responses={201: ResponseSpec(Audience, description="The audience was created")},
@@ -108,7 +109,7 @@ async def put_audience(
 @routes.get(
     "/{audience_id:str}",
     summary="Read an audience",
-    operation_class=example_of(answer=EXAMPLE),
+    operation_class=example_of(response_body=EXAMPLE),
     errors={404: UNKNOWN},
 )
 async def read_audience(audience_id: FromPath[str], audience_store: Store) -> Audience:
@@ -134,7 +135,7 @@ async def remove_audience(
 @routes.get(
     "/{audience_id:str}/count",
     summary="Count the users in an audience",
-    operation_class=example_of(answer=AudienceCount(count=1_204, exact=True)),
+    operation_class=example_of(response_body=AudienceCount(count=1_204, exact=True)),
     errors={404: UNKNOWN},
 )
 async def count_members(
@@ -147,7 +148,7 @@ async def count_members(
 @routes.get(
     "/{audience_id:str}/members",
     summary="List the users in an audience",
-    operation_class=example_of(answer=examples.PEOPLE),
+    operation_class=example_of(response_body=examples.PEOPLE),
     errors={400: "`bad_cursor`", 404: UNKNOWN, 422: "`invalid_request`"},
 )
 async def list_members(
@@ -172,7 +173,7 @@ async def list_members(
     summary="Add users to a list, or remove them",
     operation_class=example_of(
         request=MemberChanges(add=["customer-4711"], remove=[str(examples.ADA.id)]),
-        answer=ChangedMembers(added=1, removed=1),
+        response_body=ChangedMembers(added=1, removed=1),
     ),
     errors={404: UNKNOWN, 409: "`audience_has_filter`", 422: "`invalid_request`"},
 )
@@ -193,7 +194,7 @@ async def change_members(
 @routes.get(
     "/{audience_id:str}/members/{user_id:str}",
     summary="Find out why a user is in an audience or not",
-    operation_class=example_of(answer=CHECKED),
+    operation_class=example_of(response_body=CHECKED),
     errors={404: "`unknown_audience` or `unknown_user`"},
 )
 async def check_member(
@@ -210,7 +211,7 @@ async def check_member(
     summary="Try a filter",
     operation_class=example_of(
         request=FilterQuery(filter=PRO.filter or {}),
-        answer=FilterPreview(count=1_204, exact=True, sample=[examples.ADA]),
+        response_body=FilterPreview(count=1_204, exact=True, sample=[examples.ADA]),
     ),
     request_max_body_size=MAX_FILTER_BYTES,
     errors={413: TOO_LARGE, 422: INVALID},

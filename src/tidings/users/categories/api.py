@@ -46,7 +46,7 @@ routes = Routes(
 
 @routes.get(
     summary="List the categories",
-    operation_class=example_of(answer=Categories(categories=[EXAMPLE])),
+    operation_class=example_of(response_body=Categories(categories=[EXAMPLE])),
     errors={400: "`bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_categories(category_store: Store, cursor: Cursor = None, limit: PageSize = 50) -> Categories:
@@ -60,7 +60,7 @@ async def list_categories(category_store: Store, cursor: Cursor = None, limit: P
 @routes.put(
     "/{category_id:str}",
     summary="Add or replace a category",
-    operation_class=example_of(request=NEWS, answer=EXAMPLE),
+    operation_class=example_of(request=NEWS, response_body=EXAMPLE),
     responses={201: ResponseSpec(Category, description="The category was created")},
     errors={
         403: NOT_ALLOWED,
@@ -84,7 +84,7 @@ async def put_category(
 @routes.get(
     "/{category_id:str}",
     summary="Read a category",
-    operation_class=example_of(answer=EXAMPLE),
+    operation_class=example_of(response_body=EXAMPLE),
     errors={404: UNKNOWN},
 )
 async def read_category(category_id: FromPath[str], category_store: Store) -> Category:

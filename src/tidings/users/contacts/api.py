@@ -29,7 +29,7 @@ routes = Routes(guards=[requires("users:read")], tags=["contacts"])
 @routes.get(
     "/users/{user_id:str}/contact",
     summary="Read a user's contact",
-    operation_class=example_of(answer=examples.CONTACT),
+    operation_class=example_of(response_body=examples.CONTACT),
     errors={404: "`unknown_user`", 410: "`erased_user`"},
 )
 async def read_contact(
@@ -52,7 +52,7 @@ async def read_contact(
     "/contacts",
     status_code=200,
     summary="Read many contacts at once",
-    operation_class=example_of(request=examples.QUERY, answer=examples.CONTACTS),
+    operation_class=example_of(request=examples.QUERY, response_body=examples.CONTACTS),
     errors={422: "`invalid_request`: `errors` lists each invalid field"},
     opt=READS_ONLY,
 )

@@ -22,8 +22,8 @@ from tidings.contracts.users import Category, Contact
 from tidings.kit.concurrency.timeouts import steady_timeout
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import Connection, Database
-from tidings.kit.redis.cache import count_error
-from tidings.kit.redis.hash_slots import ListScript, tagged
+from tidings.kit.redis.cache import report_cache_error
+from tidings.kit.redis.hash_slots import PerKeyScript, with_hash_tag
 from tidings.kit.redis.servers import UNREACHABLE
 from tidings.users.contacts.pause import CachePause
 from tidings.users.contacts.store import ContactStore
@@ -88,7 +88,7 @@ class ContactCache:
 
     def __init__(self, redis: Redis, database: Database) -> None:
         self._redis, self._call_seconds = redis, redis.connection_pool.connection_kwargs["socket_timeout"]
-        self._keep, self._bar = ListScript(redis, _KEEP), ListScript(redis, _BAR)
+        self._keep, self._bar = PerKeyScript(redis, _KEEP), PerKeyScript(redis, _BAR)
         self._pause = CachePause(database, seconds=CONTACT_SECONDS + BARRED_SECONDS)
         self._resting_until = self._no_bars_until = 0.0
 
@@ -133,11 +133,11 @@ class ContactCache:
         await self._pause.begin(connection)
 
     def _keys(self, user_ids: Collection[UUID]) -> list[str]:
-        return [tagged(self._redis, contact_key(one), CONTACT_TAG) for one in user_ids]
+        return [with_hash_tag(self._redis, contact_key(one), CONTACT_TAG) for one in user_ids]
 
     def _start_cooldown(self, call: str, error: Exception) -> None:
         self._resting_until = monotonic() + COOLDOWN_SECONDS
-        count_error(call, error)
+        report_cache_error(call, error)
 
 
 class ContactFinder:

@@ -44,7 +44,7 @@ routes = Routes(
 
 @routes.post(
     summary="Add a destination",
-    operation_class=example_of(request=examples.NEW_DESTINATION, answer=examples.ADDED_DESTINATION),
+    operation_class=example_of(request=examples.NEW_DESTINATION, response_body=examples.ADDED_DESTINATION),
     responses={200: ResponseSpec(AddedDestination, description="The user already had this address")},
     errors={404: UNKNOWN_USER, 409: "`too_many_destinations`", 410: ERASED_USER, 422: INVALID},
 )
@@ -67,7 +67,7 @@ async def add_destination(
 
 @routes.get(
     summary="List a user's destinations",
-    operation_class=example_of(answer=Destinations(destinations=[examples.DESTINATION])),
+    operation_class=example_of(response_body=Destinations(destinations=[examples.DESTINATION])),
     errors={400: "`malformed_request` or `bad_cursor`", 404: UNKNOWN_USER, 410: ERASED_USER, 422: INVALID},
 )
 async def list_destinations(

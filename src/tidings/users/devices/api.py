@@ -35,7 +35,7 @@ routes = Routes("/users/{user_id:str}/tokens", guards=[requires("users:write")],
 
 @routes.post(
     summary="Register a device",
-    operation_class=example_of(request=examples.NEW_DEVICE, answer=examples.DEVICE),
+    operation_class=example_of(request=examples.NEW_DEVICE, response_body=examples.DEVICE),
     responses={
         200: ResponseSpec(
             PushToken,

@@ -14,7 +14,7 @@ from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.kit.formats.phone_numbers import LONGEST
-from tidings.kit.http.spellings import respelled
+from tidings.kit.http.spellings import normalize_input
 from tidings.users.imports.batches import MAX_WARNINGS, Report, note
 from tidings.users.imports.columns import IDENTIFYING, OtherColumns, name_warning
 from tidings.users.imports.consent import Consent, cell_warning, clear_consent_in, consent_in, count_reasons
@@ -319,7 +319,7 @@ def _row(
     phones: ImportedPhones,
     needs_phone: bool = True,
 ) -> Row:
-    written = msgspec.convert(respelled(given, NewUser), NewUser)
+    written = msgspec.convert(normalize_input(given, NewUser), NewUser)
     fitted, faults = fit_user(written, phones)
     notes = []
     if consent.suppressed and not fitted.email:

@@ -44,7 +44,7 @@ def upload_of(shown: Mapping[str, str], *, answer: object = None) -> type[Operat
     Litestar only describes the bodies that it reads itself.
     """
 
-    class Described(example_of(answer=answer)):  # type: ignore[misc] # the class is made at run time
+    class Described(example_of(response_body=answer)):  # type: ignore[misc] # the class is made at run time
         def __init__(self, **fields: Any) -> None:  # noqa: ANN401 - those of `Operation`
             super().__init__(**fields)
             text = Schema(type=OpenAPIType.STRING)

@@ -18,7 +18,7 @@ from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict, NotFound, Unavailable, invalid_field
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
-from tidings.kit.postgres.session_limits import lock_wait
+from tidings.kit.postgres.session_limits import lock_timeout_sql
 from tidings.kit.postgres.session_plans import BY_KEY
 from tidings.users.addresses import (
     FIELD_COLUMNS,
@@ -152,7 +152,7 @@ class ImportStore:
                     # The rollback releases the locks on addresses, which all new recipients need.
                     async with connection.transaction():
                         new = await self._store(connection, rows, import_id, actor=actor, audience=audience)
-                        await connection.execute(lock_wait(0))  # triggers take a lock at the commit
+                        await connection.execute(lock_timeout_sql(0))  # triggers take a lock at the commit
                         return _stored(rows, new, notes)
         message = "Another transaction in PostgreSQL has locked data of these users. Import the file again"
         raise Unavailable(message, code="database_unavailable")

@@ -13,7 +13,7 @@ from tidings.contracts.users import ImportFault, NewSuppression, SuppressionReas
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault, Unprocessable
 from tidings.kit.formats.phone_numbers import is_phone
-from tidings.kit.http.spellings import respelled
+from tidings.kit.http.spellings import normalize_input
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.columns import (
     IDENTIFYING,
@@ -225,7 +225,7 @@ def _row(
 ) -> SuppressionRow:
     if isinstance(given, dict):
         given = {"source": "import", **({"reason": reason} if reason else {}), **given}
-    written = msgspec.convert(respelled(given, NewSuppression), NewSuppression)
+    written = msgspec.convert(normalize_input(given, NewSuppression), NewSuppression)
     try:
         entry = checked_suppression(written, phones)
     except Unprocessable as error:

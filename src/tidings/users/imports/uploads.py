@@ -8,8 +8,8 @@ import msgspec
 
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
-from tidings.kit.formats.spreadsheets import unmarked
-from tidings.kit.formats.surrogates import without_halves
+from tidings.kit.formats.spreadsheets import unescape_cell
+from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.http.patterns import in_words
 from tidings.users.imports.batches import ReadRow, note
 from tidings.users.imports.cells import Cells, read_rows
@@ -56,7 +56,7 @@ async def read_objects(
             _refuse_other_text(line.number, line.text.strip())
             begun = True
         try:
-            yield row_of(line.number, msgspec.json.decode(without_halves(line.text.encode())))
+            yield row_of(line.number, msgspec.json.decode(replace_lone_surrogates(line.text.encode())))
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
             why = shape_fault(error)
             yield refuse(line.number, [FieldFault(field=why.field, message=f"{why.message}. {NOT_STORED}")])
@@ -133,7 +133,7 @@ async def _fitting(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIter
             raise Unreadable(row.line, f"Line {other} begins another table, which needs its own file")
         fields = [] if any(map(is_contact, row.cells)) else fields
         fault = row.fault or misfit(row.cells, header)
-        cells = list(map(unmarked, row.cells)) if is_marked else row.cells
+        cells = list(map(unescape_cell, row.cells)) if is_marked else row.cells
         if fault:
             yield Cells(row.line, [], fault, row.refused or tuple(cells))
         else:

@@ -60,7 +60,7 @@ routes = Routes(
 
 @routes.post(
     summary="Create a user",
-    operation_class=example_of(request=examples.NEW_ADA, answer=examples.ADA),
+    operation_class=example_of(request=examples.NEW_ADA, response_body=examples.ADA),
     errors={409: TAKEN, 422: INVALID},
 )
 async def add_user(
@@ -78,7 +78,7 @@ async def add_user(
 @routes.put(
     "/external/{external_id:str}",
     summary="Create or replace a user by your own id",
-    operation_class=example_of(request=examples.ADA_BY_PATH, answer=examples.ADA),
+    operation_class=example_of(request=examples.ADA_BY_PATH, response_body=examples.ADA),
     responses={201: ResponseSpec(User, description="The `external_id` is new")},
     errors={422: INVALID},
 )
@@ -108,7 +108,7 @@ async def put_user(
 
 @routes.get(
     summary="List users, newest first",
-    operation_class=example_of(answer=examples.PEOPLE),
+    operation_class=example_of(response_body=examples.PEOPLE),
     errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_users(
@@ -147,7 +147,7 @@ async def list_users(
 @routes.get(
     "/{user_id:str}",
     summary="Read a user",
-    operation_class=example_of(answer=examples.ADA),
+    operation_class=example_of(response_body=examples.ADA),
     errors={404: UNKNOWN_USER},
 )
 async def read_user(user_id: UserInPath, store: Store) -> User:
@@ -158,7 +158,7 @@ async def read_user(user_id: UserInPath, store: Store) -> User:
 @routes.get(
     "/external/{external_id:str}",
     summary="Read a user by your own id",
-    operation_class=example_of(answer=examples.ADA),
+    operation_class=example_of(response_body=examples.ADA),
     errors={404: UNKNOWN_USER},
 )
 async def read_external_user(external_id: FromPath[str], store: Store) -> User:
@@ -169,7 +169,7 @@ async def read_external_user(external_id: FromPath[str], store: Store) -> User:
 @routes.patch(
     "/{user_id:str}",
     summary="Change a user",
-    operation_class=example_of(request=examples.MOVED, answer=examples.ADA),
+    operation_class=example_of(request=examples.MOVED, response_body=examples.ADA),
     errors={404: UNKNOWN_USER, 409: TAKEN, 410: ERASED_USER, 422: INVALID},
 )
 async def change_user(
@@ -224,7 +224,7 @@ async def erase_external_user(
 @routes.get(
     "/{user_id:str}/export",
     summary="Export a user's data",
-    operation_class=example_of(answer=examples.EVERYTHING),
+    operation_class=example_of(response_body=examples.EVERYTHING),
     errors={404: UNKNOWN_USER},
 )
 async def export_user(

@@ -11,7 +11,7 @@ from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
 from tidings.kit.ids import new_id, now, uuid_of
 from tidings.kit.postgres.database import Connection
-from tidings.kit.postgres.session_limits import lock_wait
+from tidings.kit.postgres.session_limits import lock_timeout_sql
 from tidings.users.addresses import NAMING_TYPES, address_columns, given_rows, is_meant, naming_columns
 from tidings.users.people.inherited import mark_inherited
 from tidings.users.people.set_times import note_set_times
@@ -123,7 +123,7 @@ async def attach_ids(
     others = [one for place, one in enumerate(people) if place not in known]
     await lock_names(connection, [address for one in others for address in one.addresses.values()])
     if gives_way and any(one.addresses for one in others):
-        await connection.execute(lock_wait(0.1))
+        await connection.execute(lock_timeout_sql(0.1))
     if not any(one.external_id for one in others):
         return {}
     found = await find_ids(connection, people, devices)

@@ -32,7 +32,7 @@ routes = Routes("/users/search", guards=[requires("users:read")], tags=["users"]
 @routes.post(
     summary="Find users by the beginning of a name, address or phone number",
     status_code=200,
-    operation_class=example_of(request=UserSearch(text="love"), answer=examples.PEOPLE),
+    operation_class=example_of(request=UserSearch(text="love"), response_body=examples.PEOPLE),
     errors={422: "`invalid_request`: `errors` lists each invalid field"},
     opt=READS_ONLY,
 )

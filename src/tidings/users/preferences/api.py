@@ -59,7 +59,7 @@ routes = Routes(
 )
 
 
-@routes.get(summary="Read a user's preferences", operation_class=example_of(answer=EXAMPLE))
+@routes.get(summary="Read a user's preferences", operation_class=example_of(response_body=EXAMPLE))
 async def read_preferences(
     user_id: UserInPath, preferences_store: Store, store: People
 ) -> Response[Preferences]:
@@ -70,7 +70,7 @@ async def read_preferences(
 
 @routes.put(
     summary="Replace a user's preferences",
-    operation_class=example_of(request=EXAMPLE, answer=EXAMPLE),
+    operation_class=example_of(request=EXAMPLE, response_body=EXAMPLE),
     errors=CHANGE_REFUSED,
 )
 async def set_preferences(
@@ -95,7 +95,7 @@ async def set_preferences(
 
 @routes.patch(
     summary="Change a user's preferences",
-    operation_class=example_of(request=PATCH, answer=EXAMPLE),
+    operation_class=example_of(request=PATCH, response_body=EXAMPLE),
     errors={**CHANGE_REFUSED, 403: "`missing_scope` or `live_key_required`"},
 )
 async def change_preferences(

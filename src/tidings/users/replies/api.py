@@ -42,7 +42,7 @@ routes = Routes(
 
 @routes.get(
     summary="List replies to text messages",
-    operation_class=example_of(answer=Replies(replies=[EXAMPLE])),
+    operation_class=example_of(response_body=Replies(replies=[EXAMPLE])),
     errors={
         400: "`malformed_request` or `bad_cursor`",
         422: "`invalid_request`: `phone` is not a valid number",

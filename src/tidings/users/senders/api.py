@@ -52,7 +52,7 @@ routes = Routes(
 
 @routes.get(
     summary="List the senders",
-    operation_class=example_of(answer=Senders(senders=[EXAMPLE])),
+    operation_class=example_of(response_body=Senders(senders=[EXAMPLE])),
     errors={400: "`bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_senders(
@@ -80,7 +80,7 @@ async def list_senders(
 @routes.put(
     "/{sender_id:str}",
     summary="Add or replace a sender",
-    operation_class=example_of(request=SHOP, answer=EXAMPLE),
+    operation_class=example_of(request=SHOP, response_body=EXAMPLE),
     responses={201: ResponseSpec(Sender, description="The sender was created")},
     errors={
         403: LIMITED,
@@ -107,7 +107,7 @@ async def put_sender(
 @routes.get(
     "/{sender_id:str}",
     summary="Read a sender",
-    operation_class=example_of(answer=EXAMPLE),
+    operation_class=example_of(response_body=EXAMPLE),
     errors={404: "`unknown_sender`: The sender does not exist, or your API key cannot use it"},
 )
 async def read_sender(sender_id: FromPath[str], sender_store: Store, request: AuthenticatedRequest) -> Sender:

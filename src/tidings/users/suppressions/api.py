@@ -82,7 +82,7 @@ routes = Routes(
     summary="Check which addresses are suppressed",
     operation_class=example_of(
         request=SuppressionCheck(emails=["ada@example.com", GONE]),
-        answer=SuppressionFindings(suppressed=[GONE]),
+        response_body=SuppressionFindings(suppressed=[GONE]),
     ),
     errors={422: INVALID},
     opt=READS_ONLY,
@@ -107,7 +107,7 @@ async def check_suppressions(
 
 @routes.get(
     summary="List suppressions",
-    operation_class=example_of(answer=Suppressions(suppressions=[EXAMPLE])),
+    operation_class=example_of(response_body=Suppressions(suppressions=[EXAMPLE])),
     errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_suppressions(
@@ -134,7 +134,7 @@ async def list_suppressions(
 
 @routes.post(
     summary="Suppress an address, a phone, a push token or a destination",
-    operation_class=example_of(request=NEW, answer=EXAMPLE),
+    operation_class=example_of(request=NEW, response_body=EXAMPLE),
     responses={
         200: ResponseSpec(
             Suppression,
@@ -160,7 +160,7 @@ async def add_suppression(
 @routes.get(
     "/{suppression_id:str}",
     summary="Read a suppression",
-    operation_class=example_of(answer=EXAMPLE),
+    operation_class=example_of(response_body=EXAMPLE),
     errors={404: "`unknown_suppression`"},
 )
 async def read_suppression(suppression_id: IdInPath, suppression_store: Store) -> Suppression:

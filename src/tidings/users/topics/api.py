@@ -69,7 +69,8 @@ _TOPIC = re.compile(rb"(?<=^/topics/).+(?=/followers/?$)")
     status_code=200,
     summary="Add followers to a topic, or remove them",
     operation_class=example_of(
-        request=MemberChanges(add=["customer-4711"]), answer=ChangedFollowers(added=1, removed=0, topic=TOPIC)
+        request=MemberChanges(add=["customer-4711"]),
+        response_body=ChangedFollowers(added=1, removed=0, topic=TOPIC),
     ),
     errors={409: "`too_many_followers`"},
 )
@@ -88,7 +89,7 @@ async def change_followers(
 @routes.get(
     "/topics/{topic:str}/followers",
     summary="List the followers of a topic",
-    operation_class=example_of(answer=Followers(followers=[ADA])),
+    operation_class=example_of(response_body=Followers(followers=[ADA])),
     errors=PAGED,
 )
 async def list_followers(
@@ -104,7 +105,9 @@ async def list_followers(
 @routes.get(
     "/users/{user_id:str}/topics",
     summary="List the topics that a user follows",
-    operation_class=example_of(answer=FollowedTopics(topics=[FollowedTopic(topic=TOPIC, since=ADA.since)])),
+    operation_class=example_of(
+        response_body=FollowedTopics(topics=[FollowedTopic(topic=TOPIC, since=ADA.since)])
+    ),
     errors=OF_USER | PAGED,
 )
 async def list_topics(
@@ -129,7 +132,7 @@ async def list_topics(
     status_code=200,
     summary="Remove a user from topics",
     operation_class=example_of(
-        answer=ChangedFollowers(removed=12, cancelled=3, topic="workspace:4/", user_ids=[ADA.user_id])
+        response_body=ChangedFollowers(removed=12, cancelled=3, topic="workspace:4/", user_ids=[ADA.user_id])
     ),
     errors=OF_USER,
 )
@@ -155,7 +158,7 @@ async def leave_topics(
 @routes.get(
     "/users/{user_id:str}/mutes",
     summary="List a user's mutes",
-    operation_class=example_of(answer=Mutes(mutes=[StoredMute(topic=TOPIC)])),
+    operation_class=example_of(response_body=Mutes(mutes=[StoredMute(topic=TOPIC)])),
     errors=OF_USER | PAGED,
 )
 async def list_mutes(
@@ -173,7 +176,7 @@ async def list_mutes(
     status_code=200,
     summary="Mute topics for a user, or unmute them",
     operation_class=example_of(
-        request=MuteChanges(add=[Mute(topic=TOPIC)]), answer=ChangedMutes(added=1, removed=0)
+        request=MuteChanges(add=[Mute(topic=TOPIC)]), response_body=ChangedMutes(added=1, removed=0)
     ),
     errors={**OF_USER, 403: "`missing_scope` or `live_key_required`", 409: "`too_many_mutes`"},
 )

@@ -31,7 +31,7 @@ routes = Routes(guards=[requires("users:read")], tags=["preferences"])
 @routes.get(
     "/users/{user_id:str}/choices",
     summary="Read a user's preferences with their names",
-    operation_class=example_of(answer=EXAMPLE),
+    operation_class=example_of(response_body=EXAMPLE),
     errors={404: "`unknown_user`", 410: "`erased_user`"},
 )
 async def read_choices(

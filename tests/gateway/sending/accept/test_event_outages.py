@@ -8,13 +8,13 @@ import pytest
 
 from gateway.conftest import Gateway
 from gateway.sending.accept.crowds import PATH, accepted, add_crowd, sent_for
-from support.flows import in_flow
 from support.locks import end_waiting, until_waiting
 from support.polling import eventually
 from support.timeouts import TIMEOUT
+from support.traffic_classes import in_traffic_class
 from support.world import World
 from tidings.gateway.sending.accept.quota import FanOutQuota
-from tidings.kit.concurrency.fair_queuing import FairSemaphore, Flow
+from tidings.kit.concurrency.fair_queuing import FairSemaphore, TrafficClass
 from tidings.kit.errors import ContentTooLarge, Overloaded
 
 
@@ -75,8 +75,8 @@ async def test_large_events_take_turns() -> None:
             await asyncio.sleep(0)
             order.append(name)
 
-    flows = [*[Flow(0, "news")] * 4, Flow(0, "shop"), Flow(-1, "alarm")]
-    await asyncio.gather(*(in_flow(flow, enter(flow.source)) for flow in flows))
+    flows = [*[TrafficClass(0, "news")] * 4, TrafficClass(0, "shop"), TrafficClass(-1, "alarm")]
+    await asyncio.gather(*(in_traffic_class(flow, enter(flow.source)) for flow in flows))
     assert order == ["news", "alarm", "news", "shop", "news", "news"]
 
 

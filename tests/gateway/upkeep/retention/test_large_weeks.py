@@ -194,7 +194,7 @@ async def test_drop_through_pgbouncer(
     url = await provision(database_url, "gateway")
     with pgbouncer(postgres_admin_url, [urlsplit(url).username]) as port:
         async with open_database(
-            through(port, url), direct_url=url, schema="gateway", package="tidings.gateway", patience=20
+            through(port, url), direct_url=url, schema="gateway", package="tidings.gateway", min_timeout=20
         ) as database:
             store = PartitionStore(database)
             await store.drop((await store.partitions())[0], unchanged_since=days_ago(90))

@@ -9,7 +9,7 @@ import msgspec
 
 from tidings.cli.templates.files.yaml_text import MalformedYaml, load
 from tidings.kit.http.patterns import in_words
-from tidings.kit.http.spellings import respelled
+from tidings.kit.http.spellings import normalize_input
 
 T = TypeVar("T")
 
@@ -64,7 +64,7 @@ def convert(
         Faulty: the data does not match the type.
     """
     try:
-        return msgspec.convert(respelled(data, kind), kind)
+        return msgspec.convert(normalize_input(data, kind), kind)
     except msgspec.ValidationError as error:
         match = _WHERE.fullmatch(in_words(str(error)))
         message, path = (match["words"], match["path"] or "$") if match else (str(error), "$")

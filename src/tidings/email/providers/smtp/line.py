@@ -22,7 +22,7 @@ from tidings.email.providers.smtp.pool import SmtpPool
 from tidings.email.providers.smtp.replies import CLOSING, PERMANENT, Stage
 from tidings.email.providers.smtp.scheduler import Request
 from tidings.email.providers.smtp.session import SmtpSession
-from tidings.kit.concurrency.deadline_timer import Alarm
+from tidings.kit.concurrency.deadline_timer import DeadlineTimer
 
 CAREFUL_SECONDS: Final = 10.0
 """If an announced body was not sent, for example because the email was cancelled, no body is announced early
@@ -83,7 +83,7 @@ class Line:
         """The email that was announced together with the current body."""
         self._answered: tuple[QueuedEmail, Answer] | None = None
         """The answer that the next turn records."""
-        self._alarm = Alarm(self._ring)
+        self._alarm = DeadlineTimer(self._ring)
         self._is_timed = self._is_doubted = self._is_late = False
         # The context of the first email's caller would put its ids into the log lines of all others.
         self.task = asyncio.create_task(self._run(), context=Context())

@@ -7,7 +7,7 @@ from collections import deque
 from functools import lru_cache
 from typing import Final
 
-from tidings.kit.concurrency.deadline_timer import Alarm
+from tidings.kit.concurrency.deadline_timer import DeadlineTimer
 
 _LINE = re.compile(rb"([2-5][0-9]{2})(?:([ -])(.*))?", re.DOTALL)
 _MAX_REPLY_BYTES: Final = 64 * 1024
@@ -41,7 +41,7 @@ class Wire(asyncio.Protocol):
         self._replies: deque[SmtpReply] = deque()
         self._expected = 1  # the greeting
         self._waiter: asyncio.Future[None] | None = None
-        self._alarm = Alarm(self._give_up)
+        self._alarm = DeadlineTimer(self._give_up)
         self._seconds = 0.0
         self._end: str | None = None
         self._unwritten: deque[memoryview] = deque()

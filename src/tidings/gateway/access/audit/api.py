@@ -12,7 +12,16 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.gateway.access.credentials.sessions.people import PeopleStore
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.kit.audit.entries import AuditEntries, AuditFilter
-from tidings.kit.audit.parameters import EXAMPLE, REFUSALS, Action, Actor, Correlation, Since, Subject, asked
+from tidings.kit.audit.parameters import (
+    EXAMPLE,
+    REFUSALS,
+    Action,
+    Actor,
+    Correlation,
+    Since,
+    Subject,
+    build_audit_filter,
+)
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.examples import example_of
@@ -104,7 +113,7 @@ routes = Routes("/v1/audit-log", guards=[requires("audit-log:read")], tags=["aud
 
 @routes.get(
     summary="List changes, newest first",
-    operation_class=example_of(answer=EXAMPLE),
+    operation_class=example_of(response_body=EXAMPLE),
     errors={
         **REFUSALS,
         503: "`database_unavailable`, or `users_unavailable`, `templates_unavailable` or "
@@ -132,7 +141,9 @@ async def list_audit_entries(
     changes to users and templates, and `inbox` contains withdrawn messages. An entry is written in the same
     transaction as its change, and is never altered.
     """
-    wanted = asked(actor=actor, action=action, subject=subject, since=since, correlation_id=correlation_id)
+    wanted = build_audit_filter(
+        actor=actor, action=action, subject=subject, since=since, correlation_id=correlation_id
+    )
     page = await audit_logs.page(service, wanted, partial=partial, cursor=cursor, limit=limit)
     texts = {text for entry in page.entries for text in (entry.actor, entry.subject)}
     keys = await key_store.names(filter(None, map(uuid_of, texts)))

@@ -60,7 +60,7 @@ routes = Routes(
 
 @routes.post(
     summary="Create an API key",
-    operation_class=example_of(request=NEW, answer=ISSUED),
+    operation_class=example_of(request=NEW, response_body=ISSUED),
     errors={
         403: f"{CANNOT_GRANT}. `sender_not_allowed`: The key cannot use the sender of `smtp_category`",
         422: f"`unknown_sender`, `unknown_category`, or {INVALID}",
@@ -86,7 +86,7 @@ async def create_api_key(
 
 @routes.get(
     summary="List API keys, newest first",
-    operation_class=example_of(answer=ApiKeys(api_keys=[EXAMPLE])),
+    operation_class=example_of(response_body=ApiKeys(api_keys=[EXAMPLE])),
     errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_api_keys(
@@ -102,7 +102,7 @@ async def list_api_keys(
     "/current",
     guards=[authenticated],
     summary="Read your own API key",
-    operation_class=example_of(answer=EXAMPLE),
+    operation_class=example_of(response_body=EXAMPLE),
     errors={403: "`api_key_required`: You have signed in without an API key"},
 )
 async def read_current_api_key(request: AuthenticatedRequest, key_management: Management) -> ApiKey:
@@ -110,7 +110,7 @@ async def read_current_api_key(request: AuthenticatedRequest, key_management: Ma
     return await key_management.current(request.user)
 
 
-@routes.get("/{key_id:uuid}", summary="Read an API key", operation_class=example_of(answer=EXAMPLE))
+@routes.get("/{key_id:uuid}", summary="Read an API key", operation_class=example_of(response_body=EXAMPLE))
 async def read_api_key(
     key_id: FromPath[UUID], request: AuthenticatedRequest, key_management: Management
 ) -> ApiKey:
@@ -122,7 +122,7 @@ async def read_api_key(
     "/{key_id:uuid}/rotate",
     status_code=200,
     summary="Replace an API key's secret",
-    operation_class=example_of(request=KeyRotation(overlap_seconds=3_600), answer=ISSUED),
+    operation_class=example_of(request=KeyRotation(overlap_seconds=3_600), response_body=ISSUED),
     errors={403: CANNOT_GRANT, 409: "`ended_api_key`: The key was revoked or has expired", 422: INVALID},
 )
 async def rotate_api_key(

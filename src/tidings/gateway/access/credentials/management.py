@@ -14,7 +14,7 @@ from tidings.gateway.access.credentials.store import API_KEY, KeyStore
 from tidings.gateway.access.credentials.verification import ApiKeyVerifier
 from tidings.gateway.access.outages import requiring_service
 from tidings.kit.errors import Conflict, Forbidden, invalid_field
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
 
@@ -182,7 +182,7 @@ def _check_no_escalation(
     if caller.ends_at is not None and (ends_at is None or ends_at > caller.ends_at):
         raise Forbidden(
             "The key cannot be valid for longer than your own credential, which ends at "
-            f"{written(caller.ends_at)}",
+            f"{format_time(caller.ends_at)}",
             code="cannot_grant",
         )
     if caller.sandbox and not test:

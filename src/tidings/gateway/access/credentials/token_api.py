@@ -115,7 +115,7 @@ routes = Routes(guards=[authenticated], tags=["access tokens"])
     "/v1/tokens",
     status_code=200,
     summary="Create an access token",
-    operation_class=example_of(request=NEW, answer=EXAMPLE),
+    operation_class=example_of(request=NEW, response_body=EXAMPLE),
     errors=ERRORS,
 )
 async def issue_access_token(
@@ -135,7 +135,7 @@ async def issue_access_token(
     summary="Create a token for a user's inbox",
     operation_class=example_of(
         request=NewInboxToken(recipient="customer-4712", preferences=True),
-        answer=structs.replace(EXAMPLE, scope="inbox preferences"),
+        response_body=structs.replace(EXAMPLE, scope="inbox preferences"),
     ),
     errors=ERRORS,
 )
@@ -166,7 +166,7 @@ async def _issue_token(
     guards=[requires("api-keys:write")],
     status_code=200,
     summary="Sign access tokens with a new key",
-    operation_class=example_of(answer=KEY),
+    operation_class=example_of(response_body=KEY),
     errors={
         403: "`missing_scope` or `cannot_grant`: A test key cannot do this, because the tokens of live "
         "keys are signed with the same key",
@@ -188,7 +188,7 @@ async def rotate_signing_keys(request: AuthenticatedRequest, signing_keys: Keys)
 @routes.get(
     "/.well-known/jwks.json",
     summary="Read the public keys for access tokens",
-    operation_class=example_of(answer=VerificationKeys(keys=[KEY])),
+    operation_class=example_of(response_body=VerificationKeys(keys=[KEY])),
     security=[{}],
     guards=[],
 )

@@ -1,10 +1,10 @@
 """Access rules besides scopes: a test key only reaches data that test keys have created."""
 
 from tidings.contracts.notifications import Notification
-from tidings.kit.security.auth import EVERYTHING, Principal
+from tidings.kit.security.auth import ALL_SCOPES, Principal
 
 
-def owner_filter_for(caller: Principal, scope: str = EVERYTHING) -> str | None:
+def owner_filter_for(caller: Principal, scope: str = ALL_SCOPES) -> str | None:
     """The owner whose data the caller may see; None for the data of all owners.
 
     Seeing everything takes a live key with this `scope`.

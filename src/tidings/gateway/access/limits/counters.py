@@ -12,7 +12,7 @@ from redis.asyncio import Redis
 from tidings.gateway.access.limits.rules import Limit
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.breaker import CallBreaker
-from tidings.kit.redis.hash_slots import check_writes, tagged
+from tidings.kit.redis.hash_slots import check_writes, with_hash_tag
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 COOLDOWN_SECONDS = 1.0
@@ -69,7 +69,9 @@ class RateLimitCounters:
     def __init__(self, redis: Redis, *, timeout: float) -> None:
         self._redis = redis
         self._script = redis.register_script(_COUNT)
-        self._prefix = tagged(redis, PREFIX)  # one slot, because a request counts for all its limits or none
+        self._prefix = with_hash_tag(
+            redis, PREFIX
+        )  # one slot, because a request counts for all its limits or none
         self._timeout = timeout
         # Open after the first failure, so that requests that waited for a failed call do not wait for
         # another.

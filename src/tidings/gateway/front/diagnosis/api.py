@@ -26,7 +26,7 @@ _EXAMPLE = Diagnosis(
 routes = Routes("/v1/diagnosis", guards=[requires("metrics:read")], tags=["diagnosis"])
 
 
-@routes.get(summary="Find problems in this installation", operation_class=example_of(answer=_EXAMPLE))
+@routes.get(summary="Find problems in this installation", operation_class=example_of(response_body=_EXAMPLE))
 async def read_diagnosis(diagnoses: NamedDependency[DiagnosisCollector]) -> Diagnosis:
     """Each service checks its settings, backing services and providers, which takes up to seven seconds.
 

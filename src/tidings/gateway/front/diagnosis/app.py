@@ -15,11 +15,11 @@ from tidings.gateway.front.diagnosis.stored_settings import digest_templates_che
 from tidings.gateway.notifications.dispatch.losses import QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import OverdueStore
 from tidings.gateway.parts import Connections
-from tidings.kit.diagnosis.check_runner import Examination, known_finding
-from tidings.kit.diagnosis.configuration import look_at_settings
+from tidings.kit.diagnosis.check_runner import CheckRunner, known_finding
+from tidings.kit.diagnosis.configuration import settings_check
 from tidings.kit.diagnosis.findings import Area, Subject
-from tidings.kit.diagnosis.postgresql import look_at_database, look_at_dead_messages, look_for_broker_pooler
-from tidings.kit.diagnosis.queues import look_at_broker, look_at_queues
+from tidings.kit.diagnosis.postgresql import broker_pooler_check, database_checks, dead_messages_check
+from tidings.kit.diagnosis.queues import broker_connection_check, queues_check
 from tidings.kit.http.service import Check
 
 SERVICES = ("users", "templates", *Channel)
@@ -32,28 +32,28 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
     production = settings.environment == "production"
     queues = topology(settings.retry_delays, without=settings.absent_channels)
     own = [
-        look_at_settings(concerns),
-        *look_at_database(database, settings.database_url, schema="gateway", production=production),
+        settings_check(concerns),
+        *database_checks(database, settings.database_url, schema="gateway", production=production),
         broadcasts_check(database),
         outbox_callbacks_check(database),
         digest_templates_check(services["users"], TemplatesClient(services["templates"])),
-        look_at_broker(broker),
-        look_at_queues(broker, queues),
+        broker_connection_check(broker),
+        queues_check(broker, queues),
         lost_messages_check(OverdueStore(database), QueueInspector(broker, settings.cache_url)),
     ]
     if settings.rabbitmq_api_url is not None:
         # Imported here, because RabbitMQ's client takes megabytes that other installations do not need.
-        from tidings.kit.diagnosis.rabbitmq import look_at_rabbitmq  # noqa: PLC0415 - see above
+        from tidings.kit.diagnosis.rabbitmq import rabbitmq_check  # noqa: PLC0415 - see above
 
         api, broker_url = settings.rabbitmq_api_url, settings.broker_url
-        own.append(look_at_rabbitmq(session, api, broker_url, queues))
+        own.append(rabbitmq_check(session, api, broker_url, queues))
     elif settings.broker_url.startswith("amqp"):
         detail = "Its policies, free disk and copies of queues were not checked"
         remedy = "Set TIDINGS_GATEWAY_RABBITMQ_API_URL"
         own.append(known_finding(Subject(Area.BROKER, "rabbitmq").unknown(detail, remedy)))
     else:
-        own.append(look_at_dead_messages(settings.broker_url))
-        own.append(look_for_broker_pooler(settings.broker_url))
+        own.append(dead_messages_check(settings.broker_url))
+        own.append(broker_pooler_check(settings.broker_url))
     if "email" in services:
         own.append(sender_domains_check(services["users"], services["email"]))
     if INBOX in services and settings.public_url:
@@ -61,4 +61,4 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
     known = {**services, **connections.front_ends(SERVICE_TIMEOUT)}
     names = (*SERVICES, *settings.front_end_urls)
     others = {name: known.get(name) for name in names if name not in settings.absent_channels}
-    return DiagnosisCollector(Examination("gateway", own), others, settings.cache_url)
+    return DiagnosisCollector(CheckRunner("gateway", own), others, settings.cache_url)

@@ -16,10 +16,10 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.channels import ENABLED_BY
 from tidings.kit.diagnosis.api import PROCESS
-from tidings.kit.diagnosis.check_runner import CHECK_TIMEOUT, Examination
+from tidings.kit.diagnosis.check_runner import CHECK_TIMEOUT, CheckRunner
 from tidings.kit.diagnosis.configuration import fault_and_remedy
-from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Severity, Subject, merged, worst
-from tidings.kit.diagnosis.processes import failed_start, judge_outdated, judge_processes
+from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Severity, Subject, merge_findings, worst
+from tidings.kit.diagnosis.processes import check_outdated_processes, check_processes, failed_start
 from tidings.kit.diagnosis.reports import STOP_OUTDATED, ProcessReport, find_outdated, process_reports
 from tidings.kit.http.monitoring import Health
 from tidings.kit.ids import now
@@ -27,7 +27,7 @@ from tidings.kit.jobs import Wakeup
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.hash_slots import check_writes
 from tidings.kit.redis.servers import UNREACHABLE
-from tidings.kit.telemetry.gauges import GaugeReading
+from tidings.kit.telemetry.gauges import GaugeRefresher
 
 KEPT_SECONDS = 10.0
 """All callers share one diagnosis for this time: checks are slow, and providers count calls."""
@@ -56,7 +56,7 @@ class DiagnosisCollector:
     """
 
     def __init__(
-        self, own: Examination, others: Mapping[str, ServiceHttp | None], cache_url: str | None
+        self, own: CheckRunner, others: Mapping[str, ServiceHttp | None], cache_url: str | None
     ) -> None:
         self.own = own
         self._others = others
@@ -88,8 +88,8 @@ class DiagnosisCollector:
         if reports is None:
             every.append(_missing_reports_finding(configured=self._cache_url is not None))
         else:
-            every.extend(judge_processes(reports, responded, many_databases={"outbox"}))
-        findings = merged([*every, *judge_outdated(outdated)])
+            every.extend(check_processes(reports, responded, many_databases={"outbox"}))
+        findings = merge_findings([*every, *check_outdated_processes(outdated)])
         return Diagnosis(severity=worst(findings), checked_at=now(), findings=findings)
 
     async def _read_process_reports(self) -> tuple[list[ProcessReport] | None, list[str]]:
@@ -208,7 +208,7 @@ class FindingsGauge:
     def __init__(self, diagnoses: DiagnosisCollector) -> None:
         self._diagnoses = diagnoses
         self.scraped = Wakeup()
-        self.reading = GaugeReading(self._update_gauge, FINDINGS.clear)
+        self.reading = GaugeRefresher(self._update_gauge, FINDINGS.clear)
 
     async def diagnose(self) -> None:
         await self._diagnoses.newest()

@@ -23,7 +23,7 @@ from tidings.gateway.sending.broadcasts.listing.deletion_guard import DeletionGu
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
 from tidings.kit.errors import Conflict, Unavailable, invalid_field
-from tidings.kit.formats.surrogates import without_halves
+from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.ids import uuid_of
 from tidings.kit.mail.addresses import ascii_domain, normal_email
@@ -64,15 +64,15 @@ class ForwardedChangeValidator:
             return
         if is_preview or (request.method, name) == ("PUT", "audiences"):
             await self._receivers.start_copying(
-                _broadcasts_in(without_halves(await request.body())), request.user
+                _broadcasts_in(replace_lone_surrogates(await request.body())), request.user
             )
         match request.method, name:
             case "PUT", "senders":
-                domain = _domain_in(without_halves(await request.body()))
+                domain = _domain_in(replace_lone_surrogates(await request.body()))
                 if domain is not None:
                     await self._check_domain(domain)
             case "PUT", "categories":
-                await self._check_digest(without_halves(await request.body()))
+                await self._check_digest(replace_lone_surrogates(await request.body()))
             # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
             case "DELETE", "senders" if is_slug(changed_id) and not request.user.senders:
                 await self._refuse_used_sender(changed_id)

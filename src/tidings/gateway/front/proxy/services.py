@@ -25,7 +25,7 @@ from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.http.callers import until_caller_leaves
 from tidings.kit.http.durability import FORWARDS
-from tidings.kit.ids import in_one_form
+from tidings.kit.ids import normalize_id
 from tidings.kit.security.auth import Principal, ServiceTokens, authenticated
 
 LIMIT = aiohttp.ClientTimeout(total=None, sock_connect=2, sock_read=10)
@@ -57,7 +57,7 @@ async def _is_external_id_unsupported(path: str, status: int, user_ids: UserIdRe
         return asked is not None and status == HTTPStatus.METHOD_NOT_ALLOWED
     name = unquote(asked[1])
     user_id = await user_ids.find(name) if status == HTTPStatus.NOT_FOUND else None
-    return user_id is not None and user_id != in_one_form(name)
+    return user_id is not None and user_id != normalize_id(name)
 
 
 async def _resolve_inbox_path(path: str, user_ids: UserIdResolver) -> str:

@@ -15,17 +15,19 @@ from tidings.gateway.access.idempotency.middleware import (
     WRITES,
 )
 from tidings.kit.errors import Problem
-from tidings.kit.http.problems import PROBLEM_JSON, refusals, with_refusals
+from tidings.kit.http.problems import PROBLEM_JSON, error_responses, merge_error_responses
 from tidings.kit.http.query_parameters import has_known_parameters
 
-_OF_ALL = refusals({429: "`rate_limited`: The limit named in `limit` is used up. Retry after `Retry-After`"})
-_WITHOUT_DATABASE = refusals(
+_OF_ALL = error_responses(
+    {429: "`rate_limited`: The limit named in `limit` is used up. Retry after `Retry-After`"}
+)
+_WITHOUT_DATABASE = error_responses(
     {
         503: "`database_unavailable`: PostgreSQL is not responding. Send the same request again after "
         "`Retry-After`"
     }
 )
-_OF_WRITES = refusals(
+_OF_WRITES = error_responses(
     {
         403: "`response_withheld`: The `Idempotency-Key` was used with another credential that has more "
         "permissions",
@@ -53,17 +55,20 @@ def add_shared_description(route: HTTPRouteHandler) -> None:
     """Add the shared responses and headers to a route's description, unless it is open to everyone."""
     if not has_known_parameters(route):
         return
-    route.responses = {503: _WITHOUT_DATABASE[503], **with_refusals(route.responses, {429: _OF_ALL[429]})}
+    route.responses = {
+        503: _WITHOUT_DATABASE[503],
+        **merge_error_responses(route.responses, {429: _OF_ALL[429]}),
+    }
     if route.http_methods & WRITES:
         if not route.opt.get(OWN_IDEMPOTENCY):
-            route.responses = with_refusals(route.responses, _OF_WRITES)
+            route.responses = merge_error_responses(route.responses, _OF_WRITES)
         route.operation_class = _operation_with_idempotency_key(route)
 
 
 def describe_forwarded_path(service: str, item: Mapping[str, Any]) -> dict[str, Any]:
     """A service's description of a forwarded path, with the gateway's own responses and headers."""
-    absent = refusals({503: f"`{service}_unavailable`: The {service} service is not responding"})
-    added = {429: _OF_ALL[429], 503: with_refusals(_WITHOUT_DATABASE, {503: absent[503]})[503]}
+    absent = error_responses({503: f"`{service}_unavailable`: The {service} service is not responding"})
+    added = {429: _OF_ALL[429], 503: merge_error_responses(_WITHOUT_DATABASE, {503: absent[503]})[503]}
     written = added | _OF_WRITES
     return {
         method: _extend_operation(operation, written, _KEY)

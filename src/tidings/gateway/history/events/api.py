@@ -29,7 +29,7 @@ from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIdResolver
 from tidings.kit.errors import Unauthenticated
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
-from tidings.kit.ids import in_one_form
+from tidings.kit.ids import normalize_id
 from tidings.kit.security.auth import AuthenticatedRequest, Authenticator, requires
 
 EVENT_STREAM = "text/event-stream"
@@ -146,7 +146,7 @@ async def follow_notifications(
 
 async def _resolve_user_filter(name: str, user_ids: UserIdResolver) -> str:
     """The `id` that steps contain. An unknown id matches no step."""
-    return await user_ids.find_for_filter(name) or in_one_form(name)
+    return await user_ids.find_for_filter(name) or normalize_id(name)
 
 
 def _build_permission_check(request: AuthenticatedRequest) -> Permission:

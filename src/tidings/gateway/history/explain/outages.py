@@ -10,7 +10,7 @@ from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.providers import BreakerState, ChannelStates, ProviderState
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.kit.broker.port import Broker, BrokerUnavailable
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 
 PING_SECONDS: Final = 1.0
@@ -107,4 +107,4 @@ def _describe_provider_outage(provider: ProviderState) -> str:
     if provider.state is BreakerState.HALF_OPEN and provider.until is None:
         return f"{name} is recovering from an outage"
     state = _STATES.get(provider.reason) if provider.reason else None
-    return f"{name} {(state or 'is paused').format(since=written(provider.since))}"
+    return f"{name} {(state or 'is paused').format(since=format_time(provider.since))}"

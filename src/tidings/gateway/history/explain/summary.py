@@ -8,7 +8,7 @@ from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.history.explain.outages import Outage
 from tidings.gateway.history.explain.store import MAX_AHEAD, ExplanationFacts
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 
 _TAKEN = {Status.SENT: "It was sent: {} accepted it", Status.DELIVERED: "It was delivered, as {} reported"}
@@ -90,13 +90,13 @@ def describe_wait(
         what = f"the {found.channel} service to send it"
         return WaitDescription(what, f"It is waiting for {what}.{_describe_queue_position(conditions)}")
     why = _format_detail_with_reason(last.detail, last)
-    return WaitDescription(why, f"It is waiting until {written(until)}: {why}.", until)
+    return WaitDescription(why, f"It is waiting until {format_time(until)}: {why}.", until)
 
 
 def _describe_outage_wait(outage: Outage) -> WaitDescription:
     after = "Tidings sends it automatically once that is over."
     if outage.until is not None:
-        after = f"Tidings tries again by {written(outage.until)}, and sends it as soon as that succeeds."
+        after = f"Tidings tries again by {format_time(outage.until)}, and sends it as soon as that succeeds."
     return WaitDescription(outage.subject, f"It is waiting because {outage.cause}. {after}", outage.until)
 
 
@@ -109,7 +109,7 @@ def _describe_dispatch_wait(
     if found.status is Status.ACCEPTED:
         what = "the broker to confirm it"
         return WaitDescription(what, f"It is on its way to the {found.channel} service.", facts.dispatch_at)
-    at = f" at {written(found.send_at)}" if found.send_at else ""
+    at = f" at {format_time(found.send_at)}" if found.send_at else ""
     what, sentence = "its scheduled time", f"It will be sent{at}"
     if facts.is_held:  # an earlier event may close the digest sooner
         what, sentence = "its digest", f"It is held for a digest, which is sent{at} at the latest"
@@ -149,9 +149,9 @@ def summary(found: Notification, waits: WaitDescription | None) -> str:
     if last is not None and found.status in _TAKEN:
         on = f", on attempt {last.attempt}" if last.attempt > 1 else ""
         taken = _TAKEN[found.status].format(last.provider or "the provider")
-        return f"{taken} at {written(last.at)}{on}.{_describe_reaction(found)}{_describe_unreached_targets(found)}"
+        return f"{taken} at {format_time(last.at)}{on}.{_describe_reaction(found)}{_describe_unreached_targets(found)}"
     if found.status is Status.EXPIRED and found.expires_at is not None:
-        return f"It was not sent, because it expired at {written(found.expires_at)}."
+        return f"It was not sent, because it expired at {format_time(found.expires_at)}."
     why = _format_detail_with_reason(last.detail, last) if last else ""
     if found.reason is Reason.NO_RECIPIENTS:
         why = f"everyone was left out ({who})" if (who := left_out(found)) else "it has no recipients"

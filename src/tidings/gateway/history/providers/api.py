@@ -60,7 +60,7 @@ _EXAMPLE = ProviderStates(
 routes = Routes("/v1/providers", guards=[requires("metrics:read")], tags=["diagnosis"])
 
 
-@routes.get(summary="Check the health of the providers", operation_class=example_of(answer=_EXAMPLE))
+@routes.get(summary="Check the health of the providers", operation_class=example_of(response_body=_EXAMPLE))
 async def read_providers(provider_reader: NamedDependency[ProviderReader]) -> ProviderStates:
     """Returns each provider's state, budget, failures and latency, as all workers see them.
 

@@ -91,7 +91,7 @@ routes = Routes("/v1/results", guards=[requires("notifications:read")], tags=["n
 @routes.get(
     summary="Read the shares of deliveries, bounces and complaints",
     dependencies={"wanted": Provide(parse_result_query)},
-    operation_class=example_of(answer=_EXAMPLE),
+    operation_class=example_of(response_body=_EXAMPLE),
     errors={400: "`malformed_request`", 422: INVALID, 503: "`database_unavailable`"},
 )
 async def read_results(

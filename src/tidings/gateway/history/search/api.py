@@ -59,7 +59,7 @@ async def search_notifications(
     "/search",
     status_code=200,
     summary="Find notifications by words of their subjects",
-    operation_class=example_of(request=examples.SUBJECT_SEARCH, answer=examples.SUBJECT_MATCHES),
+    operation_class=example_of(request=examples.SUBJECT_SEARCH, response_body=examples.SUBJECT_MATCHES),
     opt={
         **READS_ONLY,
         OWN_IDEMPOTENCY: True,
@@ -109,7 +109,7 @@ async def read_notification(
     "/lookup",
     status_code=200,
     summary="Look up the outcomes of up to 1,000 requests",
-    operation_class=example_of(request=examples.NEW_LOOKUP, answer=examples.LOOKUP),
+    operation_class=example_of(request=examples.NEW_LOOKUP, response_body=examples.LOOKUP),
     opt={OWN_IDEMPOTENCY: True},  # it changes nothing, so no response is stored
     errors={
         422: "`invalid_request`, or `lookup_too_large`: The requests have more than 100,000 notifications"

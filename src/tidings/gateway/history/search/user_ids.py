@@ -12,7 +12,7 @@ from tidings.contracts.followers import ParticipantQuery
 from tidings.contracts.notifications import NotificationFilter
 from tidings.gateway.history.search.store import SearchStore
 from tidings.kit.errors import Unavailable
-from tidings.kit.ids import in_one_form, may_be_ours, uuid_of
+from tidings.kit.ids import may_be_ours, normalize_id, uuid_of
 
 UNAVAILABLE = "`database_unavailable`, or `users_unavailable`: The gateway cannot look up the `user_id`"
 """The 503 of an operation with a filter, for the API description."""
@@ -49,8 +49,8 @@ class UserIdResolver:
         Raises:
             Unavailable: as `find`, if the name cannot be our id.
         """
-        if may_be_ours(name) and await self._has_notifications(in_one_form(name)):
-            return in_one_form(name)
+        if may_be_ours(name) and await self._has_notifications(normalize_id(name)):
+            return normalize_id(name)
         try:
             return await self.find(name)
         except Unavailable:

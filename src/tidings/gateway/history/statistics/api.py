@@ -113,7 +113,7 @@ routes = Routes("/v1/statistics", guards=[requires("notifications:read")], tags=
 @routes.get(
     summary="Count notifications by outcome",
     dependencies={"periods": Provide(periods_in_query), "wanted": Provide(parse_statistics_query)},
-    operation_class=example_of(answer=_EXAMPLE),
+    operation_class=example_of(response_body=_EXAMPLE),
     errors={400: "`malformed_request`", 422: INVALID, 503: "`database_unavailable`"},
 )
 async def read_statistics(

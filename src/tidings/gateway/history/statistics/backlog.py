@@ -48,7 +48,7 @@ routes = Routes("/v1/statistics/backlog", guards=[requires("notifications:read")
 
 @routes.get(
     summary="Count notifications that are waiting",
-    operation_class=example_of(answer=_EXAMPLE),
+    operation_class=example_of(response_body=_EXAMPLE),
     errors={503: "`database_unavailable`"},
 )
 async def read_backlog(

@@ -84,7 +84,7 @@ routes = Routes("/v1/statistics/rejections", guards=[requires("notifications:rea
 
 @routes.get(
     summary="Count recent requests that a draft would reject",
-    operation_class=example_of(answer=_EXAMPLE),
+    operation_class=example_of(response_body=_EXAMPLE),
     errors={
         404: "`unknown_draft`: the template has no draft",
         422: "`invalid_request`: `errors` lists each invalid field",

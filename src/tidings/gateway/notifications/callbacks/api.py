@@ -46,7 +46,7 @@ routes = Routes(
 
 @routes.post(
     summary="Add a callback endpoint",
-    operation_class=example_of(request=examples.NEW, answer=examples.WITH_SECRET),
+    operation_class=example_of(request=examples.NEW, response_body=examples.WITH_SECRET),
     errors={409: "`too_many_callback_endpoints`", 422: INVALID},
 )
 async def add_callback_endpoint(
@@ -68,7 +68,7 @@ async def add_callback_endpoint(
 @routes.put(
     "/named/{name:str}",
     summary="Add or change a named endpoint",
-    operation_class=example_of(request=examples.NAMED, answer=examples.PUT),
+    operation_class=example_of(request=examples.NAMED, response_body=examples.PUT),
     responses={201: ResponseSpec(PutCallbackEndpoint, description="The endpoint was created")},
     errors={409: "`too_many_callback_endpoints`", 422: INVALID},
 )
@@ -93,7 +93,7 @@ async def put_callback_endpoint(
 
 @routes.get(
     summary="List endpoints, newest first",
-    operation_class=example_of(answer=examples.ENDPOINTS),
+    operation_class=example_of(response_body=examples.ENDPOINTS),
     errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_callback_endpoints(
@@ -113,7 +113,7 @@ async def list_callback_endpoints(
 @routes.get(
     "/{endpoint_id:str}",
     summary="Read an endpoint",
-    operation_class=example_of(answer=examples.ENDPOINT),
+    operation_class=example_of(response_body=examples.ENDPOINT),
     errors={404: UNKNOWN},
 )
 async def read_callback_endpoint(
@@ -126,7 +126,7 @@ async def read_callback_endpoint(
 @routes.patch(
     "/{endpoint_id:str}",
     summary="Change an endpoint",
-    operation_class=example_of(request=examples.PATCH, answer=examples.ENDPOINT),
+    operation_class=example_of(request=examples.PATCH, response_body=examples.ENDPOINT),
     errors={404: UNKNOWN, 422: INVALID},
 )
 async def change_callback_endpoint(
@@ -145,7 +145,7 @@ async def change_callback_endpoint(
     "/{endpoint_id:str}/resume",
     status_code=HTTPStatus.OK,
     summary="Resume an endpoint",
-    operation_class=example_of(answer=examples.ENDPOINT),
+    operation_class=example_of(response_body=examples.ENDPOINT),
     errors={404: UNKNOWN},
 )
 async def resume_callback_endpoint(
@@ -162,7 +162,7 @@ async def resume_callback_endpoint(
     "/{endpoint_id:str}/rotate-secret",
     status_code=HTTPStatus.OK,
     summary="Replace an endpoint's secret",
-    operation_class=example_of(answer=examples.WITH_SECRET),
+    operation_class=example_of(response_body=examples.WITH_SECRET),
     errors={404: UNKNOWN},
 )
 async def rotate_callback_secret(

@@ -58,7 +58,7 @@ routes = Routes(
 @routes.get(
     "/deliveries",
     summary="List deliveries to an endpoint, newest first",
-    operation_class=example_of(answer=examples.DELIVERIES),
+    operation_class=example_of(response_body=examples.DELIVERIES),
     errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_callback_deliveries(
@@ -82,7 +82,7 @@ async def list_callback_deliveries(
 @routes.get(
     "/deliveries/{delivery_id:str}",
     summary="Read a delivery",
-    operation_class=example_of(answer=examples.DELIVERY_DETAIL),
+    operation_class=example_of(response_body=examples.DELIVERY_DETAIL),
     errors={404: UNKNOWN_DELIVERY},
 )
 async def read_callback_delivery(
@@ -101,7 +101,7 @@ async def read_callback_delivery(
     "/deliveries/{delivery_id:str}/resend",
     status_code=HTTPStatus.OK,
     summary="Send one event again",
-    operation_class=example_of(answer=examples.RESENT),
+    operation_class=example_of(response_body=examples.RESENT),
     errors={404: UNKNOWN_DELIVERY, 409: "`callback_endpoint_stopped`"},
 )
 async def resend_callback_delivery(
@@ -123,7 +123,7 @@ async def resend_callback_delivery(
 @routes.get(
     "/backlog",
     summary="Count undelivered events",
-    operation_class=example_of(answer=examples.BACKLOG),
+    operation_class=example_of(response_body=examples.BACKLOG),
     errors={422: "`invalid_request` or `naive_time`"},
 )
 async def count_callback_backlog(
@@ -143,7 +143,7 @@ async def count_callback_backlog(
     "/test",
     status_code=HTTPStatus.OK,
     summary="Send a test event",
-    operation_class=example_of(answer=examples.TESTED),
+    operation_class=example_of(response_body=examples.TESTED),
 )
 async def post_test_callback(
     endpoint_id: IdInPath, request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
@@ -161,7 +161,7 @@ async def post_test_callback(
     "/recover",
     status_code=HTTPStatus.OK,
     summary="Send failed and missed events again",
-    operation_class=example_of(request=examples.SINCE, answer=examples.RECOVERED),
+    operation_class=example_of(request=examples.SINCE, response_body=examples.RECOVERED),
     errors={409: "`callback_endpoint_stopped`", 422: "`invalid_request` or `naive_time`"},
 )
 async def recover_callback_endpoint(

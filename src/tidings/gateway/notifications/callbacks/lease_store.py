@@ -14,7 +14,7 @@ from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.callbacks.sender import REJECTIONS, PostResult
 from tidings.gateway.notifications.callbacks.store import secrets_of
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 
@@ -167,7 +167,7 @@ class LeaseStore:
                 connection, endpoint_id, EndpointStatus.DISABLED, "It responded with 410 Gone"
             )
         elif since is not None and moment - since >= self._policy.suspend_after:
-            because = f"Every attempt since {written(since)} failed; the last: {last.error}"
+            because = f"Every attempt since {format_time(since)} failed; the last: {last.error}"
             await _stop_endpoint(connection, endpoint_id, EndpointStatus.SUSPENDED, because)
 
 

@@ -31,10 +31,10 @@ from tidings.gateway.sending.accept.recipients import PerUserSequencer
 from tidings.gateway.sending.accept.resolver import RequestResolver, no_channel_error
 from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.sending.removals.worker import RemovalCanceller
-from tidings.kit.concurrency.fair_queuing import URGENT, FairSemaphore, Flow, current_flow
+from tidings.kit.concurrency.fair_queuing import URGENT, FairSemaphore, TrafficClass, current_traffic_class
 from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unavailable, Unprocessable, invalid_field
-from tidings.kit.ids import in_one_form
+from tidings.kit.ids import normalize_id
 from tidings.kit.security.auth import Principal
 from tidings.kit.telemetry.logs import add_log_ids, log_ids
 from tidings.kit.telemetry.tracing.spans import span
@@ -88,15 +88,15 @@ class Submission:
         return self.receipt is None and self.error is None
 
     @property
-    def traffic_class(self) -> Flow:
+    def traffic_class(self) -> TrafficClass:
         """Its flow as a single request."""
-        return Flow(RANKS[self.request.priority], self.caller.owner)
+        return TrafficClass(RANKS[self.request.priority], self.caller.owner)
 
     def rate_limit_charge(self) -> tuple[RateLimitUsage, str | None, Sequence[Channel]]:
         """The recipient and the channels. The recipient is None before the look-up, or among several."""
         if self.resolved is None:
             user_id = self.request.user_id if self.request.is_explicit else None
-            return self.usage, user_id and in_one_form(user_id), self.request.channels
+            return self.usage, user_id and normalize_id(user_id), self.request.channels
         recipients = self.resolved.recipients
         user_id = recipients[0].user_id if len(recipients) == 1 else None
         return self.usage, user_id, self.resolved.channels
@@ -153,7 +153,7 @@ class RequestAcceptor:
             Unavailable: the database is not responding, or only the user service knows the recipient and it
                 is not responding. The notification may be stored, so a retry needs the same key.
         """
-        current_flow.set(submission.traffic_class)
+        current_traffic_class.set(submission.traffic_class)
         with self.new_quota() as submission.quota:
             (outcome,) = await self.accept_each([submission])
         add_log_ids(**submission.log_ids)
@@ -175,7 +175,7 @@ class RequestAcceptor:
         One task resolves the requests in turn, because a task for each would cost as much as resolving. If it
         has to wait for one request, the remaining requests get a task each, and share their look-ups.
         """
-        current_flow.set(submissions[0].traffic_class)
+        current_traffic_class.set(submissions[0].traffic_class)
         await self._admit_requests(submissions)
         unresolved, awaited, is_late = deque(submissions), set(submissions), False
         all_resolved = asyncio.Event()

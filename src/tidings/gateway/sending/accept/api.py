@@ -18,7 +18,7 @@ from tidings.gateway.sending.accept.acceptance import MAX_BYTES_WITHOUT_THREAD, 
 from tidings.gateway.sending.accept.dry_runs import DryRunner
 from tidings.gateway.sending.accept.reading import decode_files, read_notification
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
-from tidings.kit.concurrency.fair_queuing import current_flow
+from tidings.kit.concurrency.fair_queuing import current_traffic_class
 from tidings.kit.errors import ContentTooLarge, Problem
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.durability import CONFIRMS_ITSELF
@@ -111,7 +111,7 @@ async def send_notification(
         notification, key, request.user, usage, body=body if len(body) <= MAX_BYTES_WITHOUT_THREAD else None
     )
     if dry_run or is_dry_run(request):
-        current_flow.set(one.traffic_class)
+        current_traffic_class.set(one.traffic_class)
         return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)
     accepted, replayed = await acceptance.accept(one)
     return Response(accepted, status_code=202, headers=accepted_headers(accepted, replayed=replayed))

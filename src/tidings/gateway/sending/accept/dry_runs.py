@@ -38,7 +38,7 @@ from tidings.kit.errors import (
     Unprocessable,
 )
 from tidings.kit.http.callers import check_caller
-from tidings.kit.ids import in_one_form, now
+from tidings.kit.ids import normalize_id, now
 from tidings.kit.security.auth import Principal
 
 MAX_TRIED = 100
@@ -147,7 +147,7 @@ class DryRunner:
         named = request.user_id if request.is_explicit else None
         if named is None:
             await usage.count_request()
-        elif limited := await _check_rate_limits(in_one_form(named), request.channels, usage, steps):
+        elif limited := await _check_rate_limits(normalize_id(named), request.channels, usage, steps):
             return limited
         try:
             resolved = await self.resolver.resolve(

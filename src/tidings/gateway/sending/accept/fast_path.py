@@ -25,11 +25,11 @@ from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
 from tidings.gateway.sending.accept.reading import BaseNotification
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import ProblemError
-from tidings.kit.http.fast_path import PlainRequest, ShortResponse, fall_back, respond_to
+from tidings.kit.http.fast_path import FastPathRequest, FastPathResponse, fall_back, respond_to
 from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
 from tidings.kit.security.auth import Authenticator, Principal
-from tidings.kit.telemetry.logs import continue_logging
+from tidings.kit.telemetry.logs import set_log_ids
 
 MAX_BYTES: Final = 64 * 1024
 MAX_GROUP_SIZE: Final = 500
@@ -69,9 +69,9 @@ class AcceptFastPath:
             and bool(headers.get(b"authorization"))
         )
 
-    def respond(self, requests: Sequence[PlainRequest]) -> None:
+    def respond(self, requests: Sequence[FastPathRequest]) -> None:
         """Check each credential in its own task, because a check can take long, above all a failing one."""
-        by_credential: dict[str, list[PlainRequest]] = defaultdict(list)
+        by_credential: dict[str, list[FastPathRequest]] = defaultdict(list)
         for one in requests:
             by_credential[_authorization_header(one)].append(one)
         for credential, group in by_credential.items():
@@ -79,7 +79,7 @@ class AcceptFastPath:
             self._admitting.add(task)
             task.add_done_callback(self._admitting.discard)
 
-    async def _enqueue_requests(self, credential: str, requests: Sequence[PlainRequest]) -> None:
+    async def _enqueue_requests(self, credential: str, requests: Sequence[FastPathRequest]) -> None:
         """Let the valid requests of a caller who may send wait in the lines of their flows.
 
         The others are left to the framework.
@@ -96,7 +96,7 @@ class AcceptFastPath:
             fall_back(requests, error)
 
     async def _accept_group(
-        self, owner: str, priority: Priority, group: list[tuple[Submission, PlainRequest]]
+        self, owner: str, priority: Priority, group: list[tuple[Submission, FastPathRequest]]
     ) -> Sequence[None]:
         arrived = dict(group)
 
@@ -117,7 +117,7 @@ class AcceptFastPath:
         try:
             waited = await self._acceptor.accept_and_respond(list(arrived), respond)
             if waited >= BUSY_GROUP and priority is not Priority.CRITICAL:
-                await self._queue_of(owner, priority).gather(len(group), GATHER_SECONDS)
+                await self._queue_of(owner, priority).wait_for_items(len(group), GATHER_SECONDS)
         except Exception as error:  # noqa: BLE001 - each request gets a response
             fall_back(arrived.values(), error)
         return [None] * len(group)
@@ -129,7 +129,7 @@ class AcceptFastPath:
             return None
         return caller if caller.may(SCOPE) else None
 
-    def _parse_submission(self, request: PlainRequest, caller: Principal) -> Submission | None:
+    def _parse_submission(self, request: FastPathRequest, caller: Principal) -> Submission | None:
         body = request.body
         try:
             notification = read_as(BaseNotification, decode_json(body))
@@ -141,24 +141,24 @@ class AcceptFastPath:
         return Submission(notification, None, caller, usage, request.log_ids, body=body)
 
 
-def _accepted_response(outcome: tuple[Accepted, bool], usage: RateLimitUsage) -> ShortResponse:
+def _accepted_response(outcome: tuple[Accepted, bool], usage: RateLimitUsage) -> FastPathResponse:
     accepted, replayed = outcome
     content = msgspec.json.encode(accepted)
     headers = [(b"content-type", b"application/json"), (b"content-length", b"%d" % len(content))]
     for name, value in accepted_headers(accepted, replayed=replayed).items():
         headers.append((name.encode(), value.encode()))
-    return ShortResponse(202, headers + rate_limit_headers(usage), content)
+    return FastPathResponse(202, headers + rate_limit_headers(usage), content)
 
 
-def _error_response(plain: PlainRequest, error: Exception, usage: RateLimitUsage) -> ShortResponse:
-    continue_logging(plain.log_ids)
+def _error_response(plain: FastPathRequest, error: Exception, usage: RateLimitUsage) -> FastPathResponse:
+    set_log_ids(plain.log_ids)
     request: Request[Any, Any, Any] = Request(plain.scope)
     response = render_problem(request, error).to_asgi_response(None, request)
-    return ShortResponse(
+    return FastPathResponse(
         response.status_code, [*response.encode_headers(), *rate_limit_headers(usage)], response.body
     )
 
 
-def _authorization_header(request: PlainRequest) -> str:
+def _authorization_header(request: FastPathRequest) -> str:
     header = next(value for name, value in request.scope["headers"] if name == b"authorization")
     return header.decode("latin-1")

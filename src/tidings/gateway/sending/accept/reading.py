@@ -9,7 +9,7 @@ import msgspec
 from tidings.contracts.notifications import NewNotification
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.json_bodies import read_as
-from tidings.kit.http.spellings import respelled
+from tidings.kit.http.spellings import normalize_input
 
 BaseNotification = cast("type[NewNotification]", NewNotification.__base__)
 """The same request without `as_written`, which only clients need. Its attributes are four times as fast."""
@@ -29,7 +29,7 @@ async def decode_files(requests: list[Any]) -> None:
         # `read_notification` explains what is not valid.
         with suppress(KeyError, TypeError, AttributeError, msgspec.ValidationError):
             for file in fields["email"]["attachments"]:
-                text, parts = respelled(file.get("content") or "", bytes), []
+                text, parts = normalize_input(file.get("content") or "", bytes), []
                 if len(text) > _SLICE and text.find("=", 0, -2) < 0:  # padding is only valid at the end
                     for start in range(0, len(text), _SLICE):
                         await asyncio.sleep(0)

@@ -25,7 +25,7 @@ from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.errors import FieldFault, Forbidden, Unprocessable, invalid_field, invalid_fields
-from tidings.kit.ids import id_text, in_one_form, may_be_ours, uuid_of
+from tidings.kit.ids import id_text, may_be_ours, normalize_id, uuid_of
 from tidings.kit.security.auth import Principal
 
 LOOK_UP_BATCH_SIZE = 100
@@ -177,7 +177,7 @@ class RecipientFinder:
                 with requiring_service("users", to="look up the `external_id` in `user_id`"):
                     raise
             log.warning("accepted_unchecked", what="user", error=str(error))
-            return in_one_form(name)
+            return normalize_id(name)
         if user_id is None:
             raise _unknown_user_error(name)
         return user_id
@@ -185,7 +185,7 @@ class RecipientFinder:
     async def _find_existing_user(self, name: str, caller: Principal, *, dry_run: bool) -> str | None:
         """The user with this `id`, otherwise the one with this `external_id`. No user is created."""
         # `may_be_ours` is only the quicker check.
-        if (may_be_ours(name) or uuid_of(name)) and await self._users.exists(user_id := in_one_form(name)):
+        if (may_be_ours(name) or uuid_of(name)) and await self._users.exists(user_id := normalize_id(name)):
             return user_id
         if not _may_be_external_id(name):
             return None
@@ -257,7 +257,7 @@ class RecipientFinder:
         for index, name in names.items():
             wanted[index] = WantedRecipient(to=Recipient(external_id=name), actor=wanted[index].actor)
         found = await self._users.recipients.find_all(wanted, dry_run=dry_run)
-        contacts = await self._users.contacts([in_one_form(one) for one in names.values()]) if names else ()
+        contacts = await self._users.contacts([normalize_id(one) for one in names.values()]) if names else ()
         erased = await self._erased_ids(name for index, name in names.items() if found[index].user_id)
         for (index, name), contact in zip(names.items(), contacts, strict=True):
             if contact is not None:

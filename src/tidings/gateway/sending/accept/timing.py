@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta, tzinfo
 
 from tidings.contracts.notifications import NewNotification
 from tidings.kit.errors import Unprocessable, invalid_field
-from tidings.kit.formats.datetimes import written
+from tidings.kit.formats.datetimes import format_time
 from tidings.kit.formats.wall_clock import coming_moment_of
 from tidings.kit.ids import now
 
@@ -49,11 +49,11 @@ def check_expiry(
     if expires_at <= now():
         raise invalid_field("$.expires_at", "This time has passed", code="already_expired")
     if send_at is not None and expires_at <= send_at:
-        message = f"The notification would expire before it is sent at {written(send_at)}"
+        message = f"The notification would expire before it is sent at {format_time(send_at)}"
         raise invalid_field("$.expires_at", message, code="expires_before_sending")
     if fallback_at is not None and expires_at <= fallback_at:
         message = (
-            f"The notification expires before its fallback is sent at {written(fallback_at)}. "
+            f"The notification expires before its fallback is sent at {format_time(fallback_at)}. "
             "Choose a later `expires_at`, or fewer `after_seconds`"
         )
         raise invalid_field("$.fallback.after_seconds", message, code="expires_before_fallback")

@@ -17,7 +17,7 @@ from tidings.gateway.sending.batches import examples
 from tidings.gateway.sending.batches.acceptance import accept_all_or_nothing, accept_batch
 from tidings.gateway.sending.batches.dry_runs import BatchDryRunner
 from tidings.gateway.sending.batches.rules import read_batch
-from tidings.kit.concurrency.fair_queuing import current_flow
+from tidings.kit.concurrency.fair_queuing import current_traffic_class
 from tidings.kit.errors import ContentTooLarge, Problem
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.durability import CONFIRMS_ITSELF
@@ -87,7 +87,7 @@ async def send_batch(
     again.
     """
     batch = await read_batch(data, None if idempotency_key is None else read_key(idempotency_key))
-    current_flow.set(batch.traffic_class_of(request.user))
+    current_traffic_class.set(batch.traffic_class_of(request.user))
     usage = usage_of(request)
     if dry_run or is_dry_run(request):
         return Response(await dry_batches.run(batch, request.user, usage), status_code=200)

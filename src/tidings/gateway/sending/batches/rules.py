@@ -19,7 +19,7 @@ from tidings.gateway.sending.accept.reading import (
     names_followers,
     read_notification,
 )
-from tidings.kit.concurrency.fair_queuing import Flow
+from tidings.kit.concurrency.fair_queuing import TrafficClass
 from tidings.kit.errors import ContentTooLarge, invalid_field
 from tidings.kit.http.json_bodies import read_as
 from tidings.kit.security.auth import Principal
@@ -82,11 +82,13 @@ class Batch:
                 names.update({(kind, str(name)) for kind, name in own if isinstance(name, str | int)})
         return any(count > 1 and (kind != "user" or name in stored) for (kind, name), count in names.items())
 
-    def traffic_class_of(self, caller: Principal) -> Flow:
+    def traffic_class_of(self, caller: Principal) -> TrafficClass:
         """The flow for the lowest priority among the items. The caller's single requests pass it."""
         common = self.defaults.get("priority")
         named = {str(item.get("priority", common)) for item in self.items if isinstance(item, dict)}
-        return Flow(max((RANKS.get(name, 0) for name in named), default=0), f"batches of {caller.owner}")
+        return TrafficClass(
+            max((RANKS.get(name, 0) for name in named), default=0), f"batches of {caller.owner}"
+        )
 
     def _has_duplicate_key(self, index: int) -> bool:
         *earlier, own = _idempotency_keys(self.items[: index + 1], self.idempotency_key)

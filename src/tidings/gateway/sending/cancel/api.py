@@ -31,7 +31,7 @@ routes = Routes("/v1/notifications", guards=[requires("notifications:write")], t
     "/{notification_id:str}/cancel",
     status_code=200,
     summary="Cancel a notification",
-    operation_class=example_of(request=examples.NEW_CANCEL, answer=examples.CANCELLED),
+    operation_class=example_of(request=examples.NEW_CANCEL, response_body=examples.CANCELLED),
     errors={
         404: "`unknown_notification`",
         409: "`already_sending` or `already_settled`: `detail` names the notification's state",
@@ -72,7 +72,7 @@ async def cancel_notification(
     "/cancel",
     status_code=200,
     summary="Cancel up to 1,000 notifications",
-    operation_class=example_of(request=examples.NEW_CANCELS, answer=examples.RESULTS),
+    operation_class=example_of(request=examples.NEW_CANCELS, response_body=examples.RESULTS),
     errors={
         422: "`invalid_request`, `naive_time` or `filter_required`: `errors` lists each invalid field",
         503: "`database_unavailable` or `users_unavailable`: The notifications may still be sent. Try again",

@@ -24,7 +24,7 @@ from tidings.contracts.ledger import (
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.cluster import Cluster
-from tidings.kit.redis.hash_slots import ListScript, check_writes, tagged
+from tidings.kit.redis.hash_slots import PerKeyScript, check_writes, with_hash_tag
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 AT_ONCE: Final = 100
@@ -115,7 +115,7 @@ class CancelLedger:
             return decisions
         for start in range(0, len(ids), AT_ONCE):
             some, why = ids[start : start + AT_ONCE], "No worker keeps its ledger in this Redis"
-            keys = [tagged(redis, ledger_key(one), LEDGER_TAG) for one in some]
+            keys = [with_hash_tag(redis, ledger_key(one), LEDGER_TAG) for one in some]
             try:
                 if type(redis) is Cluster:  # if any node fails, workers send without claims on all nodes
                     await check_writes(redis)
@@ -146,7 +146,7 @@ async def _is_used_by_workers(redis: Redis) -> bool:
 async def _mark_cancelled(began_at: datetime | None, redis: Redis, keys: list[str]) -> Sequence[int]:
     if not await _is_used_by_workers(redis):
         return []
-    responses = await ListScript(redis, _BAR)(keys, [CANCELLED, CANCELLED_SECONDS])
+    responses = await PerKeyScript(redis, _BAR)(keys, [CANCELLED, CANCELLED_SECONDS])
     if await _is_used_by_workers(redis) and await _read_ledger_start(redis) == began_at:
         return responses
     # Redis was emptied just now, so the script may have missed sends.
@@ -158,7 +158,7 @@ async def _mark_cancelled(began_at: datetime | None, redis: Redis, keys: list[st
 
 async def _mark_retries_stopped(redis: Redis, keys: list[str]) -> Sequence[int]:
     # In a cluster, the script cannot see leases. So it first names the owners, and then gets the dead ones.
-    script = ListScript(redis, _STOP)
+    script = PerKeyScript(redis, _STOP)
     responses = await script(keys, [STOPPED, CANCELLED_SECONDS, ""])
     if owners := list(
         {owner for one in responses if isinstance(one, bytes) for owner in one.decode().split()}

@@ -64,7 +64,7 @@ routes = Routes(
 @routes.get(
     summary="List dead letters, newest first",
     dependencies=BY_QUERY,
-    operation_class=example_of(answer=examples.LETTERS),
+    operation_class=example_of(response_body=examples.LETTERS),
     errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID, 503: UNAVAILABLE},
 )
 async def list_dead_letters(
@@ -86,7 +86,7 @@ async def list_dead_letters(
     "/groups",
     summary="Group dead letters by cause, largest groups first",
     dependencies=BY_QUERY,
-    operation_class=example_of(answer=examples.GROUPS),
+    operation_class=example_of(response_body=examples.GROUPS),
     errors={422: INVALID, 503: UNAVAILABLE},
 )
 async def group_dead_letters(
@@ -98,7 +98,9 @@ async def group_dead_letters(
 
 
 @routes.get(
-    "/{letter_id:str}", summary="Read a dead letter", operation_class=example_of(answer=examples.DETAIL)
+    "/{letter_id:str}",
+    summary="Read a dead letter",
+    operation_class=example_of(response_body=examples.DETAIL),
 )
 async def read_dead_letter(
     letter_id: IdInPath, request: AuthenticatedRequest, dead_letter_reader: NamedDependency[DeadLetterReader]
@@ -110,7 +112,7 @@ async def read_dead_letter(
 @routes.patch(
     "/{letter_id:str}",
     summary="Edit a dead letter",
-    operation_class=example_of(request=examples.PATCH, answer=examples.DETAIL),
+    operation_class=example_of(request=examples.PATCH, response_body=examples.DETAIL),
     errors={403: SENDER_NOT_ALLOWED, 409: CHANGED, 422: UNDELIVERABLE},
 )
 async def edit_dead_letter(
@@ -137,7 +139,7 @@ async def edit_dead_letter(
     "/{letter_id:str}/replay",
     status_code=202,
     summary="Replay a dead letter",
-    operation_class=example_of(request=examples.NEW_REPLAY, answer=examples.REPLAYED),
+    operation_class=example_of(request=examples.NEW_REPLAY, response_body=examples.REPLAYED),
     errors={
         403: SENDER_NOT_ALLOWED,
         409: f"`already_replayed`, `already_sent`, `already_cancelled`, `dead_letter_changed`, {RESEND_CONFLICTS}",
@@ -174,7 +176,7 @@ async def replay_dead_letter(
     status_code=200,
     summary="Delete dead letters permanently",
     dependencies=BY_QUERY,
-    operation_class=example_of(answer=examples.DISCARDED, query={"group": examples.LETTER.group}),
+    operation_class=example_of(response_body=examples.DISCARDED, query={"group": examples.LETTER.group}),
     errors={422: f"`filter_required`, {INVALID}", 503: UNAVAILABLE},
 )
 async def discard_dead_letters(

@@ -56,7 +56,7 @@ routes = Routes(
 @routes.get(
     "/content",
     summary="Read the content of a notification",
-    operation_class=example_of(answer=CONTENT),
+    operation_class=example_of(response_body=CONTENT),
     errors={
         409: "`content_lost`: The template, the user or a file was deleted",
         503: "`database_unavailable` or `channel_unavailable`",
@@ -73,7 +73,7 @@ async def read_notification_content(
     "/repeat",
     status_code=202,
     summary="Send a notification again",
-    operation_class=example_of(request=NEW_REPEAT, answer=REPEATED),
+    operation_class=example_of(request=NEW_REPEAT, response_body=REPEATED),
     errors={
         409: f"`content_lost`: An attachment was deleted. `already_sent`, {RESEND_CONFLICTS}",
         403: SENDER_NOT_ALLOWED,

@@ -66,7 +66,7 @@ routes = Routes(
 
 @routes.post(
     summary="Create a schedule",
-    operation_class=example_of(request=examples.NEW, answer=examples.SCHEDULE),
+    operation_class=example_of(request=examples.NEW, response_body=examples.SCHEDULE),
     errors={
         403: SENDER_NOT_ALLOWED,
         409: "`too_many_schedules`",
@@ -90,7 +90,7 @@ async def add_schedule(
 
 @routes.get(
     summary="List schedules, newest first",
-    operation_class=example_of(answer=examples.SCHEDULES),
+    operation_class=example_of(response_body=examples.SCHEDULES),
     errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_schedules(
@@ -114,7 +114,9 @@ async def list_schedules(
 
 
 @routes.get(
-    "/{schedule_id:str}", summary="Read a schedule", operation_class=example_of(answer=examples.SCHEDULE)
+    "/{schedule_id:str}",
+    summary="Read a schedule",
+    operation_class=example_of(response_body=examples.SCHEDULE),
 )
 async def read_schedule(
     schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: Planning
@@ -127,7 +129,7 @@ async def read_schedule(
     "/{schedule_id:str}/pause",
     status_code=HTTPStatus.OK,
     summary="Pause a schedule",
-    operation_class=example_of(answer=examples.SCHEDULE),
+    operation_class=example_of(response_body=examples.SCHEDULE),
     errors={409: ENDED},
 )
 async def pause_schedule(
@@ -143,7 +145,7 @@ async def pause_schedule(
     "/{schedule_id:str}/resume",
     status_code=HTTPStatus.OK,
     summary="Resume a schedule",
-    operation_class=example_of(answer=examples.SCHEDULE),
+    operation_class=example_of(response_body=examples.SCHEDULE),
     errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 422: "`no_occurrence` or `unknown_user`", 503: SERVICE_DOWN},
 )
 async def resume_schedule(

@@ -18,7 +18,7 @@ from tidings.kit.broker.port import Broker, BrokerTopology
 from tidings.kit.http.requests import REQUEST_SECONDS
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Database
-from tidings.kit.telemetry.gauges import GaugeReading
+from tidings.kit.telemetry.gauges import GaugeRefresher
 
 HEALTH_TIMEOUT = 1.0
 """Time limit for a service's health check, shorter than the time limit of a scrape."""
@@ -57,7 +57,7 @@ for _route in ("/v1/notifications", "/v1/notifications/batch"):
 
 def gauge_readings(
     database: Database, broker: Broker, topology: BrokerTopology, services: Mapping[str, ServiceHttp]
-) -> Sequence[GaugeReading]:
+) -> Sequence[GaugeRefresher]:
     """All gauges, each read independently of the others. `services` are those that the gateway calls."""
     store = MonitoringStore(database)
     queues = [*(spec.name for spec in topology.queues), topology.failed_queue]
@@ -81,12 +81,12 @@ def gauge_readings(
         CONSUMERS.clear()
 
     return [
-        GaugeReading(read_oldest_waits, OLDEST_WAITING.clear),
-        GaugeReading(partial(_read_held, store), OLDEST_HELD.clear),
-        GaugeReading(partial(_read_service_health, services), SERVICE_RESPONDS.clear),
-        GaugeReading(read_callback_failures, partial(CALLBACKS_FAILING.set, nan)),
-        GaugeReading(partial(_read_complaints, ResultStore(database)), COMPLAINTS.clear),
-        GaugeReading(read_queue_counts, clear_queue_counts),
+        GaugeRefresher(read_oldest_waits, OLDEST_WAITING.clear),
+        GaugeRefresher(partial(_read_held, store), OLDEST_HELD.clear),
+        GaugeRefresher(partial(_read_service_health, services), SERVICE_RESPONDS.clear),
+        GaugeRefresher(read_callback_failures, partial(CALLBACKS_FAILING.set, nan)),
+        GaugeRefresher(partial(_read_complaints, ResultStore(database)), COMPLAINTS.clear),
+        GaugeRefresher(read_queue_counts, clear_queue_counts),
     ]
 
 

@@ -15,7 +15,7 @@ from tidings.kit.audit.store import ACTOR
 from tidings.kit.audit.store import record as audit
 from tidings.kit.ids import first_id_at
 from tidings.kit.postgres.database import Connection
-from tidings.kit.postgres.session_limits import LONGEST_USE, TABLE_WAIT, lock_wait
+from tidings.kit.postgres.session_limits import LONGEST_USE, TABLE_WAIT, lock_timeout_sql
 from tidings.kit.postgres.stores import SqlStore
 
 WEEK: Final = timedelta(days=7)
@@ -213,7 +213,9 @@ async def _lock_tables(
     # Without `only`, this would also wait for the vacuum of any other week.
     names = ", ".join(f"only {table}" for table in tables)
     try:
-        await connection.execute(f"{lock_wait(seconds)}; lock table {names} in {mode} mode; {lock_wait(0)}")
+        await connection.execute(
+            f"{lock_timeout_sql(seconds)}; lock table {names} in {mode} mode; {lock_timeout_sql(0)}"
+        )
     except (asyncpg.LockNotAvailableError, asyncpg.DeadlockDetectedError) as error:
         raise (Interrupted if mode == "access exclusive" else Busy)(str(error)) from error
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import asyncpg
 
-from tidings.kit.broker.message_spans import recorded
+from tidings.kit.broker.message_spans import with_tracing
 from tidings.kit.broker.port import (
-    LONGEST_LIST,
+    MAX_LIST_SIZE,
     Broker,
     BrokerTopology,
     BrokerUnavailable,
@@ -22,8 +22,13 @@ from tidings.kit.broker.port import (
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.consumer import PostgresConsumer
 from tidings.kit.broker.postgres.schema import Connection
-from tidings.kit.broker.postgres.session import TROUBLE, check_publishing, describe, prepare
-from tidings.kit.broker.postgres.watch import QueueWatch, Subscriber
+from tidings.kit.broker.postgres.session import (
+    CONNECTION_ERRORS,
+    check_publishing,
+    describe_error,
+    prepare_connection,
+)
+from tidings.kit.broker.postgres.watch import QueueWatcher, Subscriber
 from tidings.kit.postgres.session_limits import CANCEL_SECONDS
 from tidings.kit.postgres.urls import CONNECT_SHARE, close_pool, create_pool
 
@@ -40,26 +45,26 @@ class PostgresBroker(Broker):
         self._queues = {*(spec.name for spec in topology.queues), topology.failed_queue}
         self._pool = pool
         self._limit = limit
-        self._watch = QueueWatch(url)
+        self._watch = QueueWatcher(url)
         self._consumers: list[PostgresConsumer] = []
         self._has_publish_failed = False
 
     async def publish(self, queue: str, messages: Sequence[Message], *, bundled: bool = False) -> None:  # noqa: ARG002 - one statement writes them all
         """Publish messages, and return when they are committed: all of them, or none."""
-        self._check(queue)
+        self._require_known_queue(queue)
         if not messages:
             return
         try:
-            async with self._connection(f"publishing to {queue}") as connection:
+            async with self._connection_with_timeout(f"publishing to {queue}") as connection:
                 await store.insert(connection, queue, messages)
         except BrokerUnavailable:
             self._has_publish_failed = True
             raise
 
     async def consume_lists(
-        self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = LONGEST_LIST
+        self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = MAX_LIST_SIZE
     ) -> Consumer:
-        self._check(queue)
+        self._require_known_queue(queue)
         self._watch.add(subscriber := Subscriber(queue, concurrency))
         consumer = PostgresConsumer(
             self._url,
@@ -73,29 +78,29 @@ class PostgresBroker(Broker):
         return consumer
 
     async def depth(self, queue: str) -> int:
-        self._check(queue)  # `counts` would also read all locks of the server
-        async with self._connection(f"asking for {queue}") as connection:
-            return await store.waiting(connection, queue)
+        self._require_known_queue(queue)  # `counts` would also read all locks of the server
+        async with self._connection_with_timeout(f"asking for {queue}") as connection:
+            return await store.count_ready(connection, queue)
 
     async def delayed(self, queue: str) -> int:
-        self._check(queue)
-        async with self._connection(f"asking for {queue}") as connection:
-            return await store.delayed(connection, queue)
+        self._require_known_queue(queue)
+        async with self._connection_with_timeout(f"asking for {queue}") as connection:
+            return await store.count_delayed(connection, queue)
 
     async def counts(self, queue: str) -> QueueCounts:
         """The depth and the consumers of a queue. Queues have no limit here."""
-        self._check(queue)
-        async with self._connection(f"asking for {queue}") as connection:
+        self._require_known_queue(queue)
+        async with self._connection_with_timeout(f"asking for {queue}") as connection:
             return QueueCounts(
-                await store.waiting(connection, queue), await store.consumers(connection, queue)
+                await store.count_ready(connection, queue), await store.count_consumers(connection, queue)
             )
 
     async def ping(self) -> None:
         """Raise unless messages can be published."""
-        async with self._in_time("asking for a response"):
+        async with self._errors_as_unavailable("asking for a response"):
             # With the watch, an idle process needs no second connection.
             if self._has_publish_failed or not await self._watch.responds():
-                async with self._pooled() as connection:
+                async with self._pooled_connection() as connection:
                     await check_publishing(connection, always_writes=self._has_publish_failed)
                 self._has_publish_failed = False
 
@@ -106,37 +111,39 @@ class PostgresBroker(Broker):
         await self._watch.close()
         await close_pool(self._pool, _CLOSE_LIMIT)
 
-    def _check(self, queue: str) -> None:
+    def _require_known_queue(self, queue: str) -> None:
         if queue not in self._queues:
             raise ValueError(f"no queue {queue!r} in the topology, only {', '.join(sorted(self._queues))}")
 
     @asynccontextmanager
-    async def _connection(self, doing: str) -> AsyncIterator[Connection]:
-        async with self._in_time(doing), self._pooled() as connection:
+    async def _connection_with_timeout(self, operation: str) -> AsyncIterator[Connection]:
+        async with self._errors_as_unavailable(operation), self._pooled_connection() as connection:
             yield connection
 
     @asynccontextmanager
-    async def _pooled(self) -> AsyncIterator[Connection]:
+    async def _pooled_connection(self) -> AsyncIterator[Connection]:
         connection = await self._pool.acquire()
         try:
             yield connection
         except BaseException:
             # The state of this connection is unknown, and the server may never respond on it.
-            with suppress(*TROUBLE):
+            with suppress(*CONNECTION_ERRORS):
                 await connection.close(timeout=CANCEL_SECONDS)
             raise
         finally:
             await self._pool.release(connection)
 
     @asynccontextmanager
-    async def _in_time(self, doing: str) -> AsyncIterator[None]:
+    async def _errors_as_unavailable(self, operation: str) -> AsyncIterator[None]:
         try:
             async with asyncio.timeout(self._limit):
                 yield
         except TimeoutError as error:
-            raise BrokerUnavailable(f"{doing}: PostgreSQL did not answer within {self._limit:g} s") from error
-        except TROUBLE as error:
-            raise BrokerUnavailable(f"{doing}: {describe(error)}") from error
+            raise BrokerUnavailable(
+                f"{operation}: PostgreSQL did not answer within {self._limit:g} s"
+            ) from error
+        except CONNECTION_ERRORS as error:
+            raise BrokerUnavailable(f"{operation}: {describe_error(error)}") from error
 
 
 @asynccontextmanager
@@ -150,11 +157,11 @@ async def open_postgres(url: str, topology: BrokerTopology, publish_limit: float
         min_size=0,
         max_size=_POOL_SIZE,
         timeout=publish_limit * CONNECT_SHARE,
-        init=partial(prepare, seconds=publish_limit),
+        init=partial(prepare_connection, seconds=publish_limit),
         server_settings={"application_name": "tidings-broker"},
     )
     broker = PostgresBroker(url, topology, pool, publish_limit)
     try:
-        yield recorded(broker, "postgresql", {})
+        yield with_tracing(broker, "postgresql", {})
     finally:
         await broker.close()

@@ -8,10 +8,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from time import monotonic
 
-from tidings.kit.broker.handler_runner import Handling
+from tidings.kit.broker.handler_runner import HandlerRunner
 from tidings.kit.broker.port import UNTOUCHED, ListHandler, Requeue
-from tidings.kit.broker.postgres.session import POLL, ConsumerSession, Reconnecting, open_session
-from tidings.kit.broker.postgres.watch import QueueWatch, Subscriber
+from tidings.kit.broker.postgres.session import POLL, ConsumerSession, ReconnectBackoff, open_session
+from tidings.kit.broker.postgres.watch import QueueWatcher, Subscriber
 from tidings.kit.concurrency.background import start_supervised, stop_supervised
 
 _RENEW_INTERVAL = 10.0
@@ -24,7 +24,7 @@ class PostgresConsumer:
     """The consumer of one queue, until `stop`."""
 
     url: str
-    watch: QueueWatch
+    watch: QueueWatcher
     subscriber: Subscriber
     failed_queue: str
     handler: ListHandler
@@ -33,8 +33,8 @@ class PostgresConsumer:
     def __post_init__(self) -> None:
         self._queue = self.subscriber.queue
         # The next list is prepared while one is sent, even if some slow messages of earlier lists are left.
-        self._places = self.subscriber.concurrency + 2 * (self.longest - 1)
-        self._handling = Handling(self._queue, self.handler, places=self._places, longest=self.longest)
+        self._slots = self.subscriber.concurrency + 2 * (self.longest - 1)
+        self._runner = HandlerRunner(self._queue, self.handler, slots=self._slots, longest=self.longest)
         self._session: ConsumerSession | None = None
         self._stopping = False
         self._finished = asyncio.Event()
@@ -43,15 +43,15 @@ class PostgresConsumer:
 
     @property
     def in_flight(self) -> int:
-        return self._handling.in_flight
+        return self._runner.in_flight
 
     @property
     def lowest_id(self) -> str | None:
-        return self._handling.lowest_id
+        return self._runner.lowest_id
 
     async def stop(self, *, limit: float) -> None:
         self._stopping = True
-        await self._handling.stop(limit=limit)
+        await self._runner.stop(limit=limit)
         self._finished.set()
         if self._session is not None:
             self._session.wake.set()
@@ -60,50 +60,52 @@ class PostgresConsumer:
         self.watch.remove(self.subscriber)
 
     async def _keep_consuming(self) -> None:
-        reconnecting = Reconnecting()
+        backoff = ReconnectBackoff()
         while not self._stopping:
             await self.watch.wait_for_work(self.subscriber)
             async with (
-                reconnecting.attempt(self._queue),
+                backoff.attempt(self._queue),
                 open_session(self.url, self._queue, self.failed_queue) as session,
             ):
-                reconnecting.succeed()
+                backoff.reset()
                 self._session = session
                 try:
-                    await self._pump(session)
+                    await self._consume_until_idle(session)
                 finally:
                     self._session = None
 
-    async def _pump(self, session: ConsumerSession) -> None:
+    async def _consume_until_idle(self, session: ConsumerSession) -> None:
         """Work until the consumer has stopped, or is idle."""
         while True:
             session.wake.clear()
             await session.flush()
             if self._finished.is_set():
                 return
-            await self._keep_house(session)
-            if not await _wait_for_work(session, POLL if self._stopping else await self._claim(session)):
+            await self._reclaim_and_renew_leases(session)
+            if not await _wait_for_work(
+                session, POLL if self._stopping else await self._claim_messages(session)
+            ):
                 return
 
-    async def _claim(self, session: ConsumerSession) -> float:
+    async def _claim_messages(self, session: ConsumerSession) -> float:
         """Claim as many whole lists as there are places for. So lists stay long if places are freed singly.
 
         Returns the seconds until the next look.
         """
-        free = (self._places - session.held) // self.longest * self.longest
+        free = (self._slots - session.held) // self.longest * self.longest
         if not free:
             return POLL
         arrived = await session.claim(free)
         if self._stopping:  # it began during the claim
-            for delivery, tell in arrived:
-                tell(delivery, Requeue() if delivery.redelivered else UNTOUCHED)
+            for delivery, send_settlement in arrived:
+                send_settlement(delivery, Requeue() if delivery.redelivered else UNTOUCHED)
             return POLL
-        self._handling.start(arrived)
-        if self._places - session.held < self.longest:
+        self._runner.start(arrived)
+        if self._slots - session.held < self.longest:
             return POLL
-        return await session.seconds_until_look()
+        return await session.seconds_until_poll()
 
-    async def _keep_house(self, session: ConsumerSession) -> None:
+    async def _reclaim_and_renew_leases(self, session: ConsumerSession) -> None:
         now = asyncio.get_running_loop().time()
         if now >= self._reclaim_at:
             self._reclaim_at = now + POLL

@@ -10,17 +10,17 @@ from time import monotonic
 import asyncpg
 import structlog
 
-from tidings.kit.broker.deadletters import HANDOUT_LIMIT, dead_letter_headers, handed_out_too_often
-from tidings.kit.broker.handler_runner import TellBroker
+from tidings.kit.broker.deadletters import DELIVERY_LIMIT, dead_letter_headers, delivery_limit_rejection
+from tidings.kit.broker.handler_runner import SendSettlement
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Requeue, Settlement
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.schema import Connection, ensure_schema
 from tidings.kit.postgres.pooler import is_from_pooler
-from tidings.kit.postgres.session_limits import for_broker
+from tidings.kit.postgres.session_limits import broker_limits_sql
 from tidings.kit.postgres.urls import connect
-from tidings.kit.telemetry.outage_logger import Waiting
+from tidings.kit.telemetry.outage_logger import OutageLogger
 
-TROUBLE = (
+CONNECTION_ERRORS = (
     OSError,
     TimeoutError,
     ValueError,  # an invalid parameter in the URL
@@ -38,14 +38,14 @@ IDLE_POLL = 10.0
 changes by hand, and connections that a firewall has dropped."""
 
 _SHORTEST_WAIT = 0.01  # another consumer may be claiming the message that is due
-_ANSWER_LIMIT = 10.0
+_RESPONSE_TIMEOUT = 10.0
 _CLOSE_LIMIT = 3.0
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 2.0
 
 _log = structlog.get_logger(__name__)
 
 
-_Due = tuple[int, Delivery, Settlement]
+_PendingSettlement = tuple[int, Delivery, Settlement]
 """A row's number, its message, and the settlement that waits for the next batch."""
 
 
@@ -61,45 +61,45 @@ class ConsumerSession:
         self._connection = connection
         self._queue = queue
         self._failed_queue = failed_queue
-        self._due: list[_Due] = []
+        self._due: list[_PendingSettlement] = []
         self._written: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         self._held = 0
-        self._has_news = False
-        self._look_at = 0.0
+        self._may_have_messages = False
+        self._poll_at = 0.0
 
     @property
     def held(self) -> int:
         """Messages that were delivered to us and are not settled yet."""
         return self._held
 
-    async def claim(self, limit: int) -> list[tuple[Delivery, TellBroker]]:
+    async def claim(self, limit: int) -> list[tuple[Delivery, SendSettlement]]:
         """Claim messages for handlers. Those that were handed out too often become dead letters.
 
         This asks PostgreSQL only if there may be some.
         """
-        if not self._has_news and monotonic() < self._look_at:
+        if not self._may_have_messages and monotonic() < self._poll_at:
             return []
-        self._has_news = False
+        self._may_have_messages = False
         claimed = await store.claim(self._connection, self._queue, self.owner, limit)
-        self._has_news |= len(claimed) == limit
+        self._may_have_messages |= len(claimed) == limit
         self._held += len(claimed)
-        arrived: list[tuple[Delivery, TellBroker]] = []
+        arrived: list[tuple[Delivery, SendSettlement]] = []
         for seq, message, attempt, hand_outs in claimed:
             delivery = Delivery(
                 self._queue, message, attempt, redelivered=hand_outs > 1, returns=hand_outs - 1
             )
-            if hand_outs > HANDOUT_LIMIT and self._queue != self._failed_queue:
-                self._settle(seq, delivery, handed_out_too_often())
+            if hand_outs > DELIVERY_LIMIT and self._queue != self._failed_queue:
+                self._queue_settlement(seq, delivery, delivery_limit_rejection())
             else:
-                arrived.append((delivery, partial(self._settle, seq)))
+                arrived.append((delivery, partial(self._queue_settlement, seq)))
         return arrived
 
-    async def seconds_until_look(self) -> float:
+    async def seconds_until_poll(self) -> float:
         """The time until a message may be available without a notification."""
-        if monotonic() >= self._look_at:
+        if monotonic() >= self._poll_at:
             due = await store.next_due(self._connection, self._queue)
-            self._look_at = monotonic() + (POLL if due is None else min(due, POLL))
-        return max(self._look_at - monotonic(), _SHORTEST_WAIT)
+            self._poll_at = monotonic() + (POLL if due is None else min(due, POLL))
+        return max(self._poll_at - monotonic(), _SHORTEST_WAIT)
 
     async def seconds_until_work(self) -> float:
         [seconds] = await store.seconds_until_work(self._connection, [self._queue], most=IDLE_POLL)
@@ -112,7 +112,7 @@ class ConsumerSession:
         written, self._written = self._written, asyncio.get_running_loop().create_future()
         settled = False
         try:
-            await self._write(batch)
+            await self._write_settlements(batch)
             settled = True
         finally:
             self._held -= len(batch)
@@ -126,29 +126,29 @@ class ConsumerSession:
     async def reclaim(self) -> None:
         """Return the messages of dead consumers to the queue."""
         await store.reclaim(self._connection, self._queue)
-        self._look_at = 0.0
+        self._poll_at = 0.0
 
-    def lose(self, *_: object) -> None:
+    def mark_lost(self, *_: object) -> None:
         """Handle the loss of the connection. Messages that are not settled are delivered again."""
         if not self._written.done():
             self._written.set_result(False)
         self._due.clear()
         self.wake.set()
 
-    def notice(self, _connection: object, _pid: int, _channel: str, payload: object) -> None:
+    def on_notification(self, _connection: object, _pid: int, _channel: str, payload: object) -> None:
         """Wake up, because a publisher or another consumer made a message available."""
         if payload == self._queue:
-            self._has_news = True
+            self._may_have_messages = True
             self.wake.set()
 
-    def _settle(self, seq: int, delivery: Delivery, settlement: Settlement) -> asyncio.Future[bool]:
+    def _queue_settlement(self, seq: int, delivery: Delivery, settlement: Settlement) -> asyncio.Future[bool]:
         """Settle with the next batch. The result is False if the session ends before that."""
         if not self._written.done():
             self._due.append((seq, delivery, settlement))
             self.wake.set()
         return self._written
 
-    async def _write(self, batch: list[_Due]) -> None:
+    async def _write_settlements(self, batch: list[_PendingSettlement]) -> None:
         acknowledged, returned = [], []
         waits: list[tuple[int, float, int, int]] = []
         letters: list[tuple[int, dict[str, str]]] = []
@@ -165,10 +165,10 @@ class ConsumerSession:
         if acknowledged:
             await store.acknowledge(self._connection, self.owner, acknowledged)
         if returned:
-            await store.hand_back(self._connection, self.owner, returned)
+            await store.requeue(self._connection, self.owner, returned)
         if waits:
             await store.delay(self._connection, self.owner, waits)
-            self._look_at = 0.0
+            self._poll_at = 0.0
         if letters:
             await store.dead_letter(self._connection, self.owner, self._failed_queue, letters)
 
@@ -178,34 +178,37 @@ async def open_session(url: str, queue: str, failed_queue: str) -> AsyncIterator
     """Connect, listen to the queue and show other consumers that this one is alive."""
     async with open_connection(url, f"tidings-broker {queue}") as connection:
         session = ConsumerSession(connection, queue, failed_queue, owner=secrets.randbits(62))
-        connection.add_termination_listener(session.lose)
+        connection.add_termination_listener(session.mark_lost)
         try:
             await store.take_ownership(connection, session.owner)
-            await connection.add_listener(store.CHANNEL, session.notice)
+            await connection.add_listener(store.CHANNEL, session.on_notification)
             yield session
         finally:
-            session.lose()
+            session.mark_lost()
 
 
 @asynccontextmanager
 async def open_connection(url: str, name: str) -> AsyncIterator[Connection]:
     """A connection outside of the pool. `name` identifies it in PostgreSQL."""
     connection: Connection = await connect(
-        url, timeout=_ANSWER_LIMIT, command_timeout=_ANSWER_LIMIT, server_settings={"application_name": name}
+        url,
+        timeout=_RESPONSE_TIMEOUT,
+        command_timeout=_RESPONSE_TIMEOUT,
+        server_settings={"application_name": name},
     )
     try:
-        await prepare(connection, seconds=_ANSWER_LIMIT)
+        await prepare_connection(connection, seconds=_RESPONSE_TIMEOUT)
         await store.plan_once(connection)
         yield connection
     finally:
-        with suppress(*TROUBLE):
+        with suppress(*CONNECTION_ERRORS):
             await connection.close(timeout=_CLOSE_LIMIT)
 
 
-async def prepare(connection: Connection, *, seconds: float) -> None:
+async def prepare_connection(connection: Connection, *, seconds: float) -> None:
     """Set up a new connection, whose statements may take so many seconds."""
     await ensure_schema(connection)
-    await connection.execute(for_broker(seconds))
+    await connection.execute(broker_limits_sql(seconds))
 
 
 async def check_publishing(connection: Connection, *, always_writes: bool = False) -> None:
@@ -222,25 +225,25 @@ async def check_publishing(connection: Connection, *, always_writes: bool = Fals
     )
 
 
-def describe(error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     if is_from_pooler(error):
         return "TIDINGS_BROKER_URL leads to a pooler such as PgBouncer. Set it to PostgreSQL itself"
     return repr(error)
 
 
-class Reconnecting:
+class ReconnectBackoff:
     """Logs why a connection has failed, and pauses before the next one, longer each time."""
 
     def __init__(self) -> None:
         self._pause = _FIRST_PAUSE
-        self._waiting = Waiting("consumer_waits_for_broker")
+        self._outage = OutageLogger("consumer_waits_for_broker")
 
     @asynccontextmanager
     async def attempt(self, queue: str) -> AsyncIterator[None]:
         try:
             yield
-        except TROUBLE as error:
-            self._waiting.say(queue=queue, error=describe(error))
+        except CONNECTION_ERRORS as error:
+            self._outage.log_failure(queue=queue, error=describe_error(error))
         except Exception:  # noqa: BLE001 - a consumer that ends in silence is worse than one that goes on
             _log.exception("consumer_session_failed", queue=queue, retry_in=self._pause)
         else:
@@ -248,6 +251,6 @@ class Reconnecting:
         await asyncio.sleep(self._pause)
         self._pause = min(self._pause * 2, _LONGEST_PAUSE)
 
-    def succeed(self) -> None:
+    def reset(self) -> None:
         self._pause = _FIRST_PAUSE
-        self._waiting.end()
+        self._outage.end()

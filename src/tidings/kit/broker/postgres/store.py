@@ -34,7 +34,7 @@ async def insert(connection: Connection, queue: str, messages: Sequence[Message]
     )
 
 
-async def waiting(connection: Connection, queue: str) -> int:
+async def count_ready(connection: Connection, queue: str) -> int:
     """Messages that could be delivered now."""
     count: int = await connection.fetchval(
         "SELECT count(*) FROM broker.message WHERE queue = $1 AND owner IS NULL AND available_at <= now()",
@@ -43,7 +43,7 @@ async def waiting(connection: Connection, queue: str) -> int:
     return count
 
 
-async def delayed(connection: Connection, queue: str) -> int:
+async def count_delayed(connection: Connection, queue: str) -> int:
     """Messages that can only be delivered later."""
     count: int = await connection.fetchval(
         "SELECT count(*) FROM broker.message WHERE queue = $1 AND owner IS NULL AND available_at > now()",
@@ -52,16 +52,16 @@ async def delayed(connection: Connection, queue: str) -> int:
     return count
 
 
-async def show_consumer(connection: Connection, queue: str, key: int) -> None:
-    """Have `consumers` count one more, for as long as this connection exists."""
+async def register_consumer(connection: Connection, queue: str, key: int) -> None:
+    """Have `count_consumers` count one more, for as long as this connection exists."""
     await connection.execute("SELECT pg_advisory_lock(hashtext($1), $2)", queue, key)
 
 
-async def hide_consumer(connection: Connection, queue: str, key: int) -> None:
+async def unregister_consumer(connection: Connection, queue: str, key: int) -> None:
     await connection.execute("SELECT pg_advisory_unlock(hashtext($1), $2)", queue, key)
 
 
-async def consumers(connection: Connection, queue: str) -> int:
+async def count_consumers(connection: Connection, queue: str) -> int:
     count: int = await connection.fetchval(
         """
         SELECT count(*) FROM pg_locks
@@ -148,7 +148,7 @@ async def acknowledge(connection: Connection, owner: int, seqs: Sequence[int]) -
     await connection.execute("DELETE FROM broker.message WHERE seq = ANY($1) AND owner = $2", seqs, owner)
 
 
-async def hand_back(connection: Connection, owner: int, seqs: Sequence[int]) -> None:
+async def requeue(connection: Connection, owner: int, seqs: Sequence[int]) -> None:
     """Make the messages available to any consumer immediately."""
     await connection.execute(
         """

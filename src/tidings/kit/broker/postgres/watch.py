@@ -8,7 +8,7 @@ import structlog
 
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.schema import Connection
-from tidings.kit.broker.postgres.session import IDLE_POLL, Reconnecting, check_publishing, open_connection
+from tidings.kit.broker.postgres.session import IDLE_POLL, ReconnectBackoff, check_publishing, open_connection
 from tidings.kit.concurrency.background import start_supervised, stop_supervised
 from tidings.kit.jobs import Wakeup
 
@@ -27,13 +27,13 @@ class Subscriber:
     has_work: asyncio.Event = field(default_factory=asyncio.Event)
 
 
-class QueueWatch:
+class QueueWatcher:
     """Wakes idle consumers, and shows other processes that they exist. The first consumer connects it."""
 
     def __init__(self, url: str) -> None:
         self._url = url
         self._subscribers: set[Subscriber] = set()
-        self._look = Wakeup()
+        self._poll = Wakeup()
         self._task: asyncio.Task[object] | None = None
         self._closing = False
         self._pings: list[asyncio.Future[bool]] | None = None
@@ -41,17 +41,17 @@ class QueueWatch:
 
     def add(self, subscriber: Subscriber) -> None:
         self._subscribers.add(subscriber)
-        self._look.wake()
-        self._task = self._task or start_supervised(self._keep_watching())
+        self._poll.wake()
+        self._task = self._task or start_supervised(self._watch_with_reconnects())
 
     def remove(self, subscriber: Subscriber) -> None:
         self._subscribers.discard(subscriber)
-        self._look.wake()
+        self._poll.wake()
 
     async def wait_for_work(self, subscriber: Subscriber) -> None:
         """Return when the queue has a message that is due, or one that a dead consumer may hold."""
         subscriber.has_work.clear()
-        self._look.wake()
+        self._poll.wake()
         await subscriber.has_work.wait()
 
     async def responds(self) -> bool:
@@ -60,57 +60,59 @@ class QueueWatch:
             return False
         response: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         self._pings.append(response)
-        self._look.wake()
+        self._poll.wake()
         return await response
 
     async def close(self) -> None:
         if self._task is None:
             return
         self._closing = True
-        self._look.wake()
+        self._poll.wake()
         if self._pings is not None:  # Interrupting a statement would need another connection.
             await asyncio.wait([self._task], timeout=_CLOSE_LIMIT)
         await stop_supervised(self._task)
 
-    async def _keep_watching(self) -> None:
-        reconnecting = Reconnecting()
+    async def _watch_with_reconnects(self) -> None:
+        backoff = ReconnectBackoff()
         while not self._closing:
             queues = ", ".join(sorted(one.queue for one in self._subscribers))
             async with (
-                reconnecting.attempt(queues),
+                backoff.attempt(queues),
                 open_connection(self._url, "tidings-broker") as connection,
             ):
-                connection.add_termination_listener(lambda _: self._look.wake())
-                await connection.add_listener(store.CHANNEL, self._notice)
-                reconnecting.succeed()
-                await self._watch(connection)
+                connection.add_termination_listener(lambda _: self._poll.wake())
+                await connection.add_listener(store.CHANNEL, self._on_notification)
+                backoff.reset()
+                await self._poll_queues(connection)
 
-    async def _watch(self, connection: Connection) -> None:
-        shown: set[Subscriber] = set()
+    async def _poll_queues(self, connection: Connection) -> None:
+        registered: set[Subscriber] = set()
         pings: list[asyncio.Future[bool]] = []
         self._pings = pings
         try:
             while not self._closing:
-                self._look.clear()
+                self._poll.clear()
                 asked = len(pings)
-                shown = await self._show(connection, shown)
-                self._look.wake_in(await self._wake_consumers(connection))
+                registered = await self._sync_consumer_registrations(connection, registered)
+                self._poll.wake_in(await self._wake_consumers(connection))
                 if asked:
                     await check_publishing(connection)
-                _respond(pings[:asked], responds=True)
+                _resolve_pings(pings[:asked], responds=True)
                 del pings[:asked]
-                await self._look.wait()
+                await self._poll.wait()
         finally:
             self._pings = None
-            _respond(pings, responds=False)
+            _resolve_pings(pings, responds=False)
 
-    async def _show(self, connection: Connection, shown: set[Subscriber]) -> set[Subscriber]:
+    async def _sync_consumer_registrations(
+        self, connection: Connection, registered: set[Subscriber]
+    ) -> set[Subscriber]:
         present = set(self._subscribers)
-        for one in present - shown:
-            await store.show_consumer(connection, one.queue, one.key)
+        for one in present - registered:
+            await store.register_consumer(connection, one.queue, one.key)
             _log.info("consumer_started", queue=one.queue, concurrency=one.concurrency)
-        for one in shown - present:
-            await store.hide_consumer(connection, one.queue, one.key)
+        for one in registered - present:
+            await store.unregister_consumer(connection, one.queue, one.key)
         return present
 
     async def _wake_consumers(self, connection: Connection) -> float:
@@ -122,13 +124,13 @@ class QueueWatch:
                 one.has_work.set()
         return min((seconds for seconds in waits if seconds > 0), default=IDLE_POLL)
 
-    def _notice(self, _connection: object, _pid: int, _channel: str, queue: object) -> None:
+    def _on_notification(self, _connection: object, _pid: int, _channel: str, queue: object) -> None:
         for one in self._subscribers:
             if one.queue == queue:
                 one.has_work.set()
 
 
-def _respond(pings: list[asyncio.Future[bool]], *, responds: bool) -> None:
+def _resolve_pings(pings: list[asyncio.Future[bool]], *, responds: bool) -> None:
     for ping in pings:
         if not ping.done():
             ping.set_result(responds)

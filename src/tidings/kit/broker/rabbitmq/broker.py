@@ -5,9 +5,9 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 
-from tidings.kit.broker.message_spans import recorded
+from tidings.kit.broker.message_spans import with_tracing
 from tidings.kit.broker.port import (
-    LONGEST_LIST,
+    MAX_LIST_SIZE,
     Broker,
     BrokerTopology,
     Consumer,
@@ -15,11 +15,11 @@ from tidings.kit.broker.port import (
     Message,
     QueueCounts,
 )
-from tidings.kit.broker.rabbitmq.bundles import BundleSizes, in_bundles
+from tidings.kit.broker.rabbitmq.bundles import BundleSizes, pack_bundles
 from tidings.kit.broker.rabbitmq.consumer import RabbitConsumer
 from tidings.kit.broker.rabbitmq.publisher import Publisher
 from tidings.kit.broker.rabbitmq.topology import Layout, waiting_queue
-from tidings.kit.broker.rabbitmq.wire import outgoing
+from tidings.kit.broker.rabbitmq.wire import to_wire_message
 
 
 class RabbitBroker(Broker):
@@ -35,12 +35,14 @@ class RabbitBroker(Broker):
     async def publish(self, queue: str, messages: Sequence[Message], *, bundled: bool = False) -> None:
         """Publish messages, and return when they are on the disks of a majority of the queue's nodes."""
         route = self._layout.route(queue)
-        published = [outgoing(message) for message in (in_bundles(messages) if bundled else messages)]
+        published = [
+            to_wire_message(message) for message in (pack_bundles(messages) if bundled else messages)
+        ]
         await self._publisher.send(route, published)
         self._sizes[queue].add(len(published), len(messages))
 
     async def consume_lists(
-        self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = LONGEST_LIST
+        self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = MAX_LIST_SIZE
     ) -> Consumer:
         self._layout.route(queue)
         consumer = RabbitConsumer(
@@ -66,8 +68,8 @@ class RabbitBroker(Broker):
     async def counts(self, queue: str) -> QueueCounts:
         """The depth, the consumers and the limit of a queue."""
         self._layout.route(queue)
-        counts = replace(await self._publisher.inspect(queue), most=self._layout.most(queue))
-        return self._sizes[queue].corrected(counts)
+        counts = replace(await self._publisher.inspect(queue), most=self._layout.max_length(queue))
+        return self._sizes[queue].estimate_counts(counts)
 
     async def ping(self) -> None:
         """Raise unless the broker responds on the publishing connection."""
@@ -87,6 +89,6 @@ async def open_rabbitmq(url: str, topology: BrokerTopology, publish_limit: float
     broker = RabbitBroker(url, layout, Publisher(url, layout, publish_limit))
     routes = {queue: f"{route.exchange}:{route.routing_key}" for queue, route in layout.routes.items()}
     try:
-        yield recorded(broker, "rabbitmq", routes)
+        yield with_tracing(broker, "rabbitmq", routes)
     finally:
         await broker.close()

@@ -13,9 +13,9 @@ from uuid import uuid4
 
 import msgspec
 
-from tidings.kit.broker.handler_runner import Handling
+from tidings.kit.broker.handler_runner import HandlerRunner
 from tidings.kit.broker.port import Delivery, Message, QueueCounts, Settlement
-from tidings.kit.broker.rabbitmq.settling import MessageSettler, Original, Settled
+from tidings.kit.broker.rabbitmq.settling import MessageSettler, ReceivedMessage, SettledDelivery
 
 MAX_MESSAGES = 50
 """A consumer gets as many bundles ahead of its work as it would get messages. Larger ones would keep other
@@ -29,21 +29,21 @@ _Member = tuple[str, bytes, dict[str, str]]
 _decode = msgspec.msgpack.Decoder(list[_Member]).decode
 
 
-def in_bundles(messages: Sequence[Message]) -> Iterator[Message]:
+def pack_bundles(messages: Sequence[Message]) -> Iterator[Message]:
     """The messages in bundles, in the same order. A large message stays alone."""
     members: list[Message] = []
     size = 0
     for message in messages:
         size += len(message.body)
         if members and (len(members) == MAX_MESSAGES or size > MAX_BYTES):
-            yield _bundle(members)
+            yield _encode_bundle(members)
             members, size = [], len(message.body)
         members.append(message)
     if members:
-        yield _bundle(members)
+        yield _encode_bundle(members)
 
 
-def unbundled(delivery: Delivery) -> list[Delivery]:
+def unpack_bundle(delivery: Delivery) -> list[Delivery]:
     """A delivery for each message of the bundle; the same delivery if it is not a bundle."""
     if _HEADER not in delivery.message.headers:
         return [delivery]
@@ -63,7 +63,7 @@ def unbundled(delivery: Delivery) -> list[Delivery]:
     ]
 
 
-def _bundle(members: Sequence[Message]) -> Message:
+def _encode_bundle(members: Sequence[Message]) -> Message:
     if len(members) == 1:
         return members[0]
     body = msgspec.msgpack.encode([(one.id, one.body, dict(one.headers)) for one in members])
@@ -71,25 +71,25 @@ def _bundle(members: Sequence[Message]) -> Message:
 
 
 @dataclass(slots=True, eq=False)
-class _Run:
+class _BundleRun:
     """A bundle in work. Its `original` changes if the broker delivers the bundle again in the meantime."""
 
     id: str
-    original: Original
+    original: ReceivedMessage
     members: int
-    settled: list[Settled] = field(default_factory=list)
+    settled: list[SettledDelivery] = field(default_factory=list)
 
 
-class BundlesInWork:
+class BundleTracker:
     """Has the messages of bundles handled, and settles a bundle when all its messages are finished.
 
     So if this process dies, the broker delivers the whole bundle again.
     """
 
-    def __init__(self, settler: MessageSettler, handling: Handling) -> None:
+    def __init__(self, settler: MessageSettler, runner: HandlerRunner) -> None:
         self._settler = settler
-        self._handling = handling
-        self._runs: OrderedDict[str, _Run] = OrderedDict()
+        self._runner = runner
+        self._runs: OrderedDict[str, _BundleRun] = OrderedDict()
 
     @property
     def settled_ids(self) -> list[str]:
@@ -97,29 +97,31 @@ class BundlesInWork:
         unfinished = (run for run in self._runs.values() if len(run.settled) < run.members)
         return [one.delivery.message.id for run in unfinished for one in run.settled]
 
-    async def take(
-        self, original: Original, bundle: Delivery, members: Sequence[Delivery], *, returns: int
+    async def start_bundle(
+        self, original: ReceivedMessage, bundle: Delivery, members: Sequence[Delivery], *, returns: int
     ) -> None:
         """Start handlers for the messages of a bundle that has returned to its queue so many times."""
         running = self._runs.get(bundle.message.id)
         if running is not None:
             running.original = original
-            await self._end(running)
+            await self._settle_if_complete(running)
             return
         if returns > 1:
             await self._settler.split_bundle(original, members)
             return
-        run = self._runs[bundle.message.id] = _Run(bundle.message.id, original, len(members))
+        run = self._runs[bundle.message.id] = _BundleRun(bundle.message.id, original, len(members))
         if len(self._runs) > _REMEMBERED:
             self._runs.popitem(last=False)  # its connection was lost, and another consumer has got it
-        settle = partial(self._settle, run)
-        self._handling.start([(member, settle) for member in members])
+        settle = partial(self._record_member_settlement, run)
+        self._runner.start([(member, settle) for member in members])
 
-    def _settle(self, run: _Run, member: Delivery, settlement: Settlement) -> asyncio.Task[bool] | None:
-        run.settled.append(Settled(member, settlement))
-        return asyncio.create_task(self._end(run)) if len(run.settled) == run.members else None
+    def _record_member_settlement(
+        self, run: _BundleRun, member: Delivery, settlement: Settlement
+    ) -> asyncio.Task[bool] | None:
+        run.settled.append(SettledDelivery(member, settlement))
+        return asyncio.create_task(self._settle_if_complete(run)) if len(run.settled) == run.members else None
 
-    async def _end(self, run: _Run) -> bool:
+    async def _settle_if_complete(self, run: _BundleRun) -> bool:
         """Settle a finished bundle. Always True: if the link is lost, the run keeps the settlements."""
         if len(run.settled) == run.members and await self._settler.settle(run.original, run.settled):
             self._runs.pop(run.id, None)
@@ -139,7 +141,7 @@ class BundleSizes:
         """Note that so many `messages` were published as so many of the broker's."""
         self._latest.append((published, messages))
 
-    def corrected(self, counts: QueueCounts) -> QueueCounts:
+    def estimate_counts(self, counts: QueueCounts) -> QueueCounts:
         """The counts of the broker, in our messages."""
         published = messages = 0
         for bundles, members in reversed(self._latest):

@@ -10,7 +10,7 @@ from tidings.kit.broker.port import BrokerUnavailable
 
 
 @asynccontextmanager
-async def trouble_as_unavailable(doing: str, limit: float) -> AsyncIterator[None]:
+async def errors_as_unavailable(operation: str, limit: float) -> AsyncIterator[None]:
     """Turn every error of the broker or the connection into one, and also a timeout after `limit` seconds.
 
     Raises:
@@ -22,13 +22,13 @@ async def trouble_as_unavailable(doing: str, limit: float) -> AsyncIterator[None
     except BrokerUnavailable:
         raise
     except TimeoutError as error:
-        raise BrokerUnavailable(f"{doing}: RabbitMQ did not answer within {limit:g} s") from error
+        raise BrokerUnavailable(f"{operation}: RabbitMQ did not answer within {limit:g} s") from error
     except asyncio.CancelledError as error:
         # If the client loses a connection, it cancels the calls that wait for it. This is not our
         # cancellation.
         task = asyncio.current_task()
         if task is None or task.cancelling():
             raise
-        raise BrokerUnavailable(f"{doing}: the connection to RabbitMQ was lost") from error
+        raise BrokerUnavailable(f"{operation}: the connection to RabbitMQ was lost") from error
     except CONNECTION_EXCEPTIONS as error:
-        raise BrokerUnavailable(f"{doing}: {error!r}") from error
+        raise BrokerUnavailable(f"{operation}: {error!r}") from error

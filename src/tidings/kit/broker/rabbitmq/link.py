@@ -23,7 +23,7 @@ from pamqp.commands import Basic
 from yarl import URL
 
 from tidings.kit.broker.port import BrokerUnavailable, QueueCounts
-from tidings.kit.broker.rabbitmq.errors import trouble_as_unavailable
+from tidings.kit.broker.rabbitmq.errors import errors_as_unavailable
 from tidings.kit.broker.rabbitmq.topology import Layout, declare
 from tidings.kit.concurrency.batching import Batcher
 
@@ -52,7 +52,7 @@ class _SettledTags:
         self._all_until = 0
         self._later: set[int] = set()
 
-    def shortened(self, settled: Sequence[Acknowledgement]) -> list[Acknowledgement]:
+    def merge_acknowledgements(self, settled: Sequence[Acknowledgement]) -> list[Acknowledgement]:
         """The same settlements in fewer frames."""
         self._later.update(one.delivery_tag or 0 for one in settled)
         while self._all_until + 1 in self._later:
@@ -68,13 +68,15 @@ class _SettledTags:
         return [*frames, Basic.Ack(covered, multiple=True)] if covered else frames
 
 
-class Acknowledgements:
+class AcknowledgementBatcher:
     """Settles the messages of one channel. Simultaneous acknowledgements share a frame if they can."""
 
     def __init__(self, channel: Channel) -> None:
         self._channel = channel
         self._tags = _SettledTags()
-        self._batches: Batcher[Acknowledgement, None] = Batcher(self._write, max_size=AT_ONCE)
+        self._batches: Batcher[Acknowledgement, None] = Batcher(
+            self._write_acknowledgements, max_size=AT_ONCE
+        )
 
     async def send(self, acknowledgement: Acknowledgement) -> None:
         """Return once the settlement is written.
@@ -84,9 +86,9 @@ class Acknowledgements:
         """
         await self._batches.submit(acknowledgement)
 
-    async def _write(self, settled: list[Acknowledgement]) -> Sequence[None]:
-        async with trouble_as_unavailable("settling", RESPONSE_TIMEOUT):
-            frames = self._tags.shortened(settled)
+    async def _write_acknowledgements(self, settled: list[Acknowledgement]) -> Sequence[None]:
+        async with errors_as_unavailable("settling", RESPONSE_TIMEOUT):
+            frames = self._tags.merge_acknowledgements(settled)
             for one in frames:
                 tag, wait = one.delivery_tag or 0, one is frames[-1]
                 if isinstance(one, Basic.Ack):
@@ -102,16 +104,16 @@ class Link:
 
     connection: AbstractConnection
     channel: AbstractChannel
-    acknowledgements: Acknowledgements
+    acknowledgements: AcknowledgementBatcher
     lost: asyncio.Event = field(default_factory=asyncio.Event)
 
-    def lose(self, *_: object) -> None:
+    def mark_lost(self, *_: object) -> None:
         """Mark the link as lost."""
         self.lost.set()
 
     async def underlay(self) -> Channel:
         """The channel object of aiormq, the library below aio-pika."""
-        return await _underlay(self.channel)
+        return await _aiormq_channel(self.channel)
 
     async def inspect(self, queue: str) -> QueueCounts:
         """The numbers of waiting messages and consumers, from the broker."""
@@ -128,11 +130,11 @@ class Link:
 
     async def close(self) -> None:
         """Close the connection. Unsettled messages return to their queue."""
-        self.lose()
+        self.mark_lost()
         await self.connection.close()
 
 
-async def _underlay(channel: AbstractChannel) -> Channel:
+async def _aiormq_channel(channel: AbstractChannel) -> Channel:
     found = await channel.get_underlay_channel()
     if not isinstance(found, Channel):
         raise TypeError(f"aio-pika runs on {type(found)}")
@@ -169,7 +171,7 @@ class _Connection(aio_pika.Connection):
         """Close within seconds. With unsent data, the library waits for a silent broker even if cancelled."""
         aborting = self.loop.call_later(_ABORT_SECONDS, self.kwargs["transport_factory"].abort)
         with suppress(BrokerUnavailable):
-            async with trouble_as_unavailable("closing", _CLOSE_LIMIT):
+            async with errors_as_unavailable("closing", _CLOSE_LIMIT):
                 await super().close(exc)
             aborting.cancel()
 
@@ -180,15 +182,15 @@ async def open_link(url: str, layout: Layout, *, purpose: str) -> Link:
     Raises:
         BrokerUnavailable: no connection within 10 s, or the topology was not declared 30 s later.
     """
-    async with trouble_as_unavailable(f"connecting to {purpose}", CONNECT_SECONDS):
+    async with errors_as_unavailable(f"connecting to {purpose}", CONNECT_SECONDS):
         connection = await _connect(url, layout, purpose)
     try:
-        async with trouble_as_unavailable(f"declaring queues to {purpose}", DECLARE_SECONDS):
+        async with errors_as_unavailable(f"declaring queues to {purpose}", DECLARE_SECONDS):
             channel = await connection.channel(publisher_confirms=True, on_return_raises=True)
-            underlay = await _underlay(channel)
-            link = Link(connection, channel, Acknowledgements(underlay))
-            channel.close_callbacks.add(link.lose)
-            connection.close_callbacks.add(link.lose)
+            underlay = await _aiormq_channel(channel)
+            link = Link(connection, channel, AcknowledgementBatcher(underlay))
+            channel.close_callbacks.add(link.mark_lost)
+            connection.close_callbacks.add(link.mark_lost)
             await declare(underlay, layout, layout.routes.keys() - layout.optional.keys())
             for service in sorted(set(layout.optional.values())):
                 await _declare_optional(connection, layout, service)
@@ -206,7 +208,7 @@ async def _declare_optional(connection: AbstractConnection, layout: Layout, serv
     queues = [queue for queue, consumed_by in layout.optional.items() if consumed_by == service]
     # If RabbitMQ rejects a request, it closes the channel. So each service needs its own channel.
     channel = await connection.channel(publisher_confirms=False)
-    underlay = await _underlay(channel)
+    underlay = await _aiormq_channel(channel)
     try:
         await declare(underlay, layout, queues)
     except (ChannelAccessRefused, ChannelInvalidStateError) as error:

@@ -7,7 +7,7 @@ from aio_pika.exceptions import DeliveryError, PublishError
 from aiormq.channel import Channel
 
 from tidings.kit.broker.port import BrokerUnavailable, QueueCounts
-from tidings.kit.broker.rabbitmq.errors import trouble_as_unavailable
+from tidings.kit.broker.rabbitmq.errors import errors_as_unavailable
 from tidings.kit.broker.rabbitmq.link import Link, open_link
 from tidings.kit.broker.rabbitmq.topology import Destination, Layout
 from tidings.kit.broker.rabbitmq.wire import WireMessage
@@ -35,13 +35,13 @@ class Publisher:
             BrokerUnavailable: not confirmed in time, or rejected because the queue is full.
         """
         for start in range(0, len(messages), _WINDOW):
-            await self._send_window(route, messages[start : start + _WINDOW])
+            await self._publish_and_confirm(route, messages[start : start + _WINDOW])
 
     async def inspect(self, queue: str) -> QueueCounts:
         """The broker's counts for a queue, within the time limit."""
-        doing = f"asking for {queue}"
-        link = await self._open(doing)
-        async with trouble_as_unavailable(doing, self._limit):
+        operation = f"asking for {queue}"
+        link = await self._get_or_open_link(operation)
+        async with errors_as_unavailable(operation, self._limit):
             return await link.inspect(queue)
 
     async def close(self) -> None:
@@ -49,30 +49,30 @@ class Publisher:
             self._opening.cancel()
             await asyncio.gather(self._opening, return_exceptions=True)
         if self._link is not None:
-            self._drop(self._link)
+            self._discard_link(self._link)
         await asyncio.gather(*self._closing)
 
-    async def _send_window(self, route: Destination, messages: Sequence[WireMessage]) -> None:
-        doing = f"publishing to {route.routing_key}"
-        link = await self._open(doing)
+    async def _publish_and_confirm(self, route: Destination, messages: Sequence[WireMessage]) -> None:
+        operation = f"publishing to {route.routing_key}"
+        link = await self._get_or_open_link(operation)
         try:
-            async with trouble_as_unavailable(doing, self._limit):
+            async with errors_as_unavailable(operation, self._limit):
                 channel = await link.underlay()
                 confirms = [_publish(channel, route, message) for message in messages]
                 outcomes = await asyncio.gather(*confirms, return_exceptions=True)
         except BrokerUnavailable:
-            self._drop(link)
+            self._discard_link(link)
             raise
         failures = [outcome for outcome in outcomes if isinstance(outcome, BaseException)]
         if not failures:
             return
-        if not all(map(_is_refusal, failures)):
-            self._drop(link)
+        if not all(map(_is_queue_full, failures)):
+            self._discard_link(link)
         raise BrokerUnavailable(
             f"{route.routing_key}: {len(failures)} of {len(messages)} messages not confirmed: {failures[0]!r}"
         )
 
-    async def _open(self, doing: str) -> Link:
+    async def _get_or_open_link(self, operation: str) -> Link:
         """The link, after waiting for it within the limit.
 
         After that, connecting continues for the next call.
@@ -81,22 +81,22 @@ class Publisher:
             return self._link
         if self._opening is None:
             self._opening = asyncio.create_task(self._connect())
-            self._opening.add_done_callback(self._opened)
-        async with trouble_as_unavailable(doing, self._limit):
+            self._opening.add_done_callback(self._on_connect_done)
+        async with errors_as_unavailable(operation, self._limit):
             return await asyncio.shield(self._opening)
 
     async def _connect(self) -> Link:
         if self._link is not None:
-            self._drop(self._link)
+            self._discard_link(self._link)
         self._link = await open_link(self._url, self._layout, purpose="publish")
         return self._link
 
-    def _opened(self, opening: asyncio.Task[Link]) -> None:
+    def _on_connect_done(self, opening: asyncio.Task[Link]) -> None:
         self._opening = None
         if not opening.cancelled():
             opening.exception()  # mark as seen, even if no caller waits any more
 
-    def _drop(self, link: Link) -> None:
+    def _discard_link(self, link: Link) -> None:
         """Make the next call reconnect: a broker that does not respond may have disappeared silently."""
         if link is not self._link:
             return
@@ -118,7 +118,7 @@ async def _publish(channel: Channel, route: Destination, message: WireMessage) -
     )
 
 
-def _is_refusal(failure: BaseException) -> bool:
+def _is_queue_full(failure: BaseException) -> bool:
     """Whether the queue is full, and the connection fine.
 
     If a queue is missing, it must be declared again.

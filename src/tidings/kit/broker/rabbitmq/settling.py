@@ -24,7 +24,7 @@ from tidings.kit.broker.port import (
 from tidings.kit.broker.rabbitmq.link import Link
 from tidings.kit.broker.rabbitmq.publisher import Publisher
 from tidings.kit.broker.rabbitmq.topology import Destination, Layout
-from tidings.kit.broker.rabbitmq.wire import WireMessage, mark_redelivered, outgoing
+from tidings.kit.broker.rabbitmq.wire import WireMessage, mark_redelivered, to_wire_message
 from tidings.kit.concurrency.timeouts import is_set_within
 
 _PAUSE = 1.0
@@ -35,7 +35,7 @@ _Copy = tuple[Destination, WireMessage]
 
 
 @dataclass(slots=True)
-class Original:
+class ReceivedMessage:
     """A message of the broker, on the link over which it arrived last."""
 
     link: Link
@@ -43,7 +43,7 @@ class Original:
 
 
 @dataclass(frozen=True, slots=True)
-class Settled:
+class SettledDelivery:
     """The settlement of one of our messages, and when it was decided, in seconds since the epoch."""
 
     delivery: Delivery
@@ -61,7 +61,7 @@ class MessageSettler:
         self._layout = layout
         self._publisher = publisher
 
-    async def settle(self, original: Original, settled: Sequence[Settled]) -> bool:
+    async def settle(self, original: ReceivedMessage, settled: Sequence[SettledDelivery]) -> bool:
         """Settle a message over the link on which it arrived.
 
         If it is a bundle, `settled` contains all its messages. If one is requeued, the whole bundle is,
@@ -71,62 +71,70 @@ class MessageSettler:
             settlements = [one.settlement for one in settled]
             if any(isinstance(one, Requeue) for one in settlements) and UNTOUCHED not in settlements:
                 return await _acknowledge(original, requeue=True)
-            return await self._replace(original, filter(None, map(self._copy, settled)))
+            return await self._publish_copies_and_acknowledge(
+                original, filter(None, map(self._replacement_for, settled))
+            )
         except Exception:  # noqa: BLE001 - whatever it is, the message has to be settled
             # On an open link, the broker would reserve the message for us until this process restarts.
             _log.exception("settlement_failed", message_id=original.incoming.header.properties.message_id)
-            original.link.lose()
+            original.link.mark_lost()
             return False
 
-    async def wait_on(self, original: Original, delivery: Delivery, not_before: float) -> bool:
+    async def continue_delay(self, original: ReceivedMessage, delivery: Delivery, not_before: float) -> bool:
         """Send a message that left a waiting queue too early to the next one."""
-        return await self._replace(original, [self._following(delivery, not_before)])
+        return await self._publish_copies_and_acknowledge(
+            original, [self._delayed_copy(delivery, not_before)]
+        )
 
-    async def split_bundle(self, original: Original, members: Sequence[Delivery]) -> bool:
+    async def split_bundle(self, original: ReceivedMessage, members: Sequence[Delivery]) -> bool:
         """Publish the messages of a bundle one by one.
 
         If one of them crashes its consumers, the broker then dead-letters only that message.
         """
         route = self._layout.route(members[0].queue)
-        copies = [outgoing(one.message, attempt=one.attempt, returns=1) for one in members]
-        return await self._replace(original, [(route, copy) for copy in copies])
+        copies = [to_wire_message(one.message, attempt=one.attempt, returns=1) for one in members]
+        return await self._publish_copies_and_acknowledge(original, [(route, copy) for copy in copies])
 
-    def _copy(self, settled: Settled) -> _Copy | None:
+    def _replacement_for(self, settled: SettledDelivery) -> _Copy | None:
         """The copy that replaces a message; None if the message is finished."""
         delivery = settled.delivery
         match settled.settlement:
             case Delay(seconds, counted) as delay:
                 following = replace(delivery, attempt=delivery.attempt + counted, returns=delay.next_returns)
-                return self._following(following, settled.at + seconds)
+                return self._delayed_copy(following, settled.at + seconds)
             case Reject() as rejected:
                 headers = dead_letter_headers(delivery, rejected)
                 letter = Message(delivery.message.id, delivery.message.body, headers)
-                return self._layout.route(self._layout.failed_queue), outgoing(letter)
+                return self._layout.route(self._layout.failed_queue), to_wire_message(letter)
             case Requeue():
-                return self._following(replace(delivery, returns=delivery.returns + 1), settled.at)
+                return self._delayed_copy(replace(delivery, returns=delivery.returns + 1), settled.at)
             case Acknowledge():
                 return None
 
-    def _following(self, following: Delivery, not_before: float) -> _Copy:
+    def _delayed_copy(self, following: Delivery, not_before: float) -> _Copy:
         """A copy that waits, and comes back as the `following` delivery."""
         seconds = not_before - time.time()
         if seconds > 0:
             route = self._layout.waiting_route(following.queue, seconds)
         else:
             route = self._layout.route(following.queue)
-        return route, outgoing(
+        return route, to_wire_message(
             following.message, attempt=following.attempt, not_before=not_before, returns=following.returns
         )
 
-    async def _replace(self, original: Original, copies: Iterable[_Copy]) -> bool:
-        publishing = [self._publish(original, *copy) for copy in copies]
+    async def _publish_copies_and_acknowledge(
+        self, original: ReceivedMessage, copies: Iterable[_Copy]
+    ) -> bool:
+        publishing = [self._publish_until_confirmed(original, *copy) for copy in copies]
         if len(publishing) > 1:
             published = await asyncio.gather(*publishing)
         else:  # this needs no task
             published = [await one for one in publishing]
         return all(published) and await _acknowledge(original)
 
-    async def _publish(self, original: Original, route: Destination, copy: WireMessage) -> bool:
+    async def _publish_until_confirmed(
+        self, original: ReceivedMessage, route: Destination, copy: WireMessage
+    ) -> bool:
         # As long as the original is ours, no other consumer can do this. When the link is lost, it is no
         # longer ours.
         lost = original.link.lost
@@ -142,7 +150,7 @@ class MessageSettler:
         return False
 
 
-async def _acknowledge(original: Original, *, requeue: bool = False) -> bool:
+async def _acknowledge(original: ReceivedMessage, *, requeue: bool = False) -> bool:
     """Acknowledge the original, or return it to the queue."""
     link, incoming = original.link, original.incoming
     if link.lost.is_set():

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from aiormq.channel import Channel
 from pamqp.common import FieldValue
 
-from tidings.kit.broker.deadletters import HANDOUT_LIMIT
+from tidings.kit.broker.deadletters import DELIVERY_LIMIT
 from tidings.kit.broker.port import BrokerTopology
 
 _FAILED_KEY = "failed"
@@ -20,7 +20,7 @@ _FAILED_LENGTH = 1_000_000
 
 # Without this limit, RabbitMQ 4 drops a message that was delivered 20 times and has no dead-letter exchange.
 # -1 means no limit there, but zero on 3.10.
-_NO_HANDOUT_LIMIT = 1_000_000
+_NO_DELIVERY_LIMIT = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +64,7 @@ class Layout:
         waiting = (waiting_queue(queue, tier) for queue, tiers in self.tiers.items() for tier in tiers)
         return frozenset({*self.routes, *waiting})
 
-    def most(self, queue: str) -> int:
+    def max_length(self, queue: str) -> int:
         """How many messages `queue` accepts before it rejects more."""
         return _FAILED_LENGTH if queue == self.failed_queue else _WORK_LENGTH
 
@@ -95,11 +95,11 @@ async def declare(channel: Channel, layout: Layout, queues: Collection[str]) -> 
         await channel.exchange_declare(exchange, durable=True, nowait=True)
     for queue in queues:
         route = layout.routes[queue]
-        await _declare_queue(channel, queue, route, _working_arguments(queue, layout))
+        await _declare_queue(channel, queue, route, _work_queue_arguments(queue, layout))
         for tier in layout.tiers[queue]:
             waiting = waiting_queue(queue, tier)
             await _declare_queue(
-                channel, waiting, Destination(layout.retry, waiting), _waiting_arguments(route, tier)
+                channel, waiting, Destination(layout.retry, waiting), _delay_queue_arguments(route, tier)
             )
     await channel.exchange_declare(layout.direct, passive=True)
 
@@ -112,18 +112,18 @@ async def _declare_queue(
     await channel.queue_bind(name, route.exchange, route.routing_key, nowait=True)
 
 
-def _working_arguments(queue: str, layout: Layout) -> dict[str, str | int]:
+def _work_queue_arguments(queue: str, layout: Layout) -> dict[str, str | int]:
     if queue == layout.failed_queue:
-        return {"x-max-length": _FAILED_LENGTH, "x-delivery-limit": _NO_HANDOUT_LIMIT}
+        return {"x-max-length": _FAILED_LENGTH, "x-delivery-limit": _NO_DELIVERY_LIMIT}
     dead = Destination(layout.dead, _FAILED_KEY)
-    return {"x-max-length": _WORK_LENGTH, "x-delivery-limit": HANDOUT_LIMIT, **_dead_lettering(dead)}
+    return {"x-max-length": _WORK_LENGTH, "x-delivery-limit": DELIVERY_LIMIT, **_dead_letter_arguments(dead)}
 
 
-def _waiting_arguments(back: Destination, tier: float) -> dict[str, str | int]:
-    return {"x-max-length": _WORK_LENGTH, "x-message-ttl": round(tier * 1000), **_dead_lettering(back)}
+def _delay_queue_arguments(back: Destination, tier: float) -> dict[str, str | int]:
+    return {"x-max-length": _WORK_LENGTH, "x-message-ttl": round(tier * 1000), **_dead_letter_arguments(back)}
 
 
-def _dead_lettering(target: Destination) -> dict[str, str | int]:
+def _dead_letter_arguments(target: Destination) -> dict[str, str | int]:
     return {
         "x-dead-letter-exchange": target.exchange,
         "x-dead-letter-routing-key": target.routing_key,

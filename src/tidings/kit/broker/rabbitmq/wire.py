@@ -10,7 +10,7 @@ from aiormq.abc import DeliveredMessage
 from pamqp.commands import Basic
 from pamqp.common import FieldValue
 
-from tidings.kit.broker.deadletters import dead_letter_headers, handed_out_too_often
+from tidings.kit.broker.deadletters import dead_letter_headers, delivery_limit_rejection
 from tidings.kit.broker.port import Delivery, Message
 
 _PERSISTENT = 2
@@ -35,7 +35,7 @@ class WireMessage:
     properties: Basic.Properties
 
 
-def outgoing(
+def to_wire_message(
     message: Message, *, attempt: int = 1, not_before: float | None = None, returns: int = 0
 ) -> WireMessage:
     """The persistent message with our headers. `not_before` is in seconds since the epoch."""
@@ -55,7 +55,7 @@ def mark_redelivered(copy: WireMessage) -> None:
     copy.properties.headers = {**(copy.properties.headers or {}), _REDELIVERED: True}
 
 
-def early_by(incoming: DeliveredMessage) -> float:
+def seconds_until_due(incoming: DeliveredMessage) -> float:
     """Seconds until the message may be handled; zero or less if it may be handled now."""
     not_before = _headers(incoming).get(_NOT_BEFORE)
     return not_before / 1000 - time.time() if isinstance(not_before, int) else 0.0
@@ -77,16 +77,16 @@ def delivery_of(incoming: DeliveredMessage, queue: str) -> Delivery:
     message_id = incoming.header.properties.message_id or uuid4().hex
     delivery = Delivery(
         queue=queue,
-        message=Message(message_id, incoming.body, _own_headers(headers)),
+        message=Message(message_id, incoming.body, _application_headers(headers)),
         attempt=attempt if isinstance(attempt, int) else 1,
         redelivered=bool(incoming.redelivered or _REDELIVERED in headers),
         returns=returns_of(incoming),
     )
-    origin = _given_up_in(headers)
+    origin = _dead_letter_origin(headers)
     if not origin:
         return delivery
     # It gets the headers of our own dead letters.
-    dead = dead_letter_headers(replace(delivery, queue=origin), handed_out_too_often())
+    dead = dead_letter_headers(replace(delivery, queue=origin), delivery_limit_rejection())
     return replace(delivery, message=replace(delivery.message, headers=dead), attempt=1, returns=0)
 
 
@@ -94,15 +94,15 @@ def _headers(incoming: DeliveredMessage) -> Mapping[str, object]:
     return incoming.header.properties.headers or {}
 
 
-def _own_headers(headers: Mapping[str, object]) -> dict[str, str]:
-    return {name: _text(value) for name, value in headers.items() if not name.startswith(_HIDDEN)}
+def _application_headers(headers: Mapping[str, object]) -> dict[str, str]:
+    return {name: _header_as_text(value) for name, value in headers.items() if not name.startswith(_HIDDEN)}
 
 
-def _text(value: object) -> str:
+def _header_as_text(value: object) -> str:
     return value.decode(errors="replace") if isinstance(value, bytes) else str(value)
 
 
-def _given_up_in(headers: Mapping[str, object]) -> str | None:
+def _dead_letter_origin(headers: Mapping[str, object]) -> str | None:
     """The queue in which the broker itself dead-lettered the message, because of its delivery limit."""
     deaths = headers.get(_DEATHS)
     for death in deaths if isinstance(deaths, list) else ():

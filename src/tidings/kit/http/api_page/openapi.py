@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from tidings.kit.http.api_page.shapes import Part, Schema, anchor_of, limits_of, shape_of, without_null
+from tidings.kit.http.api_page.shapes import Part, Schema, anchor_of, describe_type, limits_of, without_null
 from tidings.kit.security.auth import RECIPIENT, SERVICE, SESSION
 
 _PARAMETER = re.compile(r"\{(\w+)(?::\w+)?\}")
@@ -50,7 +50,7 @@ class BodyShape:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class AnswerShape:
+class ResponseShape:
     """A response of an operation. The description of an error names its codes."""
 
     status: str
@@ -75,7 +75,7 @@ class Operation:
     scopes: list[str]
     parameters: list[Field]
     bodies: list[BodyShape]
-    answers: list[AnswerShape]
+    answers: list[ResponseShape]
     commands: list[Sample]
     """The call with curl: one for each example of the body that has a title, or else one."""
 
@@ -99,7 +99,7 @@ def operations_in(document: Described) -> Iterator[Operation]:
             if method in item:
                 security = item[method].get("security", document.get("security", []))
                 if not any(SERVICE in one for one in security):
-                    yield _operation(method, path, item[method], schemas, security)
+                    yield _parse_operation(method, path, item[method], schemas, security)
 
 
 def named_types_in(document: Described) -> list[NamedType]:
@@ -111,22 +111,28 @@ def named_types_in(document: Described) -> list[NamedType]:
             name=name,
             description=schema.get("description", ""),
             values=[str(value) for value in schema.get("enum", [])],
-            fields=_members(schema),
+            fields=_parse_object_fields(schema),
         )
         for name, schema in sorted(schemas.items())
     ]
 
 
-def _operation(
+def _parse_operation(
     method: str,
     path: str,
     operation: Described,
     schemas: Described,
     security: Sequence[Mapping[str, list[str]]],
 ) -> Operation:
-    bodies = _contents(operation.get("requestBody", {}).get("content", {}), schemas)
+    bodies = _parse_bodies(operation.get("requestBody", {}).get("content", {}), schemas)
     parameters = operation.get("parameters", [])
-    curl = partial(curl_of, method.upper(), path, credential=_credential(security), query=_query(parameters))
+    curl = partial(
+        curl_of,
+        method.upper(),
+        path,
+        credential=_credential_variable(security),
+        query=_example_query(parameters),
+    )
     return Operation(
         anchor=operation["operationId"],
         method=method.upper(),
@@ -135,9 +141,11 @@ def _operation(
         summary=operation.get("summary") or path,
         description=operation.get("description", ""),
         scopes=sorted({scope for needed in security for scopes in needed.values() for scope in scopes}),
-        parameters=[_parameter(one) for one in parameters],
+        parameters=[_parse_parameter(one) for one in parameters],
         bodies=bodies,
-        answers=[_answer(status, one, schemas) for status, one in sorted(operation["responses"].items())],
+        answers=[
+            _parse_response(status, one, schemas) for status, one in sorted(operation["responses"].items())
+        ],
         commands=[Sample(title=title, text=curl(body=body)) for title, body in _bodies_to_send(bodies)],
     )
 
@@ -152,66 +160,71 @@ def _bodies_to_send(bodies: Sequence[BodyShape]) -> list[tuple[str, tuple[str, s
     return [(one.title, (media_type, one.text)) for one in shown]
 
 
-def _credential(security: Sequence[Mapping[str, list[str]]]) -> str | None:
+def _credential_variable(security: Sequence[Mapping[str, list[str]]]) -> str | None:
     if not security or {} in security:
         return None
     tokens = (f"{scheme.upper()}_TOKEN" for scheme in (SESSION, RECIPIENT) if scheme in security[0])
     return next(tokens, "TIDINGS_API_KEY")
 
 
-def _query(parameters: Sequence[Described]) -> dict[str, str]:
+def _example_query(parameters: Sequence[Described]) -> dict[str, str]:
     needed = (one for one in parameters if one["in"] == "query" and ("example" in one or one.get("required")))
     return {one["name"]: one.get("example", f"${one['name'].upper()}") for one in needed}
 
 
-def _parameter(parameter: Described) -> Field:
+def _parse_parameter(parameter: Described) -> Field:
     schema = without_null(parameter.get("schema", {}))
-    return _field(parameter["name"], schema, where=parameter["in"], required=parameter.get("required", False))
+    return _parse_field(
+        parameter["name"], schema, where=parameter["in"], required=parameter.get("required", False)
+    )
 
 
-def _field(name: str, schema: Schema, *, where: str = "", required: bool) -> Field:
+def _parse_field(name: str, schema: Schema, *, where: str = "", required: bool) -> Field:
     return Field(
         name=name,
         where=where,
         required=required,
-        shape=shape_of(schema),
+        shape=describe_type(schema),
         limits=limits_of(schema),
         description=schema.get("description", ""),
     )
 
 
-def _members(schema: Schema) -> list[Field]:
+def _parse_object_fields(schema: Schema) -> list[Field]:
     required = schema.get("required", ())
     members = schema.get("properties", {}).items()
-    return [_field(name, member, required=name in required) for name, member in members]
+    return [_parse_field(name, member, required=name in required) for name, member in members]
 
 
-def _answer(status: str, response: Described, schemas: Described) -> AnswerShape:
-    contents = _contents(response.get("content", {}), schemas)
-    return AnswerShape(status=status, description=response.get("description", ""), contents=contents)
+def _parse_response(status: str, response: Described, schemas: Described) -> ResponseShape:
+    contents = _parse_bodies(response.get("content", {}), schemas)
+    return ResponseShape(status=status, description=response.get("description", ""), contents=contents)
 
 
-def _contents(contents: Described, schemas: Described) -> list[BodyShape]:
-    return [_content(media_type, one, schemas) for media_type, one in contents.items()]
+def _parse_bodies(contents: Described, schemas: Described) -> list[BodyShape]:
+    return [_parse_body(media_type, one, schemas) for media_type, one in contents.items()]
 
 
-def _content(media_type: str, content: Described, schemas: Described) -> BodyShape:
+def _parse_body(media_type: str, content: Described, schemas: Described) -> BodyShape:
     schema = content.get("schema", {})
-    shape = shape_of(schema)
+    shape = describe_type(schema)
     referred = schemas.get(shape[0].text, {}) if len(shape) == 1 and shape[0].anchor else schema
     return BodyShape(
-        media_type=media_type, shape=shape, fields=_members(referred), samples=[*_samples(content, schema)]
+        media_type=media_type,
+        shape=shape,
+        fields=_parse_object_fields(referred),
+        samples=[*_parse_examples(content, schema)],
     )
 
 
-def _samples(content: Described, schema: Schema) -> Iterator[Sample]:
+def _parse_examples(content: Described, schema: Schema) -> Iterator[Sample]:
     for named in content.get("examples", {}).values():
-        yield Sample(title=named.get("summary", ""), text=_text(named.get("value")))
+        yield Sample(title=named.get("summary", ""), text=_format_example(named.get("value")))
     if not content.get("examples"):
-        yield from (Sample(title="", text=_text(value)) for value in schema.get("examples", []))
+        yield from (Sample(title="", text=_format_example(value)) for value in schema.get("examples", []))
 
 
-def _text(value: object) -> str:
+def _format_example(value: object) -> str:
     text = value if isinstance(value, str) else json.dumps(value, indent=2, ensure_ascii=False)
     return text if len(text) <= LONGEST_EXAMPLE else f"{text[:LONGEST_EXAMPLE]}\n…"
 
@@ -232,10 +245,10 @@ def curl_of(
         lines.append(f'-H "Authorization: Bearer ${credential}"')
     if body is not None:
         media_type, example = body
-        lines += [f"-H 'Content-Type: {media_type}'", f"--data-binary {_quoted(example)}"]
+        lines += [f"-H 'Content-Type: {media_type}'", f"--data-binary {_shell_quote(example)}"]
     return " \\\n  ".join(lines)
 
 
-def _quoted(text: str) -> str:
+def _shell_quote(text: str) -> str:
     """In single quotes for a shell, where only a single quote has a meaning."""
     return "'" + text.replace("'", "'\\''") + "'"

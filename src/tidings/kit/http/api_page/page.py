@@ -13,14 +13,14 @@ from minijinja import Environment, safe
 from tidings.kit.http.api_page.openapi import Operation, named_types_in, operations_in
 
 
-def _source(name: str) -> str:
+def _read_package_file(name: str) -> str:
     return files(__package__).joinpath(name).read_text("utf-8")
 
 
 _CODE = re.compile(r"`([^`]+)`")
 _LINK = re.compile(r"\[([^\[\]]+)\]\(([\w./#-]+)\)")
 """A Markdown link to one of our own pages. The pattern does not allow a scheme."""
-_STYLE = _source("page.css")
+_STYLE = _read_package_file("page.css")
 CONTENT_SECURITY_POLICY = (
     f"default-src 'none'; style-src 'sha256-{b64encode(sha256(_STYLE.encode()).digest()).decode()}'; "
     "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -32,7 +32,9 @@ def page_of(document: dict[str, Any], *, json_url: str) -> str:
     by_tag: dict[str, list[Operation]] = defaultdict(list)
     for operation in operations_in(document):
         by_tag[operation.tag].append(operation)
-    environment = Environment(loader=_source, filters={"prose": _prose}, trim_blocks=True, lstrip_blocks=True)
+    environment = Environment(
+        loader=_read_package_file, filters={"prose": _markdown_to_html}, trim_blocks=True, lstrip_blocks=True
+    )
     return environment.render_template(
         "page.html",
         title=document["info"]["title"],
@@ -45,7 +47,7 @@ def page_of(document: dict[str, Any], *, json_url: str) -> str:
     )
 
 
-def _prose(text: str) -> str:
+def _markdown_to_html(text: str) -> str:
     """Paragraphs, links, and `code` between backticks: the parts of Markdown that our descriptions use."""
     escaped = (html.escape(part) for part in text.split("\n\n") if part)
     linked = (_LINK.sub(r'<a href="\2">\1</a>', part) for part in escaped)

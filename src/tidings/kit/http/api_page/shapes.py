@@ -26,23 +26,23 @@ def anchor_of(name: str) -> str:
     return f"type-{name}"
 
 
-def shape_of(schema: Schema) -> list[Part]:
+def describe_type(schema: Schema) -> list[Part]:
     match schema:
         case {"$ref": str(ref)}:
             name = ref.rpartition("/")[2]
             parts = [Part(name, anchor_of(name))]
         case {"oneOf": [*options]} | {"anyOf": [*options]} | {"allOf": [*options]}:
-            parts = _joined([shape_of(option) for option in options])
+            parts = _join_alternatives([describe_type(option) for option in options])
         case {"type": "array", "items": dict(items)}:
-            parts = [Part("list of "), *shape_of(items)]
+            parts = [Part("list of "), *describe_type(items)]
         case {"type": "object", "additionalProperties": dict(values)} if values:
-            parts = [Part("object of "), *shape_of(values)]
+            parts = [Part("object of "), *describe_type(values)]
         case _:
-            parts = [Part(_plain(schema))]
+            parts = [Part(_describe_simple_type(schema))]
     return parts
 
 
-def _plain(schema: Schema) -> str:
+def _describe_simple_type(schema: Schema) -> str:
     match schema:
         case {"const": value}:
             return json.dumps(value)
@@ -64,28 +64,28 @@ def without_null(schema: Schema) -> Schema:
 def limits_of(schema: Schema) -> list[str]:
     """The other conditions for a value, one phrase each."""
     phrases = [
-        _range(schema.get("minLength"), schema.get("maxLength"), "character"),
-        _range(schema.get("minItems"), schema.get("maxItems"), "item"),
-        _range(schema.get("minimum"), schema.get("maximum"), ""),
-        _pattern(schema["pattern"]) if "pattern" in schema else None,
+        _describe_range(schema.get("minLength"), schema.get("maxLength"), "character"),
+        _describe_range(schema.get("minItems"), schema.get("maxItems"), "item"),
+        _describe_range(schema.get("minimum"), schema.get("maximum"), ""),
+        _describe_pattern(schema["pattern"]) if "pattern" in schema else None,
         f"default {json.dumps(schema['default'])}" if schema.get("default") is not None else None,
     ]
     return [phrase for phrase in phrases if phrase]
 
 
-def _pattern(expression: str) -> str:
+def _describe_pattern(expression: str) -> str:
     words = WORDS.get(expression) or WORDS.get(expression.removesuffix("$") + LINE_END)
     return f"text {words}" if words else f"matches {expression}"
 
 
-def _joined(options: Sequence[Sequence[Part]]) -> list[Part]:
+def _join_alternatives(options: Sequence[Sequence[Part]]) -> list[Part]:
     parts: list[Part] = []
     for option in options:
         parts += [Part(" or "), *option] if parts else option
     return parts
 
 
-def _range(least: float | None, most: float | None, of_what: str) -> str | None:
+def _describe_range(least: float | None, most: float | None, of_what: str) -> str | None:
     match least, most:
         case None, None:
             return None

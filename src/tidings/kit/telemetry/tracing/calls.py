@@ -8,22 +8,22 @@ from types import SimpleNamespace
 
 import aiohttp
 
-from tidings.kit.telemetry.logs import span_under_way
+from tidings.kit.telemetry.logs import current_span
 from tidings.kit.telemetry.tracing.spans import SpanKind, span, tracing
 
 
-def recorded_calls() -> list[aiohttp.TraceConfig]:
+def client_trace_configs() -> list[aiohttp.TraceConfig]:
     """The trace configs for a session; none if tracing is off."""
     if tracing.begin is None:
         return []
     config = aiohttp.TraceConfig()
-    config.on_request_start.append(_begin)
-    config.on_request_end.append(_end)
-    config.on_request_exception.append(_break_off)
+    config.on_request_start.append(_start_request_span)
+    config.on_request_end.append(_end_request_span)
+    config.on_request_exception.append(_fail_request_span)
     return [config]
 
 
-async def _begin(
+async def _start_request_span(
     _session: aiohttp.ClientSession, call: SimpleNamespace, sent: aiohttp.TraceRequestStartParams
 ) -> None:
     known: dict[str, str | int] = {
@@ -36,20 +36,20 @@ async def _begin(
     call.span = span(sent.method, SpanKind.CLIENT, known).__enter__()
     # Only our own services get the header. Systems of other companies do not belong to the trace.
     if "traceparent" in sent.headers:
-        sent.headers["traceparent"] = span_under_way.get() or ""
+        sent.headers["traceparent"] = current_span.get() or ""
 
 
-async def _end(
-    _session: aiohttp.ClientSession, call: SimpleNamespace, answered: aiohttp.TraceRequestEndParams
+async def _end_request_span(
+    _session: aiohttp.ClientSession, call: SimpleNamespace, ended: aiohttp.TraceRequestEndParams
 ) -> None:
-    status = answered.response.status
+    status = ended.response.status
     call.span.note({"http.response.status_code": status})
     if status >= HTTPStatus.BAD_REQUEST:
         call.span.fail(str(status))
     call.span.__exit__()
 
 
-async def _break_off(
+async def _fail_request_span(
     _session: aiohttp.ClientSession, call: SimpleNamespace, failed: aiohttp.TraceRequestExceptionParams
 ) -> None:
     limit = (call.trace_request_ctx or {}).get("limit")  # aiohttp only sees that it cancels the call

@@ -22,36 +22,36 @@ def open_tracing(service: str, environ: Mapping[str, str]) -> AbstractContextMan
     """
     if not _wants_tracing(environ):
         return nullcontext()
-    obstacle = _obstacle(environ)
-    if obstacle is None:
+    problem = _find_config_problem(environ)
+    if problem is None:
         try:
             from tidings.kit.telemetry.tracing.recorder import open_recorder  # noqa: PLC0415 - an extra, of 20 MB
         except ImportError as error:
-            obstacle = (
+            problem = (
                 f"{error}. Install your wheel of Tidings with the extra `tracing`: "
                 "pip install 'tidings-….whl[tracing]'"
             )
         else:
             return open_recorder(service)
-    log.warning("tracing_off", detail=obstacle)
+    log.warning("tracing_off", detail=problem)
     return nullcontext()
 
 
 def _wants_tracing(environ: Mapping[str, str]) -> bool:
-    exporter = _word(environ, "OTEL_TRACES_EXPORTER")
-    if exporter == "none" or _word(environ, "OTEL_SDK_DISABLED") == "true":
+    exporter = _read_env_lowercase(environ, "OTEL_TRACES_EXPORTER")
+    if exporter == "none" or _read_env_lowercase(environ, "OTEL_SDK_DISABLED") == "true":
         return False
     endpoints = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT")
-    return any(_word(environ, name) for name in ("OTEL_TRACES_EXPORTER", *endpoints))
+    return any(_read_env_lowercase(environ, name) for name in ("OTEL_TRACES_EXPORTER", *endpoints))
 
 
-def _obstacle(environ: Mapping[str, str]) -> str | None:
+def _find_config_problem(environ: Mapping[str, str]) -> str | None:
     """The reason why spans cannot be recorded as the environment asks, with what to do."""
-    exporter = _word(environ, "OTEL_TRACES_EXPORTER")
+    exporter = _read_env_lowercase(environ, "OTEL_TRACES_EXPORTER")
     if exporter not in {"", "otlp"}:
         return f"OTEL_TRACES_EXPORTER is {exporter}, and there is otlp alone"
     for name in ("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"):
-        protocol = _word(environ, name)
+        protocol = _read_env_lowercase(environ, name)
         if protocol == PROTOCOL:
             break
         if protocol:
@@ -61,5 +61,5 @@ def _obstacle(environ: Mapping[str, str]) -> str | None:
     return None
 
 
-def _word(environ: Mapping[str, str], name: str) -> str:
+def _read_env_lowercase(environ: Mapping[str, str], name: str) -> str:
     return environ.get(name, "").strip().lower()

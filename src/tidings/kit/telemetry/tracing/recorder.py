@@ -18,13 +18,16 @@ from opentelemetry.sdk.trace import SpanProcessor, TracerProvider
 from opentelemetry.sdk.trace.export import BatchSpanProcessor
 
 import tidings
-from tidings.kit.telemetry.logs import TRACEPARENT, service_at_work, span_under_way
+from tidings.kit.telemetry.logs import TRACEPARENT, current_service, current_span
 from tidings.kit.telemetry.tracing.spans import Attributes, SpanKind, TraceSpan, tracing
 
 FLUSH_TIMEOUT = 2.0
 """How long the end of a process may wait until the collector has accepted the last spans."""
-COMPLAIN_SECONDS = 60.0
-_TALKATIVE = ("opentelemetry.exporter.otlp.proto.http.trace_exporter", "opentelemetry.sdk._shared_internal")
+LOG_INTERVAL = 60.0
+_NOISY_LOGGERS = (
+    "opentelemetry.exporter.otlp.proto.http.trace_exporter",
+    "opentelemetry.sdk._shared_internal",
+)
 
 log = structlog.get_logger(__name__)
 
@@ -33,10 +36,10 @@ log = structlog.get_logger(__name__)
 def open_recorder(service: str) -> Iterator[None]:
     """Record the spans of this process for as long as the block runs.
 
-    They belong to `service`, or to `service_at_work` if the process runs several services.
+    They belong to `service`, or to `current_service` if the process runs several services.
     """
-    for name in _TALKATIVE:
-        logging.getLogger(name).addFilter(_Seldom())
+    for name in _NOISY_LOGGERS:
+        logging.getLogger(name).addFilter(_LogRateLimiter())
     processor = BatchSpanProcessor(OTLPSpanExporter())
     tracing.begin = _Recorder(service, processor)
     log.info("tracing_on")
@@ -62,12 +65,12 @@ class _Recorder:
         self, name: str, kind: SpanKind, attributes: Attributes | None, traceparents: str | None
     ) -> TraceSpan:
         found = map(TRACEPARENT.fullmatch, (traceparents or "").split(","))
-        around = [_span_context(match) for match in found if match]
+        parents = [_span_context(match) for match in found if match]
         context, links = Context(), None
-        if len(around) == 1:
-            context = trace.set_span_in_context(trace.NonRecordingSpan(around[0]), context)
+        if len(parents) == 1:
+            context = trace.set_span_in_context(trace.NonRecordingSpan(parents[0]), context)
         else:
-            links = [trace.Link(one) for one in around]
+            links = [trace.Link(one) for one in parents]
         return _RecordedSpan(
             self._tracer().start_span(
                 name, context, kind=trace.SpanKind[kind.name], attributes=attributes, links=links
@@ -75,7 +78,7 @@ class _Recorder:
         )
 
     def _tracer(self) -> trace.Tracer:
-        service = service_at_work.get() or self._service
+        service = current_service.get() or self._service
         if service not in self._tracers:
             names = {"service.name": f"tidings-{service}", "service.version": tidings.__version__}
             resource = Resource.create({**names, **OTELResourceDetector().detect().attributes})
@@ -97,12 +100,12 @@ class _RecordedSpan(TraceSpan):
     def __enter__(self) -> Self:
         own = self._span.get_span_context()
         sampled = own.trace_flags & trace.TraceFlags.SAMPLED
-        self._token = span_under_way.set(f"00-{own.trace_id:032x}-{own.span_id:016x}-{sampled:02x}")
+        self._token = current_span.set(f"00-{own.trace_id:032x}-{own.span_id:016x}-{sampled:02x}")
         return self
 
     def __exit__(self, raised: type[BaseException] | None = None, *_rest: object) -> None:
         if self._token is not None:
-            span_under_way.reset(self._token)
+            current_span.reset(self._token)
         if raised is not None:
             self.fail(raised.__name__)
         self._span.end()
@@ -118,7 +121,7 @@ class _RecordedSpan(TraceSpan):
         self._span.set_status(trace.StatusCode.ERROR)
 
 
-class _Seldom(logging.Filter):
+class _LogRateLimiter(logging.Filter):
     """Logs only one line a minute, because a collector may be down for a whole night."""
 
     def __init__(self) -> None:
@@ -128,7 +131,7 @@ class _Seldom(logging.Filter):
     def filter(self, _record: logging.LogRecord) -> bool:
         if monotonic() < self._next:
             return False
-        self._next = monotonic() + COMPLAIN_SECONDS
+        self._next = monotonic() + LOG_INTERVAL
         return True
 
 

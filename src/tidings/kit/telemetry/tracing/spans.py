@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from enum import Enum
 from typing import Self
 
-from tidings.kit.telemetry.logs import span_under_way
+from tidings.kit.telemetry.logs import current_span
 
 Attributes = Mapping[str, str | int]
 
@@ -44,7 +44,7 @@ class TraceSpan:
 
 
 BeginSpan = Callable[[str, SpanKind, Attributes | None, str | None], TraceSpan]
-"""The last argument is the `traceparent` of the parent, or of several spans as in `span_under_way`."""
+"""The last argument is the `traceparent` of the parent, or of several spans as in `current_span`."""
 
 
 class Tracing:
@@ -64,7 +64,7 @@ def span(name: str, kind: SpanKind = SpanKind.INTERNAL, attributes: Attributes |
     """
     if tracing.begin is None:
         return _UNRECORDED
-    return tracing.begin(name, kind, attributes, span_under_way.get())
+    return tracing.begin(name, kind, attributes, current_span.get())
 
 
 def remote_span(name: str, kind: SpanKind, attributes: Attributes, headers: Mapping[str, str]) -> TraceSpan:

@@ -17,7 +17,7 @@ from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
 from tidings.kit.ids import now
-from tidings.kit.telemetry.outage_logger import Waiting
+from tidings.kit.telemetry.outage_logger import OutageLogger
 from tidings.push.outbound_message import (
     OutboundPush,
     app_data,
@@ -65,7 +65,7 @@ class ExpoProvider(HttpPushProvider):
         self._send_url = self._url / "--/api/v2/push/send"
         self._headers = {**JSON, "Authorization": f"Bearer {token}"} if token else JSON
         self._proof = "It knows our access token" if token else "It answers; no access token is set"
-        self._keyless = Waiting("expo_lacks_a_key")
+        self._keyless = OutageLogger("expo_lacks_a_key")
 
     async def receipts(self, tickets: Sequence[str]) -> Mapping[str, Answer] | Refused:
         """The outcome of each push, by its ticket. Receipts that Expo does not have yet are left out.
@@ -130,7 +130,7 @@ class ExpoProvider(HttpPushProvider):
         rejected = rejected_push(verdict)
         if verdict.error == NO_KEY:
             # The other platform still works, so the breaker stays closed and does not report this problem.
-            self._keyless.say(provider=self.name, detail=rejected.words)
+            self._keyless.log_failure(provider=self.name, detail=rejected.words)
         return rejected
 
 

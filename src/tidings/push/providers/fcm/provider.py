@@ -16,7 +16,7 @@ from tidings.delivery.outcome import Answer, Refused
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Url
 from tidings.kit.diagnosis.clocks import clock_in
-from tidings.kit.telemetry.outage_logger import Waiting
+from tidings.kit.telemetry.outage_logger import OutageLogger
 from tidings.push.outbound_message import OutboundPush, fitted
 from tidings.push.providers.fcm.access_token import CredentialProblem, GoogleAccessTokens
 from tidings.push.providers.fcm.errors import REMEDY, rejection
@@ -61,7 +61,7 @@ class FcmProvider(HttpPushProvider):
         self._file = Path(config.credentials_file)
         self._tokens = GoogleAccessTokens(self._file, resources.session)
         self._body = partial(send_request, android_data=config.android_data_messages)
-        self._keyless = Waiting("fcm_lacks_a_key")
+        self._keyless = OutageLogger("fcm_lacks_a_key")
 
     def look_for_key(self) -> None:
         """Log a warning if the key is missing. The service starts anyway."""
@@ -127,5 +127,5 @@ class FcmProvider(HttpPushProvider):
         rejected = rejection(reply)
         if rejected.words.startswith(REMEDY):
             # Android still works, so the breaker stays closed and does not report this problem.
-            self._keyless.say(provider=self.name, detail=rejected.words)
+            self._keyless.log_failure(provider=self.name, detail=rejected.words)
         return rejected

@@ -15,9 +15,9 @@ from tidings.contracts.base import is_slug
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import ExternalId
-from tidings.kit.formats.language_tags import same_tags
+from tidings.kit.formats.language_tags import equivalent_tags
 from tidings.kit.formats.wall_clock import zone_named
-from tidings.kit.http.spellings import respelled
+from tidings.kit.http.spellings import normalize_input
 from tidings.kit.ids import uuid_of
 from tidings.users.audiences.filters.nodes import Field, Operator
 from tidings.users.validation import NO_NUL, normal_domain, normal_locale
@@ -94,7 +94,7 @@ def _equal(field: Field, written: Sequence[Json]) -> list[str] | WantedValues:
     if field is Field.ATTRIBUTES:
         return _wanted(written)
     if field is Field.EXTERNAL_ID:
-        written = respelled(written, list[ExternalId])
+        written = normalize_input(written, list[ExternalId])
     values = [_FORMS[field](_text(value)) for value in written]
     if field in _ALIASES:
         return sorted({alias for value in values for alias in _ALIASES[field](value)})
@@ -162,7 +162,10 @@ _FORMS: Mapping[Field, Callable[[str], str]] = {
     Field.AUDIENCE: _audience,
     Field.BROADCAST: _broadcast,
 }
-_ALIASES: Mapping[Field, Callable[[str], set[str]]] = {Field.LOCALE: same_tags, Field.TIME_ZONE: _same_zones}
+_ALIASES: Mapping[Field, Callable[[str], set[str]]] = {
+    Field.LOCALE: equivalent_tags,
+    Field.TIME_ZONE: _same_zones,
+}
 
 
 def _bound(written: object, operator: Operator) -> Decimal | datetime:

@@ -52,7 +52,7 @@ routes = Routes("/v1/sessions", guards=[authenticated], tags=["sessions"], error
 
 @routes.post(
     summary="Sign in with an API key",
-    operation_class=example_of(answer=ISSUED),
+    operation_class=example_of(response_body=ISSUED),
     errors={403: "`api_key_required`: Only an API key can be exchanged for a session"},
 )
 async def sign_in(request: AuthenticatedRequest, session_checks: Checks) -> Response[IssuedSession]:
@@ -67,7 +67,7 @@ async def sign_in(request: AuthenticatedRequest, session_checks: Checks) -> Resp
 @routes.post(
     "/openid",
     summary="Sign in with an OpenID provider",
-    operation_class=example_of(request=NEW, answer=ISSUED),
+    operation_class=example_of(request=NEW, response_body=ISSUED),
     security=[{}],
     guards=[],
     errors={
@@ -98,7 +98,7 @@ async def sign_in_with_openid(
 @routes.get(
     guards=[requires("api-keys:read")],
     summary="List sessions, newest first",
-    operation_class=example_of(answer=Sessions(sessions=[EXAMPLE])),
+    operation_class=example_of(response_body=Sessions(sessions=[EXAMPLE])),
     errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_sessions(
@@ -118,7 +118,7 @@ async def list_sessions(
 @routes.get(
     "/current",
     summary="Read your session",
-    operation_class=example_of(answer=CurrentSession(**asdict(EXAMPLE), channels=[*Channel])),
+    operation_class=example_of(response_body=CurrentSession(**asdict(EXAMPLE), channels=[*Channel])),
     security=[{SESSION: []}],
     errors={403: NO_SESSION},
 )

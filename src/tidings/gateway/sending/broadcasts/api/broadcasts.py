@@ -189,7 +189,7 @@ routes.add_dry_run(
     "/test",
     status_code=202,
     summary="Send a broadcast to yourself first",
-    operation_class=example_of(request=examples.NEW_TEST, answer=examples.TESTED),
+    operation_class=example_of(request=examples.NEW_TEST, response_body=examples.TESTED),
     errors={
         403: SENDER_NOT_ALLOWED,
         413: TOO_LARGE,
@@ -211,7 +211,7 @@ async def test_broadcast(
 
 @routes.get(
     summary="List broadcasts, newest first",
-    operation_class=example_of(answer=examples.BROADCASTS),
+    operation_class=example_of(response_body=examples.BROADCASTS),
     errors={400: BAD_PAGE, 422: "`invalid_request`", 503: UNAVAILABLE},
 )
 async def list_broadcasts(
@@ -240,7 +240,9 @@ async def list_broadcasts(
 
 
 @routes.get(
-    "/{broadcast_id:str}", summary="Read a broadcast", operation_class=example_of(answer=examples.BROADCAST)
+    "/{broadcast_id:str}",
+    summary="Read a broadcast",
+    operation_class=example_of(response_body=examples.BROADCAST),
 )
 async def read_broadcast(
     broadcast_id: IdInPath,
@@ -258,7 +260,7 @@ async def read_broadcast(
 @routes.get(
     "/{broadcast_id:str}/recipients",
     summary="List the recipients of a broadcast",
-    operation_class=example_of(answer=examples.RECIPIENTS),
+    operation_class=example_of(response_body=examples.RECIPIENTS),
     errors={400: BAD_PAGE, 422: "`invalid_request`", 503: f"{DOWN} or `users_unavailable`"},
 )
 async def list_broadcast_recipients(
@@ -290,7 +292,7 @@ async def list_broadcast_recipients(
     "/{broadcast_id:str}/pause",
     status_code=HTTPStatus.OK,
     summary="Pause a broadcast",
-    operation_class=example_of(answer=examples.BROADCAST),
+    operation_class=example_of(response_body=examples.BROADCAST),
     errors={409: ENDED},
 )
 async def pause_broadcast(
@@ -309,7 +311,7 @@ async def pause_broadcast(
     "/{broadcast_id:str}/resume",
     status_code=HTTPStatus.OK,
     summary="Resume a broadcast",
-    operation_class=example_of(answer=examples.BROADCAST),
+    operation_class=example_of(response_body=examples.BROADCAST),
     errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 503: SERVICE_DOWN},
 )
 async def resume_broadcast(
@@ -332,7 +334,7 @@ async def resume_broadcast(
     "/{broadcast_id:str}",
     status_code=HTTPStatus.OK,
     summary="Stop a broadcast",
-    operation_class=example_of(answer=examples.STOPPED),
+    operation_class=example_of(response_body=examples.STOPPED),
     errors={409: "`broadcast_ended`: It has already finished"},
 )
 async def stop_broadcast(

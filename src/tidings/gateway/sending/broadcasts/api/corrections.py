@@ -41,7 +41,7 @@ routes = Routes(
 @routes.patch(
     "/{broadcast_id:str}",
     summary="Change a scheduled, paused or finished broadcast",
-    operation_class=example_of(request=examples.PATCH, answer=examples.CORRECTED),
+    operation_class=example_of(request=examples.PATCH, response_body=examples.CORRECTED),
     errors={
         409: "`broadcast_running`, `broadcast_ended`, `redacted_broadcast`, `broadcast_changed` or "
         "`too_many_revisions`",
@@ -73,7 +73,7 @@ async def edit_broadcast(
     "/{broadcast_id:str}/retry",
     status_code=HTTPStatus.ACCEPTED,
     summary="Send a broadcast again to those who failed",
-    operation_class=example_of(answer=examples.RETRY),
+    operation_class=example_of(response_body=examples.RETRY),
     errors={409: "`broadcast_ended`: It was stopped. `redacted_broadcast`: Its content has been deleted"},
 )
 async def retry_broadcast(

@@ -52,7 +52,7 @@ routes = Routes(
 @routes.post(
     status_code=202,
     summary="Start a complete dry run of a broadcast",
-    operation_class=example_of(request=examples.NEW, answer=_STARTED),
+    operation_class=example_of(request=examples.NEW, response_body=_STARTED),
     errors={
         403: SENDER_NOT_ALLOWED,
         409: "`too_many_dry_runs`",
@@ -73,7 +73,9 @@ async def start_broadcast_dry_run(
 
 
 @routes.get(
-    "/{dry_run_id:str}", summary="Read a complete dry run", operation_class=example_of(answer=_FINISHED)
+    "/{dry_run_id:str}",
+    summary="Read a complete dry run",
+    operation_class=example_of(response_body=_FINISHED),
 )
 async def read_broadcast_dry_run(
     dry_run_id: IdInPath, request: AuthenticatedRequest, complete_dry_runs: NamedDependency[CompleteDryRuns]

@@ -93,7 +93,7 @@ routes.add_dry_run(
 
 @routes.get(
     summary="List replay jobs, newest first",
-    operation_class=example_of(answer=examples.JOBS),
+    operation_class=example_of(response_body=examples.JOBS),
     errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_replay_jobs(
@@ -105,7 +105,9 @@ async def list_replay_jobs(
     return ReplayJobs(replays=page, next_cursor=next_cursor)
 
 
-@routes.get("/{job_id:str}", summary="Read a replay job", operation_class=example_of(answer=examples.JOB))
+@routes.get(
+    "/{job_id:str}", summary="Read a replay job", operation_class=example_of(response_body=examples.JOB)
+)
 async def read_replay_job(job_id: IdInPath, request: AuthenticatedRequest, replays: Replays) -> ReplayJob:
     """Counts the dead letters that were replayed, were skipped (by reason) or remain."""
     return await _require_job(replays, job_id, request.user)
@@ -114,7 +116,7 @@ async def read_replay_job(job_id: IdInPath, request: AuthenticatedRequest, repla
 @routes.get(
     "/{job_id:str}/items",
     summary="List the results of a replay job",
-    operation_class=example_of(answer=examples.ITEMS),
+    operation_class=example_of(response_body=examples.ITEMS),
     errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_replay_items(
@@ -141,7 +143,7 @@ async def list_replay_items(
     "/{job_id:str}",
     status_code=200,
     summary="Stop a replay job",
-    operation_class=example_of(answer=examples.CANCELLED),
+    operation_class=example_of(response_body=examples.CANCELLED),
     errors={409: "`replay_over`"},
 )
 async def cancel_replay_job(job_id: IdInPath, request: AuthenticatedRequest, replays: Replays) -> ReplayJob:

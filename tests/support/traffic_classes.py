@@ -3,11 +3,11 @@
 import asyncio
 from contextvars import copy_context
 
-from tidings.kit.concurrency.fair_queuing import current_flow
+from tidings.kit.concurrency.fair_queuing import current_traffic_class
 
 
-def in_flow(flow, work):
+def in_traffic_class(flow, work):
     """A task that does the work in this flow."""
     context = copy_context()
-    context.run(current_flow.set, flow)
+    context.run(current_traffic_class.set, flow)
     return asyncio.create_task(work, context=context)
