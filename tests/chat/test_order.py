@@ -5,7 +5,7 @@ import pytest
 from chat.posting import Posting, note
 from support.polling import eventually
 from support.servers import PATIENCE
-from tidings.chat.line import Lines
+from tidings.chat.queues import DestinationQueues
 from tidings.contracts.codes import Priority, Status
 from tidings.contracts.messages import DeliveryMessage
 from tidings.kit.ids import new_id
@@ -17,14 +17,14 @@ async def test_free_destination_waits_for_a_parked_message(any_valkey_url: str) 
     key = str(new_id())
     first, parked, later, critical = note(key), note(key), note(key), note(key, Priority.CRITICAL)
     async with open_redis(any_valkey_url, seconds=PATIENCE) as redis:
-        lines = Lines(redis, seconds=600, hold=1)
+        queues = DestinationQueues(redis, seconds=600, hold=1)
 
         async def ask(message: DeliveryMessage) -> str:
-            return (await lines.ask(key, message, [], "request", patience=0)).verdict
+            return (await queues.start_request(key, message, [], "request", max_wait=0)).verdict
 
         assert [await ask(first), await ask(parked)] == ["go", "park"]
         for message, verdict in [(later, "park"), (critical, "go"), (parked, "go"), (later, "go")]:
-            await lines.end(key, "request", "answered", None)
+            await queues.end_request(key, "request", "answered", None)
             assert await ask(message) == verdict
 
 

@@ -70,10 +70,10 @@ def resting(handler: EmailHandler, provider: str, *, seconds: float = 60.0) -> I
     The first pause, of 5 s, could end before a slow machine gets to the test. So a call that started before
     the failures is answered after them, and asks for a longer pause.
     """
-    call = handler.runtime.routes.by_name[provider].breaker.enter()
+    call = handler.runtime.routes.by_name[provider].breaker.acquire_permit()
     assert call is not None, "it rests already"
     yield
-    assert call.lapsed, "its breaker has not opened"
+    assert call.is_revoked, "its breaker has not opened"
     call.end(Refused(provider, ErrorOwner.THROTTLE, "not now", retry_after=seconds))
 
 

@@ -7,11 +7,11 @@ import pytest
 from tidings.delivery.concurrency import ConcurrencyLimit
 
 
-async def _has_entered(place: ConcurrencyLimit) -> bool:
+async def _has_entered(limit: ConcurrencyLimit) -> bool:
     """Whether there is a free place immediately."""
     try:
         async with asyncio.timeout(0.05):
-            await place.enter()
+            await limit.enter()
     except TimeoutError:
         return False
     return True
@@ -20,7 +20,7 @@ async def _has_entered(place: ConcurrencyLimit) -> bool:
 @pytest.mark.parametrize("pause", [0.0, 0.01])
 async def test_callers_wait_in_their_order(pause: float) -> None:
     """There are never more callers than places, and those that give up do not keep one."""
-    places, order, at_once = (
+    limit, order, at_once = (
         ConcurrencyLimit(2, lambda *_: pause if len(order) < 9 else 0),
         list[int](),
         list[int](),
@@ -29,13 +29,13 @@ async def test_callers_wait_in_their_order(pause: float) -> None:
 
     async def work(number: int) -> None:
         nonlocal inside
-        await places.enter()
+        await limit.enter()
         inside += 1
         order.append(number)
         at_once.append(inside)
         await asyncio.sleep(0)
         inside -= 1
-        places.leave()
+        limit.leave()
 
     callers = [asyncio.create_task(work(number)) for number in range(10)]
     await asyncio.sleep(0)
@@ -43,17 +43,17 @@ async def test_callers_wait_in_their_order(pause: float) -> None:
     await asyncio.gather(*callers, return_exceptions=True)
     assert order == [0, 1, 2, 3, 5, 6, 7, 8, 9]
     assert max(at_once) == 2
-    assert [await _has_entered(places) for _ in range(3)] == [True, True, False]
+    assert [await _has_entered(limit) for _ in range(3)] == [True, True, False]
 
 
 async def test_list_starts_in_parts() -> None:
     """A list gets at most all places. If slow work keeps some, it gets the others, and continues first."""
-    places = ConcurrencyLimit(5, lambda wanted, free: max(0, wanted - free) / 1000)
-    assert await places.enter(50) == 5
-    later = asyncio.create_task(places.enter(4))
+    limit = ConcurrencyLimit(5, lambda wanted, free: max(0, wanted - free) / 1000)
+    assert await limit.enter(50) == 5
+    later = asyncio.create_task(limit.enter(4))
     await asyncio.sleep(0)
-    places.leave(3)
-    assert await places.enter(45, ahead=True) == 3
+    limit.leave(3)
+    assert await limit.enter(45, ahead=True) == 3
     assert not later.done()
-    places.leave(5)
+    limit.leave(5)
     assert await later == 4

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from markdown_it import MarkdownIt
 
 from chat.providers.posting import TOKEN, chat
-from support.turns import allow, send_one
+from support.sends import allow, send_one
 from tidings.chat.providers.discord import DiscordProvider
 from tidings.chat.providers.slack import SlackProvider
 from tidings.chat.providers.teams import TeamsProvider

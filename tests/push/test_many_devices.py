@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from push.outside import end_of, misbehave, publish, pushes_to
 from tidings.contracts.codes import Status
-from tidings.delivery.routing.bulkhead import SILENT_SECONDS
+from tidings.delivery.routing.bulkhead import UNRESPONSIVE_SECONDS
 from tidings.push.app import open_app
 
 
@@ -15,7 +15,7 @@ async def test_devices_wait_for_a_place(*, settings, broker, reports, world, sim
     second = uuid4().hex
     await world.users.add(f"/users/{user_id}/tokens", {"provider": "fcm", "token": second})
     await misbehave(
-        simulator, *({"latency_s": SILENT_SECONDS + 0.2, "match": one} for one in (token, second))
+        simulator, *({"latency_s": UNRESPONSIVE_SECONDS + 0.2, "match": one} for one in (token, second))
     )
     async with open_app(replace(settings, concurrency=1)):
         message = await publish(broker, user_id)

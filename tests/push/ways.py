@@ -18,7 +18,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.push import RenderedPush
 from tidings.contracts.users import PushToken
 from tidings.delivery.channel import BeforeBody
-from tidings.delivery.outcome import Answer
+from tidings.delivery.outcome import ProviderResponse
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.kit.ids import now
 from tidings.kit.security.outbound import open_outbound
@@ -84,7 +84,7 @@ class Way:
         to: PushToken | None = None,
         message: DeliveryMessage | None = None,
         before_body: BeforeBody = ready,
-    ) -> Answer:
+    ) -> ProviderResponse:
         """Send to the device, or to a new one."""
         whole = message or new_message(Channel.PUSH)
         return await self.provider.send(parcel_of(whole, content, to or await self.device()), before_body)

@@ -7,9 +7,9 @@ import pytest
 from support.answering import answering, http
 from tidings.client.http import ServiceHttp, open_session
 from tidings.contracts.codes import Priority
-from tidings.delivery.providers_file import in_order
+from tidings.delivery.providers_file import providers_in_order
 from tidings.kit.diagnosis.incidents import MANY
-from tidings.sms.diagnosis import UnlistedCountries, look_at_origins, look_at_senders
+from tidings.sms.diagnosis import UnlistedCountries, origin_checks, sender_checks
 from tidings.sms.providers.console import SmsConsoleConfig
 
 
@@ -27,8 +27,8 @@ from tidings.sms.providers.console import SmsConsoleConfig
 )
 async def test_warning_about_names_as_senders(origins, countries, subjects):
     """There is a warning for each listed country whose networks reject text messages from a name."""
-    providers = in_order({"own": SmsConsoleConfig(from_=origins)})
-    findings = [one for look in look_at_origins(providers, countries) for one in await look.examine()]
+    providers = providers_in_order({"own": SmsConsoleConfig(from_=origins)})
+    findings = [one for look in origin_checks(providers, countries) for one in await look.examine()]
     assert [one.detail.split()[2] for one in findings] == subjects
 
 
@@ -48,7 +48,7 @@ async def test_warning_about_names_of_named_senders(countries, subjects):
         {"id": "shop", "address": "a@shop.example", "name": "Shop", "sms": {"default": "Shop"}},
     ]
     async with answering(http(200, json.dumps({"senders": senders}))) as users, open_session() as session:
-        looks = look_at_senders(ServiceHttp(session, users.url, lambda: "token"), countries)
+        looks = sender_checks(ServiceHttp(session, users.url, lambda: "token"), countries)
         findings = [one for look in looks for one in await look.examine()]
         users.answer = http(503)
         assert [one for look in looks for one in await look.examine()] == []

@@ -9,7 +9,7 @@ from support.sms_providers import GATEWAYS, SECRET
 from tidings.client.internal.links import PREFERENCES, preferences_path, read_link, with_inert_links
 from tidings.contracts.codes import Channel
 from tidings.contracts.senders import NewSender
-from tidings.delivery.providers_file import in_order, stand_ins
+from tidings.delivery.providers_file import providers_in_order, simulator_concerns
 from tidings.kit.formats.gsm import with_cheap_characters
 from tidings.kit.formats.phone_numbers import is_phone, normal_phone
 
@@ -61,6 +61,6 @@ def test_links_in_text_messages_have_no_underscore():
 
 def test_own_gateway_is_not_a_simulator():
     """A gateway without https in your own network causes no warning in production, but the simulator does."""
-    assert stand_ins(in_order(GATEWAYS)) == {}
+    assert simulator_concerns(providers_in_order(GATEWAYS)) == {}
     simulated = structs.replace(GATEWAYS["kannel"], url="http://simulator:8025/sms/gateway")
-    assert "simulator" in stand_ins(in_order({"main": simulated}))
+    assert "simulator" in simulator_concerns(providers_in_order({"main": simulated}))

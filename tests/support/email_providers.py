@@ -9,11 +9,11 @@ import msgspec
 
 from support.outbound_messages import new_message, parcel_of
 from support.senders import composed
-from support.turns import send_one
+from support.sends import send_one
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.delivery.channel import Provider
-from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.email.composed_email import AttachedFile, ComposedEmail, OutboundEmail
 from tidings.email.providers.mailgun.provider import MailgunConfig
@@ -80,7 +80,7 @@ class Sending:
     provider: Provider[ComposedEmail, str]
     claims: int = 0
 
-    async def send(self, one: OutboundEmail | None = None) -> Answer:
+    async def send(self, one: OutboundEmail | None = None) -> ProviderResponse:
         return await send_one(self.provider, one or outbound(), self._claim)
 
     async def refused(self, one: OutboundEmail | None = None) -> Refused:

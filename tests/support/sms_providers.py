@@ -15,7 +15,7 @@ from support.outbound_messages import new_message, parcel_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.sms import InlineSms
 from tidings.delivery.channel import Provider
-from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.delivery.providers_file import ProviderConfig, read_providers
 from tidings.kit.security.outbound import Outbound
 from tidings.sms.composed_sms import ComposedSms, OutboundSms
@@ -79,7 +79,7 @@ class SmsSending:
     provider: Provider[ComposedSms, str]
     claims: int = 0
 
-    async def send(self, one: OutboundSms | None = None) -> Answer:
+    async def send(self, one: OutboundSms | None = None) -> ProviderResponse:
         return await self.provider.send(one or outbound(), self._claim)
 
     async def refused(self, one: OutboundSms | None = None) -> Refused:

@@ -11,10 +11,10 @@ import msgspec
 from simulator.running import Simulator
 from support.outbound_messages import new_message, parcel_of
 from support.senders import composed
-from support.turns import send_one
+from support.sends import send_one
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailParts, RenderedEmail
-from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.email.composed_email import AttachedFile, OutboundEmail
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.smtp.config import SmtpConfig
@@ -46,7 +46,7 @@ class Sending:
         self.provider = provider
         self.claims = 0
 
-    async def send(self, one: OutboundEmail | None = None) -> Answer:
+    async def send(self, one: OutboundEmail | None = None) -> ProviderResponse:
         return await send_one(self.provider, one or email(), self._claim)
 
     async def refused(self, one: OutboundEmail | None = None) -> Refused:

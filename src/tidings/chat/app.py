@@ -8,9 +8,9 @@ from typing import Final
 from litestar import Litestar
 
 from tidings.chat.channel import ChatChannel, move_destination
-from tidings.chat.line import Lines
 from tidings.chat.pace import DestinationPacer
 from tidings.chat.providers.app import build_providers
+from tidings.chat.queues import DestinationQueues
 from tidings.chat.settings import ChatSettings
 from tidings.chat.targets import Pace
 from tidings.contracts.codes import Channel
@@ -29,7 +29,7 @@ CLAIM_SECONDS: Final = 2.0
 async def open_app(settings: ChatSettings) -> AsyncIterator[Litestar]:
     """The application, which posts chat messages for as long as the block runs."""
     async with (
-        open_outbound(allow=frozenset(settings.hosts), connections=settings.all_places) as outbound,
+        open_outbound(allow=frozenset(settings.hosts), connections=settings.total_slots) as outbound,
         open_collaborators(Channel.CHAT, settings) as given,
         # With the short time limit of a cache, a busy worker would leave the shared pace.
         open_redis(settings.cache_url, seconds=REDIS_TIMEOUT) as redis,
@@ -43,8 +43,10 @@ async def open_app(settings: ChatSettings) -> AsyncIterator[Litestar]:
             moved=partial(move_destination, given),
         )
         # The hold ends before the first retry of the message that caused it.
-        lines = Lines(redis, seconds=settings.seconds + CLAIM_SECONDS, hold=settings.retry_delays[0] / 2)
-        channel = ChatChannel(providers, DestinationPacer(lines, providers), given)
+        queues = DestinationQueues(
+            redis, seconds=settings.seconds + CLAIM_SECONDS, hold=settings.retry_delays[0] / 2
+        )
+        channel = ChatChannel(providers, DestinationPacer(queues, providers), given)
         async with (
             open_runtime(channel, settings.providers(providers), given) as runtime,
             open_channel_app(runtime, API) as app,

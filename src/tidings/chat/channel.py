@@ -40,7 +40,7 @@ class ChatChannel(DeliveryChannel[RenderedChat, OpenDestination]):
         opened = map(self._opened, contact.destinations)
         return [(str(one.id), one) for one in opened if isinstance(one, OpenDestination)]
 
-    def left_out(self, contact: Contact) -> Mapping[str, Failed]:
+    def unreachable_targets(self, contact: Contact) -> Mapping[str, Failed]:
         """The destinations that need an operator's help."""
         opened = {str(one.id): self._opened(one) for one in contact.destinations}
         return {key: one for key, one in opened.items() if isinstance(one, Failed)}
@@ -57,7 +57,7 @@ class ChatChannel(DeliveryChannel[RenderedChat, OpenDestination]):
     def subject(self, content: RenderedChat) -> str:
         return content.title
 
-    def shown(
+    def preview(
         self, template: CompiledTemplate, content: RenderedChat, _outbound: OutboundChat | None
     ) -> NotificationContent:
         return NotificationContent(template_id=template.id, template_version=template.version, chat=content)

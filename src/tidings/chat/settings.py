@@ -5,14 +5,14 @@ from typing import Annotated, Final
 
 import msgspec
 
-from tidings.delivery.providers_file import ProviderConfig, Providers, in_order, stand_ins
+from tidings.delivery.providers_file import ProviderConfig, Providers, providers_in_order, simulator_concerns
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.settings import SECRET, Port, about
 
 TELEGRAM_PER_SECOND: Final = 27.0
 """A bot may send 30 messages a second in all, and a budget can be exceeded by a tenth."""
 
-Places = Annotated[
+Concurrency = Annotated[
     int,
     about(
         "messages of this priority that a worker handles at the same time; each destination that "
@@ -57,18 +57,18 @@ class ChatSettings(ChannelSettings, frozen=True, kw_only=True):
     webhook_per_second: Annotated[
         int, about("requests a second to each destination of `webhook`", "10", ge=1, le=10)
     ] = 10
-    concurrency: Places = 200
-    critical_concurrency: Places = 200
-    bulk_concurrency: Places = 200
+    concurrency: Concurrency = 200
+    critical_concurrency: Concurrency = 200
+    bulk_concurrency: Concurrency = 200
 
     def concerns(self) -> dict[str, str]:
         providers = self.providers(["telegram"] if self.telegram_token else [])
-        return {**super().concerns(), **stand_ins(providers)}
+        return {**super().concerns(), **simulator_concerns(providers)}
 
     def providers(self, names: Iterable[str]) -> Providers:
         """The providers with these names, as a providers file would describe them."""
         telegram = TelegramConfig(url=self.telegram_url, per_second=TELEGRAM_PER_SECOND)
-        return in_order({name: telegram if name == "telegram" else _config(name) for name in names})
+        return providers_in_order({name: telegram if name == "telegram" else _config(name) for name in names})
 
 
 def _config(kind: str) -> ProviderConfig:

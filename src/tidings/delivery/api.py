@@ -68,7 +68,7 @@ async def dry_run(
 )
 async def forecast(data: JSONBody[NewForecast], forecasts: NamedDependency[Forecasts]) -> Forecast:
     """For the gateway's dry runs of broadcasts."""
-    return await forecasts.of(data)
+    return await forecasts.predict(data)
 
 
 @get("/providers", guards=[requires("metrics:read"), only_services], include_in_schema=False)

@@ -19,7 +19,7 @@ from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.concurrency import in_small_groups
-from tidings.delivery.outcome import Answer, Failed, Held, Outcome, Refused, Retry, Suppressed
+from tidings.delivery.outcome import Failed, Held, Outcome, ProviderResponse, Refused, Retry, Suppressed
 
 SANDBOX: Final = "sandbox"
 """The name of every channel's provider for test keys."""
@@ -50,7 +50,7 @@ class OutboundMessage(Generic[Content, Target]):
 
 
 @dataclass(frozen=True, slots=True)
-class Proven:
+class ProbeResult:
     """A provider that responds and accepts our credentials; `detail` says how far that was tested.
 
     `clock` is the provider's own time.
@@ -69,7 +69,7 @@ BeforeBody = Callable[[], Awaitable[None]]
 
 @dataclass(slots=True, eq=False)
 class Send(Generic[Content, Target]):
-    """A message on its way to one provider. It ends with one answer, or when a `Turn` does not allow it.
+    """A message on its way to one provider. It ends with one answer, or when a `RecordAndClaim` does not allow it.
 
     `in_batch`: it shares a request with others, so its own idempotency key does not protect it. A provider
     that sends it alone clears this before the claim. `context` contains its span and the ids for log lines.
@@ -88,11 +88,11 @@ class Send(Generic[Content, Target]):
 
     @property
     def is_stopped(self) -> bool:
-        """Whether a `Turn` will certainly not allow it, so that it is not worth a connection."""
+        """Whether a `RecordAndClaim` will certainly not allow it, so that it is not worth a connection."""
         return False
 
     @property
-    def patience(self) -> float:
+    def retry_window(self) -> float:
         """For how many seconds from now its provider may repeat a request whose outcome is unknown."""
         return inf
 
@@ -103,8 +103,8 @@ class Send(Generic[Content, Target]):
         """Wait for a place in the provider's budget, before a request that the pipeline does not expect."""
 
 
-Turn = Callable[
-    [Sequence[tuple[Send[Any, Any], Answer]], Sequence[Send[Any, Any]]], Awaitable[Sequence[bool]]
+RecordAndClaim = Callable[
+    [Sequence[tuple[Send[Any, Any], ProviderResponse]], Sequence[Send[Any, Any]]], Awaitable[Sequence[bool]]
 ]
 """Records answers, and claims the sends whose bodies are about to leave, in one call to the ledger.
 
@@ -113,7 +113,7 @@ call it at the same time, with sends of any list.
 """
 
 
-class _NotAllowed(Exception):
+class _ClaimDenied(Exception):
     """Stops a provider that is about to send a body. Only an exception gets out of the libraries it uses."""
 
 
@@ -128,7 +128,7 @@ class Provider(ABC, Generic[Content, Target]):
     idempotent: ClassVar[bool] = False
     """Whether the provider itself ignores a second send with the same notification id."""
 
-    def takes(self, _target: Target, /) -> bool:
+    def can_reach(self, _target: Target, /) -> bool:
         """Whether the provider can send to this address or device. By default, it can send to all."""
         return True
 
@@ -140,14 +140,18 @@ class Provider(ABC, Generic[Content, Target]):
         """How many messages like this one can share a request. By default, each needs its own."""
         return 1
 
-    async def send(self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody) -> Answer:
+    async def send(
+        self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody
+    ) -> ProviderResponse:
         """Make one attempt. Every failure is returned as `Refused`; only bugs raise.
 
         A provider implements either this or `send_all`.
         """
         raise NotImplementedError(f"{type(self).__name__} needs `send` or `send_all`")
 
-    async def send_all(self, sends: Sequence[Send[Content, Target]], turn: Turn) -> None:
+    async def send_all(
+        self, sends: Sequence[Send[Content, Target]], record_and_claim: RecordAndClaim
+    ) -> None:
         """Make one attempt for each send, and return when all have ended. They have the same priority.
 
         A bug ends only its own send (`Send.fail`). By default, all are sent side by side.
@@ -155,16 +159,16 @@ class Provider(ABC, Generic[Content, Target]):
         async with asyncio.TaskGroup() as tasks:
             async for some in in_small_groups(sends):
                 for send in some:
-                    tasks.create_task(self._send_alone(send, turn), context=send.context)
+                    tasks.create_task(self._send_alone(send, record_and_claim), context=send.context)
 
-    async def _send_alone(self, send: Send[Content, Target], turn: Turn) -> None:
+    async def _send_alone(self, send: Send[Content, Target], record_and_claim: RecordAndClaim) -> None:
         async def before_body() -> None:
-            if not all(await turn((), [send])):
-                raise _NotAllowed
+            if not all(await record_and_claim((), [send])):
+                raise _ClaimDenied
 
         try:
-            await turn([(send, await self.send(send.outbound, before_body))], ())
-        except _NotAllowed:
+            await record_and_claim([(send, await self.send(send.outbound, before_body))], ())
+        except _ClaimDenied:
             pass
         except Exception as error:  # noqa: BLE001 - it must not cancel the other sends
             send.fail(error)
@@ -173,7 +177,7 @@ class Provider(ABC, Generic[Content, Target]):
         """Raise unless the provider can be reached. By default, there is no server to reach."""
 
     @abstractmethod
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Test our credentials with a call that sends nothing, over a new login if there are logins."""
 
     async def close(self) -> None:
@@ -199,11 +203,11 @@ class Pacer(Protocol):
     """Decides when a target may get a message, if each target has limits of its own."""
 
     async def send(
-        self, outbound: OutboundMessage[Any, Any], send: Callable[[], Awaitable[Answer | Held]]
-    ) -> Answer | Held:
+        self, outbound: OutboundMessage[Any, Any], send: Callable[[], Awaitable[ProviderResponse | Held]]
+    ) -> ProviderResponse | Held:
         """Call `send` if it is the turn of this message, and take note of the answer."""
 
-    async def keep_place(self, outbound: OutboundMessage[Any, Any], seconds: float) -> None:
+    async def keep_position(self, outbound: OutboundMessage[Any, Any], seconds: float) -> None:
         """Let later messages to the target wait for this one, which is retried after `seconds`."""
 
     async def dry_run(self, outbound: OutboundMessage[Any, Any]) -> Held | None:
@@ -248,7 +252,7 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         """The subject, title or text that lists of notifications show."""
 
     @abstractmethod
-    def shown(
+    def preview(
         self,
         template: CompiledTemplate,
         content: Content,
@@ -275,7 +279,7 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
             provider.fits(OutboundMessage(message, contact, target, content))
             for _, target in self.targets(contact)
             for provider in self.providers
-            if provider.takes(target)
+            if provider.can_reach(target)
         )
 
     def is_magic(self, _target: Target, /) -> bool:
@@ -306,11 +310,11 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         """The sender of a composed message, if providers can reject one sender and accept others."""
         return None
 
-    def left_out(self, _contact: Contact, /) -> Mapping[str, Failed]:
+    def unreachable_targets(self, _contact: Contact, /) -> Mapping[str, Failed]:
         """The addresses or devices that none of the providers can reach, by key, each with the reason."""
         return {}
 
-    async def refusal(
+    async def check_limits(
         self,
         _outbound_messages: Mapping[str, OutboundMessage[Content, Target]],
         _at: datetime,
@@ -328,7 +332,7 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         """A warning for each limit of this channel that is too small for a broadcast."""
         return ()
 
-    async def taken(
+    async def after_attempt(
         self,
         outbound_messages: Mapping[str, OutboundMessage[Content, Target]],
         outcomes: Mapping[str, Outcome],

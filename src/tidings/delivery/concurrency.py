@@ -6,22 +6,22 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from typing import Final, TypeVar
 
-AT_A_TIME: Final = 5
+GROUP_SIZE: Final = 5
 """How many messages start in one pass of the event loop. More urgent ones can pass between two groups."""
 
 T = TypeVar("T")
 
 
 class ConcurrencyLimit:
-    """At most `most` places are taken at the same time. Callers get them in the order of arrival.
+    """At most `limit` places are taken at the same time. Callers get them in the order of arrival.
 
-    `patience(wanted, free)` is how many seconds the next caller waits for more free places. It then gets
+    `max_wait(wanted, free)` is how many seconds the next caller waits for more free places. It then gets
     those that there are.
     """
 
-    def __init__(self, most: int, patience: Callable[[int, int], float] = lambda *_: 0.0) -> None:
-        self._most = self._free = most
-        self._patience = patience
+    def __init__(self, limit: int, max_wait: Callable[[int, int], float] = lambda *_: 0.0) -> None:
+        self._limit = self._free = limit
+        self._max_wait = max_wait
         self._waiting: deque[tuple[int, asyncio.Future[int]]] = deque()
         self._timer: asyncio.TimerHandle | None = None
         self._due = 0.0
@@ -29,55 +29,55 @@ class ConcurrencyLimit:
     @property
     def is_crowded(self) -> bool:
         """Whether callers wait for at least half of the places."""
-        return 2 * sum(wanted for wanted, _ in self._waiting) >= self._most
+        return 2 * sum(wanted for wanted, _ in self._waiting) >= self._limit
 
     async def enter(self, wanted: int = 1, *, ahead: bool = False) -> int:
         """Take from one to `wanted` places, until `leave`. Returns how many. `ahead` skips other callers."""
-        wanted = min(wanted, self._most)
-        if self._free >= wanted and (ahead or not self._waiting) and not self._patience(wanted, self._free):
+        wanted = min(wanted, self._limit)
+        if self._free >= wanted and (ahead or not self._waiting) and not self._max_wait(wanted, self._free):
             self._free -= wanted
             return wanted
-        turn: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        self._waiting.insert(0 if ahead else len(self._waiting), (wanted, turn))
-        self._plan()
+        waiter: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+        self._waiting.insert(0 if ahead else len(self._waiting), (wanted, waiter))
+        self._schedule_admission()
         try:
-            return await turn
+            return await waiter
         except asyncio.CancelledError:
             with suppress(ValueError):
-                self._waiting.remove((wanted, turn))
-            self.leave(0 if turn.cancelled() else turn.result())
+                self._waiting.remove((wanted, waiter))
+            self.leave(0 if waiter.cancelled() else waiter.result())
             raise
 
-    def leave(self, places: int = 1) -> None:
+    def leave(self, slots: int = 1) -> None:
         """Release places."""
-        self._free += places
-        self._plan()
+        self._free += slots
+        self._schedule_admission()
 
-    def _plan(self) -> None:
+    def _schedule_admission(self) -> None:
         if not (self._waiting and self._free):
             return
-        wanted, turn = self._waiting[0]
-        loop, seconds = turn.get_loop(), self._patience(wanted, self._free)
+        wanted, waiter = self._waiting[0]
+        loop, seconds = waiter.get_loop(), self._max_wait(wanted, self._free)
         due = loop.time() + seconds
         if self._timer is not None:
             if self._due <= due:
                 return
             self._timer.cancel()
-        self._timer, self._due = loop.call_later(seconds, self._let_in), due
+        self._timer, self._due = loop.call_later(seconds, self._admit_waiters), due
 
-    def _let_in(self) -> None:
+    def _admit_waiters(self) -> None:
         self._timer, is_due = None, True
         while self._waiting and self._free and (is_due or self._waiting[0][0] <= self._free):
-            wanted, turn = self._waiting.popleft()
-            if not turn.cancelled():
-                places, is_due = min(wanted, self._free), False
-                self._free -= places
-                turn.set_result(places)
-        self._plan()
+            wanted, waiter = self._waiting.popleft()
+            if not waiter.cancelled():
+                slots, is_due = min(wanted, self._free), False
+                self._free -= slots
+                waiter.set_result(slots)
+        self._schedule_admission()
 
 
 async def in_small_groups(items: Sequence[T]) -> AsyncIterator[Sequence[T]]:
     """The items, a few at a time. The tasks that are created for a group start before the next one."""
-    for start in range(0, len(items), AT_A_TIME):
-        yield items[start : start + AT_A_TIME]
+    for start in range(0, len(items), GROUP_SIZE):
+        yield items[start : start + GROUP_SIZE]
         await asyncio.sleep(0)

@@ -62,10 +62,10 @@ class Refused:
     is_locked: bool = False
 
 
-Answer = ProviderAccepted | Refused
+ProviderResponse = ProviderAccepted | Refused
 
 
-def more_certain_answer(lost: Refused, second: Answer) -> Answer:
+def more_certain_response(lost: Refused, second: ProviderResponse) -> ProviderResponse:
     """The more certain one of a lost response and the response to a second request with the same key."""
     if isinstance(second, ProviderAccepted) or second.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}:
         return second

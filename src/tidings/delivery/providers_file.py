@@ -96,21 +96,21 @@ class Providers(msgspec.Struct, frozen=True):
     domains: Mapping[str, Any] = {}
 
 
-def stand_ins(providers: Providers) -> dict[str, str]:
+def simulator_concerns(providers: Providers) -> dict[str, str]:
     """Concerns about providers that are simulators: an API without https, or the port of a mail catcher."""
-    found = [name for name, config in providers.configs.items() if _is_stand_in(config)]
+    found = [name for name, config in providers.configs.items() if _is_simulator(config)]
     detail = f"{', '.join(found)} is a simulator, which delivers nothing. Set up a real provider instead"
     return {"simulator": detail} if found else {}
 
 
-def _is_stand_in(config: ProviderConfig) -> bool:
+def _is_simulator(config: ProviderConfig) -> bool:
     url = str(getattr(config, "url", None))
     if path := getattr(config, "simulator_path", None):  # the real one may run in your own network
         return url.startswith("http:") and url.endswith(path)
     return url.startswith("http:") or getattr(config, "port", None) == CATCHER_PORT
 
 
-def in_order(configs: Mapping[str, ProviderConfig]) -> Providers:
+def providers_in_order(configs: Mapping[str, ProviderConfig]) -> Providers:
     """The providers of a service without a file: every lane tries them in this order."""
     lane: Lane = tuple(((name, 1.0),) for name in configs)
     return Providers(configs, dict.fromkeys(Priority, lane))
@@ -147,87 +147,87 @@ def read_providers(
     except OSError as error:
         raise SettingsError(f"The providers file {path} cannot be read: {error}") from error
     try:
-        filled = _filled_in(raw, environ)
+        filled = _expand_variables(raw, environ)
         if domains is None:
-            return _checked(filled, kinds)
+            return _parse_providers(filled, kinds)
         tables = filled.pop("domains", {})
         if tables and not only and not filled:
             raise ValueError("it has only domains: add a table `[providers.NAME]`, or set one mail server")  # noqa: TRY301 - for the file's reader
-        providers = in_order(only) if tables and not filled else _checked(filled, kinds)
-        return structs.replace(providers, domains=_domains(tables, domains, providers))
+        providers = providers_in_order(only) if tables and not filled else _parse_providers(filled, kinds)
+        return structs.replace(providers, domains=_parse_domains(tables, domains, providers))
     except ValueError as error:
         raise SettingsError(f"The providers file {path} is malformed: {error}") from error
 
 
-def _checked(raw: dict[str, Any], kinds: Any) -> Providers:  # noqa: ANN401 - as above
+def _parse_providers(raw: dict[str, Any], kinds: Any) -> Providers:  # noqa: ANN401 - as above
     unknown = set(raw) - {"providers", "lanes"}
     if unknown:
         raise ValueError(f"there is no table {', '.join(sorted(unknown))}, only `providers` and `lanes`")
     tables = raw.get("providers")
     if not isinstance(tables, dict) or not tables:
         raise ValueError("it has no table `[providers.NAME]`, and there is no sending without a provider")
-    configs = {name: _config(name, table, kinds) for name, table in tables.items()}
-    lanes = _table("lanes", raw.get("lanes", {}), Lanes)
+    configs = {name: _parse_provider(name, table, kinds) for name, table in tables.items()}
+    lanes = _convert_table("lanes", raw.get("lanes", {}), Lanes)
     chosen = {Priority.NORMAL: lanes.normal, Priority.CRITICAL: lanes.critical, Priority.BULK: lanes.bulk}
-    given = {lane: _lane(lane, steps, configs) for lane, steps in chosen.items() if steps is not None}
-    normal = given.get(Priority.NORMAL) or in_order(configs).lanes[Priority.NORMAL]
+    given = {lane: _parse_lane(lane, steps, configs) for lane, steps in chosen.items() if steps is not None}
+    normal = given.get(Priority.NORMAL) or providers_in_order(configs).lanes[Priority.NORMAL]
     return Providers(configs, {lane: given.get(lane, normal) for lane in Priority}, lanes.message_seconds)
 
 
-def _domains(tables: Any, kind: type[DomainConfig], providers: Providers) -> dict[str, DomainConfig]:  # noqa: ANN401 - as above
+def _parse_domains(tables: Any, kind: type[DomainConfig], providers: Providers) -> dict[str, DomainConfig]:  # noqa: ANN401 - as above
     if not isinstance(tables, dict):
         raise ValueError('`domains` is not a table: write `[domains."shop.example"]`')  # noqa: TRY004 - for the file's reader
     found: dict[str, DomainConfig] = {}
     for written, table in tables.items():
-        place = f'domains."{written}"'
+        table_name = f'domains."{written}"'
         if isinstance(table, dict) and any(isinstance(value, dict) for value in table.values()):
             raise ValueError(
-                f'put the domain in quotation marks: `[domains."{_whole_name(written, table)}"]`'
+                f'put the domain in quotation marks: `[domains."{_join_domain_name(written, table)}"]`'
             )
         try:
             name = ascii_domain(written)
         except UnusableAddress as error:
-            raise ValueError(f"the name in the table `[{place}]` is not a domain: {error}") from error
+            raise ValueError(f"the name in the table `[{table_name}]` is not a domain: {error}") from error
         if name in found:
             raise ValueError(f"there are two tables for the domain {name}")
-        found[name] = _table(place, table, kind)
-        _check_ways(place, found[name].providers, providers)
+        found[name] = _convert_table(table_name, table, kind)
+        _check_domain_providers(table_name, found[name].providers, providers)
     return found
 
 
-def _whole_name(name: str, table: Mapping[str, Any]) -> str:
+def _join_domain_name(name: str, table: Mapping[str, Any]) -> str:
     """The domain that TOML has split at its dots."""
     inner = next(((key, value) for key, value in table.items() if isinstance(value, dict)), None)
-    return name if inner is None else f"{name}.{_whole_name(*inner)}"
+    return name if inner is None else f"{name}.{_join_domain_name(*inner)}"
 
 
-def _check_ways(place: str, allowed: Sequence[str] | None, providers: Providers) -> None:
+def _check_domain_providers(table_name: str, allowed: Sequence[str] | None, providers: Providers) -> None:
     """Each priority needs a provider, because otherwise its messages could never be sent."""
     if allowed is None:
         return
     unknown = [name for name in allowed if name not in providers.configs]
     if unknown:
         known = ", ".join(providers.configs)
-        raise ValueError(f"the table `[{place}]` names `{unknown[0]}`, which is none of: {known}")
+        raise ValueError(f"the table `[{table_name}]` names `{unknown[0]}`, which is none of: {known}")
     for priority, lane in providers.lanes.items():
         if not any(name in allowed for step in lane for name, _ in step):
             raise ValueError(
-                f"the lane `{priority}` has no provider for `[{place}]`: add one of its `providers`"
+                f"the lane `{priority}` has no provider for `[{table_name}]`: add one of its `providers`"
             )
 
 
-def _config(name: str, table: Any, kinds: Any) -> ProviderConfig:  # noqa: ANN401 - as above
+def _parse_provider(name: str, table: Any, kinds: Any) -> ProviderConfig:  # noqa: ANN401 - as above
     if not _NAME.fullmatch(name):
         raise ValueError(
             f"`{name}` is not a valid name for a provider: use up to 40 of a-z, 0-9, `-`, `_`, a letter first"
         )
     if name in RESERVED:
         raise ValueError(f"the name {name} is taken by Tidings itself")
-    config: ProviderConfig = _table(f"providers.{name}", _of_known_kind(name, table, kinds), kinds)
+    config: ProviderConfig = _convert_table(f"providers.{name}", _normalise_kind(name, table, kinds), kinds)
     return config
 
 
-def _of_known_kind(name: str, table: Any, kinds: Any) -> Any:  # noqa: ANN401 - as above
+def _normalise_kind(name: str, table: Any, kinds: Any) -> Any:  # noqa: ANN401 - as above
     """The same table, with its `kind` in our spelling."""
     if not isinstance(table, dict) or not isinstance(table.get("kind"), str):
         return table
@@ -239,7 +239,7 @@ def _of_known_kind(name: str, table: Any, kinds: Any) -> Any:  # noqa: ANN401 - 
     return {**table, "kind": kind}
 
 
-def _table(name: str, table: Any, kind: Any) -> Any:  # noqa: ANN401 - as above
+def _convert_table(name: str, table: Any, kind: Any) -> Any:  # noqa: ANN401 - as above
     try:
         return msgspec.convert(table, kind, strict=False)  # numbers from variables are strings
     except msgspec.ValidationError as error:
@@ -249,13 +249,15 @@ def _table(name: str, table: Any, kind: Any) -> Any:  # noqa: ANN401 - as above
         raise ValueError(f"in the table `[{name}]`: {detail}{at}{path}") from error
 
 
-def _lane(lane: str, steps: list[str], configs: Mapping[str, ProviderConfig]) -> Lane:
+def _parse_lane(lane: str, steps: list[str], configs: Mapping[str, ProviderConfig]) -> Lane:
     if not steps:
         raise ValueError(f"the lane `{lane}` has no step")
-    return tuple(tuple(_weighted(lane, part, configs) for part in step.split("|")) for step in steps)
+    return tuple(
+        tuple(_parse_weighted_name(lane, part, configs) for part in step.split("|")) for step in steps
+    )
 
 
-def _weighted(lane: str, part: str, configs: Mapping[str, ProviderConfig]) -> tuple[str, float]:
+def _parse_weighted_name(lane: str, part: str, configs: Mapping[str, ProviderConfig]) -> tuple[str, float]:
     name, _, weight = part.strip().partition(":")
     if name not in configs:
         raise ValueError(f"the lane `{lane}` names `{name}`, which is none of: {', '.join(configs)}")
@@ -268,19 +270,19 @@ def _weighted(lane: str, part: str, configs: Mapping[str, ProviderConfig]) -> tu
     return name, number
 
 
-def _filled_in(value: Any, environ: Mapping[str, str]) -> Any:  # noqa: ANN401 - whatever TOML can hold
+def _expand_variables(value: Any, environ: Mapping[str, str]) -> Any:  # noqa: ANN401 - whatever TOML can hold
     if isinstance(value, dict):
-        return {key: _filled_in(part, environ) for key, part in value.items()}
+        return {key: _expand_variables(part, environ) for key, part in value.items()}
     if isinstance(value, list):
-        return [_filled_in(part, environ) for part in value]
+        return [_expand_variables(part, environ) for part in value]
     if isinstance(value, str):
         if value.startswith("$") and value[1:] in environ:
             raise ValueError(f"{value} is the name of a variable. To use its value, write ${{{value[1:]}}}")
-        return _VARIABLE.sub(lambda found: _variable(found[1], environ), value)
+        return _VARIABLE.sub(lambda found: _read_variable(found[1], environ), value)
     return value
 
 
-def _variable(name: str, environ: Mapping[str, str]) -> str:
+def _read_variable(name: str, environ: Mapping[str, str]) -> str:
     if name in environ:
         return environ[name]
     alike = [known for known in environ if known.lower() == name.strip().lower()]

@@ -69,7 +69,7 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
             return None
 
     @property
-    def places(self) -> dict[Priority, int]:
+    def slots(self) -> dict[Priority, int]:
         """How many messages of each lane may be in work at the same time. Lanes never share places."""
         return {
             Priority.CRITICAL: self.critical_concurrency,
@@ -78,6 +78,6 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
         }
 
     @property
-    def all_places(self) -> int:
+    def total_slots(self) -> int:
         """How many messages of all lanes may be in work at the same time."""
-        return sum(self.places.values())
+        return sum(self.slots.values())

@@ -21,7 +21,7 @@ from tidings.delivery.receipts.worker import ReceiptRules
 from tidings.email.api import list_sending_domains, send_test_email
 from tidings.email.attachments import SHARED_DOWNLOADS, Attachments, fetch_attachment
 from tidings.email.channel import EmailChannel
-from tidings.email.diagnosis.domains import look_at_domains
+from tidings.email.diagnosis.domains import domain_checks
 from tidings.email.file_memory import FileMemory
 from tidings.email.providers.refresh_tokens import TokenStore
 from tidings.email.providers.registry import EMAIL_KINDS
@@ -72,7 +72,7 @@ async def open_email(
     # Attachments and Amazon's certificates come from the public Internet, or from these hosts.
     hosts = frozenset(settings.attachment_hosts) | simulated_hosts(providers.configs.values())
     async with (
-        open_outbound(allow=hosts, connections=settings.all_places + SHARED_DOWNLOADS) as outbound,
+        open_outbound(allow=hosts, connections=settings.total_slots + SHARED_DOWNLOADS) as outbound,
         worker.open_collaborators(Channel.EMAIL, settings) as given,
         open_upgrade_gate("email", settings.cache_url) as upgrade_gate,
     ):
@@ -87,7 +87,7 @@ async def open_email(
         webhooks = EMAIL_KINDS.webhooks(providers.configs, resources)
         memory = {
             priority: FileMemory(settings.attachment_megabytes * 2**20, slots)
-            for priority, slots in settings.places.items()
+            for priority, slots in settings.slots.items()
         }
         channel = EmailChannel(
             EMAIL_KINDS.providers(providers.configs, resources),
@@ -112,7 +112,7 @@ async def open_app(settings: EmailSettings) -> AsyncIterator[Litestar]:
         worker.open_channel_app(
             runtime,
             API,
-            look_at_domains(settings),
+            domain_checks(settings),
             receipts=EMAIL_RECEIPTS,
             webhooks=webhooks,
             provides=[senders],

@@ -45,7 +45,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         """The user's address. Its ledger key is constant, so a corrected address is still the same send."""
         return [("email", contact.email)] if contact.email else []
 
-    def shown(
+    def preview(
         self, template: CompiledTemplate, content: ComposedEmail, outbound: OutboundEmail | None
     ) -> NotificationContent:
         return NotificationContent(
@@ -87,7 +87,9 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
             return sender
         if message.email is None:
             return ComposedEmail(email, sender, category=template.category)
-        left_out = await self._left_out([*message.email.cc, *message.email.bcc], message, template.category)
+        left_out = await self._find_blocked_copies(
+            [*message.email.cc, *message.email.bcc], message, template.category
+        )
         if isinstance(left_out, Retry):
             return left_out
         return ComposedEmail(email, sender, category=template.category, left_out=left_out)
@@ -111,9 +113,9 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         inert = replace(content, email=with_inert_links(content.email))
         is_personal = outbound.unsubscribe_url or parts.unsubscribe_headers or inert.email != content.email
         # The sandbox sends nothing, and would report the events of the notification again for each copy.
-        goes_apart = is_personal and not outbound.message.sandbox and not is_magic(outbound.target)
+        is_separate = is_personal and not outbound.message.sandbox and not is_magic(outbound.target)
         # Workers of release 0.1 can neither continue such copies nor read their bounces.
-        goes_apart = goes_apart and not self.upgrade_gate.is_closed
+        is_separate = is_separate and not self.upgrade_gate.is_closed
         copies: dict[str, OutboundEmail | Failed] = {}
         apart = []
         for key, address in parts.copies.items():
@@ -122,7 +124,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
             else:
                 copies[key] = replace(outbound, content=inert, unsubscribe_url=None, only_copy=key)
             if (
-                goes_apart or address in content.left_out
+                is_separate or address in content.left_out
             ) and address.casefold() != outbound.target.casefold():
                 apart.append(key)
         return replace(outbound, copies=copies, apart=tuple(apart))
@@ -143,7 +145,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
             return email
         return msgspec.structs.replace(email, text=await self.renderer.text_of(email.html))
 
-    async def _left_out(
+    async def _find_blocked_copies(
         self, copies: Sequence[str], message: DeliveryMessage, category_id: str
     ) -> dict[str, Failed] | Retry:
         """The copies that must not be sent: those that opted out or are suppressed, and the sandbox's."""

@@ -137,4 +137,4 @@ class FileMemory:
         """Seconds until the turn of an email of this size, at best. If it is early, it is parked again."""
         fastest = min(self._durations, default=ASSUMED_SECONDS)
         share = max(size / self._size, 1 / slots)
-        return SHORTEST_HOLD + self._return_times.book(min(fastest, MAX_ASSUMED_SECONDS) * share)
+        return SHORTEST_HOLD + self._return_times.reserve(min(fastest, MAX_ASSUMED_SECONDS) * share)

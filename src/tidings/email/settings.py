@@ -6,7 +6,13 @@ from typing import Annotated, Literal
 
 from msgspec.structs import force_setattr, replace
 
-from tidings.delivery.providers_file import ProviderConfig, Providers, in_order, read_providers, stand_ins
+from tidings.delivery.providers_file import (
+    ProviderConfig,
+    Providers,
+    providers_in_order,
+    read_providers,
+    simulator_concerns,
+)
 from tidings.delivery.settings import ChannelSettings
 from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.smtp.config import SmtpConfig
@@ -115,7 +121,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
 
     def concerns(self) -> dict[str, str]:
         providers, domain = self.providers(), parseaddr(self.sender)[1].rpartition("@")[2]
-        concerns = {**super().concerns(), **stand_ins(providers)}
+        concerns = {**super().concerns(), **simulator_concerns(providers)}
         if is_reserved(domain):
             concerns["sender"] = f"{domain} is an example. Set TIDINGS_EMAIL_SENDER to an address of yours"
         through_smtp = any(isinstance(one, SmtpConfig) for one in providers.configs.values())
@@ -141,7 +147,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
                 "The email service cannot start.\n  TIDINGS_EMAIL_SMTP_HOST is not set: the SMTP server, "
                 "for example smtp.example.com; or name several providers in TIDINGS_EMAIL_PROVIDERS_FILE"
             )
-        return in_order(one_server)
+        return providers_in_order(one_server)
 
     def _one_server(self) -> dict[str, ProviderConfig]:
         if self.smtp_host is None:

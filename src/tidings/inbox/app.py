@@ -8,7 +8,7 @@ from litestar import Litestar
 
 from tidings.client.http import RemoteProblem
 from tidings.contracts.codes import Channel
-from tidings.delivery.providers_file import in_order
+from tidings.delivery.providers_file import providers_in_order
 from tidings.delivery.worker import Collaborators, open_channel_app, open_collaborators, open_runtime
 from tidings.inbox.arrivals.channel import InboxChannel
 from tidings.inbox.arrivals.provider import InboxConfig, InboxProvider
@@ -50,7 +50,7 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
         trimmer = Trimmer(RetentionStore(database), most=settings.max_messages)
         changes, due = InboxChanges(), ReportsDue()
         provider = InboxProvider(ArrivalStore(database), trimmer.note)
-        providers = in_order({provider.name: InboxConfig()})
+        providers = providers_in_order({provider.name: InboxConfig()})
         jobs = _jobs(settings, database, given, trimmer=trimmer, changes=changes, due=due)
         production = settings.environment == "production"
         async with (

@@ -35,14 +35,14 @@ async def open_app(settings: PushSettings) -> AsyncIterator[Litestar]:
     """The application, which sends pushes and requests their receipts for as long as the block runs."""
     providers = settings.providers()
     async with (
-        open_outbound(allow=frozenset(settings.webpush_hosts), connections=settings.all_places) as outbound,
+        open_outbound(allow=frozenset(settings.webpush_hosts), connections=settings.total_slots) as outbound,
         open_collaborators(Channel.PUSH, settings) as given,
     ):
         resources = PushResources(given.session, outbound, partial(_report_url, settings))
         made = PUSH_KINDS.providers(providers.configs, resources)
         for provider in made:
             if isinstance(provider, FcmProvider):
-                provider.look_for_key()
+                provider.check_key()
         with_receipts = [provider for provider in made if isinstance(provider, ExpoProvider)]
         tickets = Tickets(given.broker, {one.name for one in with_receipts}, settings.receipt_seconds)
         channel = PushChannel(

@@ -42,7 +42,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
         """The devices that a provider can reach, by the id of their registration."""
         return [(str(token.id), token) for token in contact.tokens if self._is_reached(token)]
 
-    def shown(
+    def preview(
         self, template: CompiledTemplate, content: RenderedPush, outbound: OutboundPush | None
     ) -> NotificationContent:
         """The push notification, with all the data that the app gets."""
@@ -53,7 +53,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
     def subject(self, content: RenderedPush) -> str:
         return content.title
 
-    def left_out(self, contact: Contact) -> Mapping[str, Failed]:
+    def unreachable_targets(self, contact: Contact) -> Mapping[str, Failed]:
         """The devices that no provider can reach, because there is none of their kind."""
         missing = {str(one.id): one.provider for one in contact.tokens if not self._is_reached(one)}
         return {device: self._no_provider(kind) for device, kind in missing.items()}
@@ -70,7 +70,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
         locales = (message.locale, contact.locale)
         return await self.renderer.render(RenderedPush, template, message.variables, locales, provided)
 
-    async def taken(
+    async def after_attempt(
         self, outbound_messages: Mapping[str, OutboundPush], outcomes: Mapping[str, Outcome]
     ) -> None:
         """Make sure that receipts are requested later, if the provider has any."""
@@ -111,4 +111,4 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
         return Failed(Reason.NO_PUSH_PROVIDER, detail, kind)
 
     def _is_reached(self, token: PushToken) -> bool:
-        return is_magic(token) or any(provider.takes(token) for provider in self.providers)
+        return is_magic(token) or any(provider.can_reach(token) for provider in self.providers)

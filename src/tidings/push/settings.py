@@ -4,7 +4,13 @@ from pathlib import Path
 from typing import Annotated
 from urllib.parse import urlsplit
 
-from tidings.delivery.providers_file import ProviderConfig, Providers, in_order, read_providers, stand_ins
+from tidings.delivery.providers_file import (
+    ProviderConfig,
+    Providers,
+    providers_in_order,
+    read_providers,
+    simulator_concerns,
+)
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.production import is_reserved
 from tidings.kit.settings import Port, SettingsError, about
@@ -67,7 +73,7 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
         providers = self.providers()
         subjects = [one.subject for one in providers.configs.values() if isinstance(one, WebPushConfig)]
         domains = [urlsplit(one).hostname or one.rpartition("@")[2] for one in subjects]
-        concerns = {**super().concerns(), **stand_ins(providers)}
+        concerns = {**super().concerns(), **simulator_concerns(providers)}
         if any(map(is_reserved, domains)):
             concerns["vapid_subject"] = (
                 "it is an example, and push services may refuse it. Set TIDINGS_PUSH_VAPID_SUBJECT to an "
@@ -113,7 +119,7 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
                 "TIDINGS_PUSH_VAPID_PRIVATE_KEY for Web Push, or name several providers in "
                 "TIDINGS_PUSH_PROVIDERS_FILE"
             )
-        return in_order(configs)
+        return providers_in_order(configs)
 
 
 _VARIABLES = {

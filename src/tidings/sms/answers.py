@@ -154,8 +154,8 @@ class ReplyReader:
         return (ours and candidate_numbers(phone, ours)) or candidate_numbers(phone, self.countries)
 
 
-def _storable(text: str, most: int) -> str:
-    return text.replace("\0", "").strip()[:most]
+def _storable(text: str, maximum: int) -> str:
+    return text.replace("\0", "").strip()[:maximum]
 
 
 def scope_of(advertising_from: Collection[str], *ours: str | None) -> str:

@@ -20,7 +20,7 @@ from tidings.kit.http.process import Service, serving
 from tidings.kit.security.auth import ServiceTokens
 from tidings.kit.security.outbound import open_outbound
 from tidings.sms.channel import SmsChannel
-from tidings.sms.diagnosis import UnlistedCountries, look_at_origins, look_at_senders
+from tidings.sms.diagnosis import UnlistedCountries, origin_checks, sender_checks
 from tidings.sms.limits import SmsGuard
 from tidings.sms.providers.registry import SMS_KINDS
 from tidings.sms.providers.resources import SmsResources
@@ -57,15 +57,15 @@ async def open_app(settings: SmsSettings) -> AsyncIterator[Litestar]:
             SmsGuard(given.redis, settings.limits, countries.turned_away),
         )
         users = ServiceHttp(given.session, settings.users_url, partial(tokens.sign, "users"))
-        looks = [
-            *look_at_origins(providers, settings.countries),
-            *look_at_senders(users, settings.countries),
+        checks = [
+            *origin_checks(providers, settings.countries),
+            *sender_checks(users, settings.countries),
             countries.check,
         ]
         webhooks = SMS_KINDS.webhooks(providers.configs, resources)
         async with (
             open_runtime(channel, providers, given) as runtime,
-            open_channel_app(runtime, API, looks, receipts=SMS_RECEIPTS, webhooks=webhooks) as app,
+            open_channel_app(runtime, API, checks, receipts=SMS_RECEIPTS, webhooks=webhooks) as app,
         ):
             yield app
 

@@ -73,7 +73,7 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
             return retry_for_service_outage("users", error)
         return ComposedSms(sms, sender.sms if sender else {})
 
-    def shown(
+    def preview(
         self, template: CompiledTemplate, content: ComposedSms, _outbound: OutboundSms | None
     ) -> NotificationContent:
         return NotificationContent(
@@ -97,7 +97,7 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         """Text messages have a policy of their own."""
         return content.sms.when_ambiguous
 
-    async def refusal(
+    async def check_limits(
         self, outbound_messages: Mapping[str, OutboundSms], at: datetime, *, counts: bool
     ) -> Suppressed | Retry | None:
         """The limit by country or by number that the text message exceeds."""
@@ -110,7 +110,7 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         """A warning if the limit for other countries is too small for so many recipients."""
         return await self.guard.forecast(wanted)
 
-    async def taken(
+    async def after_attempt(
         self, outbound_messages: Mapping[str, OutboundSms], outcomes: Mapping[str, Outcome]
     ) -> None:
         """Text messages that were not sent do not count towards the limits."""

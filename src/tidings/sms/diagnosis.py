@@ -55,13 +55,13 @@ class UnlistedCountries:
         return [(subject.error if critical >= MANY else subject.warning)(detail, remedy)]
 
 
-def look_at_origins(providers: Providers, countries: Collection[str]) -> Sequence[DiagnosticCheck]:
+def origin_checks(providers: Providers, countries: Collection[str]) -> Sequence[DiagnosticCheck]:
     """A check for each provider that sends to such a country, or whose name cannot be used."""
 
     async def examine(subject: Subject, config: SmsProviderFields) -> Iterable[Finding]:
-        place = "`from` in the providers file"
-        faults = [subject.warning(fault, f"Change {place}") for fault in _faults_in(config)]
-        return faults or _names_in(config.origins, countries, subject, place)
+        setting = "`from` in the providers file"
+        faults = [subject.warning(fault, f"Change {setting}") for fault in _faults_in(config)]
+        return faults or _names_in(config.origins, countries, subject, setting)
 
     return [
         DiagnosticCheck(subject := Subject(Area.PROVIDERS, name), partial(examine, subject, config))
@@ -78,7 +78,7 @@ def _faults_in(config: SmsProviderFields) -> list[str]:
     return faults
 
 
-def look_at_senders(users: ServiceHttp, countries: Collection[str]) -> Sequence[DiagnosticCheck]:
+def sender_checks(users: ServiceHttp, countries: Collection[str]) -> Sequence[DiagnosticCheck]:
     """A check of the senders in the user service, if text messages are sent to such a country."""
 
     async def examine() -> Iterable[Finding]:
@@ -103,13 +103,13 @@ def _without_names(countries: Collection[str]) -> Sequence[str]:
 
 
 def _names_in(
-    origins: Mapping[str, str], countries: Collection[str], subject: Subject, place: str
+    origins: Mapping[str, str], countries: Collection[str], subject: Subject, setting: str
 ) -> Iterable[Finding]:
     """A warning for each country that would get text messages from a name."""
     return [
         subject.warning(
             f"Networks in {country} do not deliver text messages from a name, such as {origin}",
-            f"Add one of your numbers for {country} to {place}",
+            f"Add one of your numbers for {country} to {setting}",
         )
         for country in _without_names(countries)
         if (origin := origins.get(country) or origins.get(DEFAULT)) and _NAME.fullmatch(origin)

@@ -22,7 +22,7 @@ from redis.asyncio import Redis
 from tidings.contracts.allowances import NewForecast, reserve_note, share_of
 from tidings.contracts.codes import Priority, Reason
 from tidings.contracts.warnings import RequestWarning
-from tidings.delivery.health.allowances import AUDIENCE, waiting
+from tidings.delivery.health.allowances import AUDIENCE, describe_wait
 from tidings.delivery.outcome import Retry, Suppressed
 from tidings.kit.formats.phone_numbers import country_of
 from tidings.kit.redis.hash_slots import with_hash_tag
@@ -161,10 +161,10 @@ class SmsGuard:
             NEIGHBOURS.inc()
         if reached != b"country":
             return self._number_limit(priority, seconds) if reached == b"number" else None
-        most = limits.other_countries_per_day
+        maximum = limits.other_countries_per_day
         detail = (
-            f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their {most} text "
-            f"messages within a day{reserve_note(most, share_of(most, priority))}. {_remedy(country)}"
+            f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their {maximum} text "
+            f"messages within a day{reserve_note(maximum, share_of(maximum, priority))}. {_remedy(country)}"
         )
         return _at_limit(Reason.COUNTRY_LIMIT, detail, priority, seconds)
 
@@ -189,9 +189,7 @@ class SmsGuard:
         )
         if share:
             code = "waits_for_country_limit"
-            detail += (
-                f" The limit for other countries has room for {left:,}. {waiting(recipients - left, share)}"
-            )
+            detail += f" The limit for other countries has room for {left:,}. {describe_wait(recipients - left, share)}"
         else:
             code = "country_not_allowed"
             detail += " They get nothing, because TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY is 0."
@@ -235,10 +233,10 @@ class SmsGuard:
         return None
 
     def _number_limit(self, priority: Priority, seconds: float) -> Suppressed | Retry:
-        most = self.limits.number_per_hour
+        maximum = self.limits.number_per_hour
         detail = (
-            f"The number has used up its {most} text messages within an hour"
-            f"{reserve_note(most, share_of(most, priority))}. TIDINGS_SMS_NUMBER_PER_HOUR changes the limit"
+            f"The number has used up its {maximum} text messages within an hour"
+            f"{reserve_note(maximum, share_of(maximum, priority))}. TIDINGS_SMS_NUMBER_PER_HOUR changes the limit"
         )
         return _at_limit(Reason.NUMBER_LIMIT, detail, priority, seconds)
 

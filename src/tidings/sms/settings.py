@@ -5,7 +5,7 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from tidings.delivery.providers_file import Providers, read_providers, stand_ins
+from tidings.delivery.providers_file import Providers, read_providers, simulator_concerns
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.settings import Port, SettingsError, about
@@ -60,7 +60,7 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         return SmsLimits(frozenset(self.countries), self.other_countries_per_day, self.number_per_hour)
 
     def concerns(self) -> dict[str, str]:
-        return {**super().concerns(), **stand_ins(self.providers())}
+        return {**super().concerns(), **simulator_concerns(self.providers())}
 
     def providers(self) -> Providers:
         """The providers from the providers file.
@@ -72,8 +72,8 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         for name, config in providers.configs.items():
             origins = config.origins if isinstance(config, SmsProviderFields) else {}
             if unknown := unknown_country(country for country in origins if country != DEFAULT):
-                place = f"`from` in the table `[providers.{name}]`"
+                setting = f"`from` in the table `[providers.{name}]`"
                 raise SettingsError(
-                    f"The providers file {self.providers_file} is malformed: {place}: {unknown}"
+                    f"The providers file {self.providers_file} is malformed: {setting}: {unknown}"
                 )
         return providers

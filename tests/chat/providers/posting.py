@@ -11,13 +11,13 @@ import msgspec
 
 from support.answering import answering, http
 from support.outbound_messages import new_message, parcel_of
-from support.turns import allow, send_one
+from support.sends import allow, send_one
 from tidings.chat.providers.app import build_providers
 from tidings.chat.providers.http import ChatProvider, OutboundChat
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.chat import RenderedChat
 from tidings.contracts.codes import Channel
-from tidings.delivery.outcome import Answer
+from tidings.delivery.outcome import ProviderResponse
 from tidings.kit.security.outbound import open_outbound
 
 PROVIDERS = ("slack", "teams", "discord", "telegram", "webhook")
@@ -48,7 +48,7 @@ class Poster:
     def message(self, provider: str, **content: object) -> OutboundChat:
         return chat(provider, "-77" if provider == "telegram" else self.url + PATH, **content)
 
-    async def send(self, message: OutboundChat, claim=allow) -> Answer:
+    async def send(self, message: OutboundChat, claim=allow) -> ProviderResponse:
         async with self.provider(message.target.provider) as provider:
             return await send_one(provider, message, claim)
 
@@ -71,7 +71,9 @@ class Poster:
         return False
 
 
-async def posted(provider: str, response: bytes = ACCEPTED, **content: object) -> tuple[Answer, list[dict]]:
+async def posted(
+    provider: str, response: bytes = ACCEPTED, **content: object
+) -> tuple[ProviderResponse, list[dict]]:
     """The provider's answer to this response, and the JSON of each request."""
     async with answering(response) as server:
         poster = Poster(server.url)

@@ -9,7 +9,7 @@ import pytest
 from chat.providers.posting import PROVIDERS, chat, posted
 from support.answering import http
 from support.documented_answers import AMBIGUOUS, CONTENT, CREDENTIAL, OUTAGE, RECIPIENT, THROTTLE
-from support.turns import allow, send_one
+from support.sends import allow, send_one
 from tidings.chat.providers.teams import TeamsProvider
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import ProviderAccepted

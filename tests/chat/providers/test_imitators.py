@@ -13,7 +13,7 @@ from markdown_it import MarkdownIt
 
 from chat.providers.posting import chat, posted
 from support.npm import NODE, install, run
-from support.turns import allow, send_one
+from support.sends import allow, send_one
 from tidings.chat.providers.slack import SlackProvider
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import ProviderAccepted

@@ -9,7 +9,7 @@ from chat.providers.posting import PROVIDERS, Poster, chat
 from simulator.chat_addresses import chat_address
 from simulator.running import Simulator, running, settings_in
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import ProbeResult
 from tidings.delivery.outcome import ProviderAccepted
 
 services = pytest.mark.parametrize("provider", [one for one in PROVIDERS if one != "webhook"])
@@ -178,8 +178,8 @@ async def test_telegram_group_moves(imitation):
 async def test_telegram_token_is_checked(imitation):
     """The check for `tidings doctor` accepts the bot's token, and rejects another without showing it."""
     async with poster_of(imitation).provider("telegram") as provider:
-        assert isinstance(await provider.prove(), Proven)
+        assert isinstance(await provider.probe(), ProbeResult)
     async with poster_of(imitation, token="123456:revoked").provider("telegram") as provider:
-        refused = await provider.prove()
+        refused = await provider.probe()
 
     assert (refused.owner, refused.detail) == (ErrorOwner.CREDENTIAL, "HTTP 401: Unauthorized")

@@ -11,7 +11,7 @@ from delivery.handler import open_handler
 from delivery.outside import emails_to, smtp
 from tidings.contracts.allowances import RANKED, NewForecast, share_of
 from tidings.contracts.codes import Priority, Reason, Status
-from tidings.delivery.routing.backpressure import Entry
+from tidings.delivery.routing.backpressure import GateResult
 from tidings.kit.broker.port import UNTOUCHED, Acknowledge
 from tidings.kit.ids import now
 
@@ -61,7 +61,7 @@ async def test_only_the_queue_of_a_used_up_share_stops(ways, simulator, new_mess
     async with open_handler(ways(smtp(relay(), simulator, per_day=2))) as handler:
         for _ in range(2):
             await handler.deliver(new_message(priority=Priority.BULK))
-        assert await handler.runtime.backpressure.enter(Priority.BULK, 0.01) is Entry.HELD
+        assert await handler.runtime.backpressure.enter(Priority.BULK, 0.01) is GateResult.HELD
         waiting = asyncio.create_task(handler.deliver(new_message(priority=Priority.BULK)))
         assert await handler.deliver(new_message(priority=Priority.CRITICAL)) == Acknowledge()
         await handler.runtime.backpressure.stop()
@@ -77,7 +77,7 @@ async def test_forecast_adds_up_the_budgets_of_a_lane(ways, simulator, new_messa
         async def warnings(recipients, days=0):
             at = now() + timedelta(days=days)
             wanted = NewForecast(priority=Priority.BULK, recipients=recipients, at=at)
-            return (await handler.runtime.forecasts.of(wanted)).warnings
+            return (await handler.runtime.forecasts.predict(wanted)).warnings
 
         assert await warnings(20) == await warnings(21, days=1) == []
         (warning,) = await warnings(60)
@@ -96,4 +96,4 @@ async def test_provider_of_one_lane_keeps_no_reserve(ways, simulator, new_messag
         for _ in range(3):
             assert await handler.deliver(new_message(priority=Priority.BULK)) == Acknowledge()
         wanted = NewForecast(priority=Priority.NORMAL, recipients=1_000, at=now())
-        assert (await handler.runtime.forecasts.of(wanted)).warnings == []
+        assert (await handler.runtime.forecasts.predict(wanted)).warnings == []

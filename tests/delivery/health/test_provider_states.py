@@ -15,10 +15,10 @@ from support.serving import service_process
 from support.timeouts import TIMEOUT
 from tidings.contracts.codes import Channel, ErrorOwner, Priority, Reason
 from tidings.contracts.providers import BreakerState, ChannelStates, LanePlace
-from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport, places_of
-from tidings.delivery.health.provider_states.rules import merged
+from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport, lane_positions
+from tidings.delivery.health.provider_states.rules import merge_reports
 from tidings.delivery.outcome import ProviderAccepted, Refused
-from tidings.delivery.routing.calls import CallLog, milliseconds
+from tidings.delivery.routing.calls import CallLog, latency_percentile
 from tidings.email.providers.sendgrid.provider import SendGridConfig
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.kit.ids import now
@@ -40,7 +40,7 @@ def reported(**changed):
 def together(*reports):
     """The merged state of one provider, with a different report from each worker."""
     workers = [WorkerReport(worker=f"w{n}", providers=[one]) for n, one in enumerate(reports)]
-    (state,) = merged(Channel.EMAIL, workers, {})
+    (state,) = merge_reports(Channel.EMAIL, workers, {})
     return state
 
 
@@ -78,10 +78,10 @@ def test_last_refusal_is_about_provider():
     counts = log.counts()
     assert (counts.calls, counts.failures) == (4, 1)
     assert log.last_refusal.detail == "451 for a…@example.com"
-    assert milliseconds(counts.latencies, 0.5) == pytest.approx(20, rel=0.06)
-    assert milliseconds(counts.latencies, 0.95) == pytest.approx(2_000, rel=0.06)
+    assert latency_percentile(counts.latencies, 0.5) == pytest.approx(20, rel=0.06)
+    assert latency_percentile(counts.latencies, 0.95) == pytest.approx(2_000, rel=0.06)
     clock[0] = 400.0
-    assert (log.counts().calls, milliseconds(log.counts().latencies, 0.5)) == (0, None)
+    assert (log.counts().calls, latency_percentile(log.counts().latencies, 0.5)) == (0, None)
 
 
 def test_places_of_provider_in_lanes():
@@ -90,9 +90,9 @@ def test_places_of_provider_in_lanes():
         Priority.NORMAL: ((("ses", 3.0), ("relay", 1.0)), (("spare", 1.0),)),
         Priority.BULK: ((("relay", 1.0),),),
     }
-    assert places_of("ses", lanes) == [LanePlace(lane=Priority.NORMAL, position=1, share=0.75)]
-    assert [one.position for one in places_of("spare", lanes)] == [2]
-    assert [one.share for one in places_of("relay", lanes)] == [0.25, 1]
+    assert lane_positions("ses", lanes) == [LanePlace(lane=Priority.NORMAL, position=1, share=0.75)]
+    assert [one.position for one in lane_positions("spare", lanes)] == [2]
+    assert [one.share for one in lane_positions("relay", lanes)] == [0.25, 1]
 
 
 async def test_workers_share_provider_states(settings, simulator, service_token, broker, new_message):

@@ -270,10 +270,10 @@ class FaultySandbox(SandboxProvider):
         super().__init__()
         self._in_list = in_list
 
-    async def send_all(self, sends, turn):
+    async def send_all(self, sends, record_and_claim):
         if self._in_list:
             raise KeyError("482916")
-        await super().send_all(sends, turn)
+        await super().send_all(sends, record_and_claim)
 
     async def send(self, outbound, before_body):
         if outbound.message.variables["name"] == "482916":

@@ -16,7 +16,7 @@ from aiohttp.test_utils import TestServer as Server
 from support import email_providers, sms_providers
 from support.polling import eventually
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import ProbeResult
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.providers_file import read_providers
 from tidings.email.providers.ses.provider import SesConfig
@@ -130,7 +130,7 @@ async def test_expiring_key_is_renewed(aws, source, kind, caplog):
     caplog.set_level(logging.DEBUG)
     aws.lifetime = timedelta(seconds=59)
     async with sending(aws, source, kind) as client:
-        assert isinstance(await client.provider.prove(), Proven)
+        assert isinstance(await client.provider.probe(), ProbeResult)
         aws.lifetime = timedelta(hours=6)
         answers = [*await asyncio.gather(*(client.send() for _ in range(3))), await client.send()]
     assert all(isinstance(answer, ProviderAccepted) for answer in answers)
@@ -197,7 +197,7 @@ async def test_missing_token_file(aws, tmp_path):
     """The error names the cause, and no other source is tried."""
     (tmp_path / "token").unlink()
     async with sending(aws, "web_identity", "ses") as client:
-        refused = await client.provider.prove()
+        refused = await client.provider.probe()
     assert (refused.owner, aws.issued) == (ErrorOwner.CREDENTIAL, [])
     assert "FileNotFoundError" in refused.detail
 

@@ -91,7 +91,7 @@ async def test_repeated_batch_pauses_its_provider(ways, simulator, reports, seve
     ):
         batch = [delivery_of(one) for one in several(2, priority=Priority.BULK)]
         repeating = asyncio.create_task(handler.deliver_list(batch))
-        await eventually(lambda: handler.runtime.routes.by_name["resend"].breaker.wait() > 0)
+        await eventually(lambda: handler.runtime.routes.by_name["resend"].breaker.seconds_until_ready() > 0)
         assert await handler.deliver_list([delivery_of(one) for one in later]) == [Acknowledge()] * 2
         repeating.cancel()
         await asyncio.wait([repeating])

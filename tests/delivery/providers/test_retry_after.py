@@ -6,7 +6,7 @@ from email.utils import format_datetime
 import pytest
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.providers.statuses import MAX_WAIT_SECONDS, wait_of
+from tidings.delivery.providers.statuses import MAX_WAIT_SECONDS, requested_delay
 from tidings.kit.ids import now
 
 
@@ -30,7 +30,7 @@ from tidings.kit.ids import now
 )
 def test_formats_of_retry_after(given: str, wait: float | None) -> None:
     """It contains seconds or a date, and counts up to a day. Past or invalid values are ignored."""
-    assert wait_of({"Retry-After": given}, ErrorOwner.OUTAGE) == wait
+    assert requested_delay({"Retry-After": given}, ErrorOwner.OUTAGE) == wait
 
 
 @pytest.mark.parametrize("is_unix_time", [False, True])
@@ -38,11 +38,11 @@ def test_retry_after_with_date(*, is_unix_time: bool) -> None:
     """A date or a Unix time is converted to a delay from now on."""
     then = now() + timedelta(minutes=1)
     given = str(int(then.timestamp())) if is_unix_time else format_datetime(then, usegmt=True)
-    wait = wait_of({"Retry-After": given}, ErrorOwner.OUTAGE)
+    wait = requested_delay({"Retry-After": given}, ErrorOwner.OUTAGE)
     assert wait is not None
     assert 50 < wait <= 60
 
 
 def test_missing_retry_after() -> None:
     """Without the header, our own schedule decides."""
-    assert wait_of({}, ErrorOwner.OUTAGE) is None
+    assert requested_delay({}, ErrorOwner.OUTAGE) is None

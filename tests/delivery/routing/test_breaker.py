@@ -4,8 +4,8 @@ import pytest
 
 from tidings.contracts.codes import ErrorOwner, Reason
 from tidings.contracts.providers import BreakerState
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
-from tidings.delivery.routing.breaker import FULL_WIDTH, Breaker, CallPermit
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
+from tidings.delivery.routing.breaker import FULL_CAPACITY, Breaker, CallPermit
 from tidings.kit.ids import now
 
 TAKEN = ProviderAccepted(provider="smtp", at=now())
@@ -39,16 +39,16 @@ def refused(owner: ErrorOwner, retry_after: float | None = None, *, provider_wid
 
 
 def enter(breaker: Breaker) -> CallPermit:
-    turn = breaker.enter()
-    assert turn is not None
-    return turn
+    permit = breaker.acquire_permit()
+    assert permit is not None
+    return permit
 
 
 def state_of(breaker: Breaker) -> BreakerState:
     return breaker.state
 
 
-def call(breaker: Breaker, answer: Answer | None, times: int = 1) -> None:
+def call(breaker: Breaker, answer: ProviderResponse | None, times: int = 1) -> None:
     for _ in range(times):
         enter(breaker).end(answer)
 
@@ -60,9 +60,9 @@ def test_breaker_opens_after_five_failures_in_a_row(breaker: Breaker, owner: Err
     assert state_of(breaker) is BreakerState.CLOSED
     call(breaker, refused(owner))
     assert (breaker.state, breaker.reason) == (BreakerState.OPEN, Reason.PROVIDER_UNAVAILABLE)
-    assert breaker.words == "5 failures in a row, the last one: no"
-    assert breaker.enter() is None
-    assert breaker.places() == 0
+    assert breaker.detail == "5 failures in a row, the last one: no"
+    assert breaker.acquire_permit() is None
+    assert breaker.capacity() == 0
 
 
 def test_rejected_sender_does_not_pause_provider(breaker: Breaker) -> None:
@@ -102,7 +102,9 @@ def test_breaker_ignores_old_failures(breaker: Breaker, clock: Clock) -> None:
     ],
     ids=repr,
 )
-def test_breaker_ignores_errors_not_caused_by_provider(breaker: Breaker, answer: Answer | None) -> None:
+def test_breaker_ignores_errors_not_caused_by_provider(
+    breaker: Breaker, answer: ProviderResponse | None
+) -> None:
     """Errors of recipients, content, one mailbox or one device, and cancelled calls, never open it."""
     call(breaker, answer, 30)
     assert state_of(breaker) is BreakerState.CLOSED
@@ -111,12 +113,12 @@ def test_breaker_ignores_errors_not_caused_by_provider(breaker: Breaker, answer:
 def test_breaker_pause_doubles_after_failed_probes(breaker: Breaker, clock: Clock) -> None:
     """The first pause takes 5 s. It doubles after each failed probe, up to a minute."""
     call(breaker, refused(ErrorOwner.OUTAGE), 5)
-    rests = []
+    cooldowns = []
     for _ in range(6):
-        rests.append(breaker.wait())
-        clock.seconds += breaker.wait()
+        cooldowns.append(breaker.seconds_until_ready())
+        clock.seconds += breaker.seconds_until_ready()
         call(breaker, refused(ErrorOwner.OUTAGE))
-    assert rests == [5, 10, 20, 40, 60, 60]
+    assert cooldowns == [5, 10, 20, 40, 60, 60]
 
 
 def test_breaker_closes_gradually(breaker: Breaker, clock: Clock) -> None:
@@ -125,16 +127,16 @@ def test_breaker_closes_gradually(breaker: Breaker, clock: Clock) -> None:
     clock.seconds += 5
     assert state_of(breaker) is BreakerState.HALF_OPEN
     probe = enter(breaker)
-    assert breaker.enter() is None
+    assert breaker.acquire_permit() is None
     probe.end(TAKEN)
     pair = [enter(breaker), enter(breaker)]
-    assert breaker.enter() is None
-    for turn in pair:
-        turn.end(TAKEN)
-    assert breaker.places() == 4
-    call(breaker, TAKEN, FULL_WIDTH)
+    assert breaker.acquire_permit() is None
+    for permit in pair:
+        permit.end(TAKEN)
+    assert breaker.capacity() == 4
+    call(breaker, TAKEN, FULL_CAPACITY)
     assert state_of(breaker) is BreakerState.CLOSED
-    assert all(breaker.enter() for _ in range(1000))
+    assert all(breaker.acquire_permit() for _ in range(1000))
 
 
 def test_breaker_closes_after_time_without_failures(breaker: Breaker, clock: Clock) -> None:
@@ -154,7 +156,7 @@ def test_cancelled_probe_frees_its_place(breaker: Breaker, clock: Clock) -> None
     clock.seconds += 5
     call(breaker, None, 10)
     assert state_of(breaker) is BreakerState.HALF_OPEN
-    assert breaker.places() == 1
+    assert breaker.capacity() == 1
 
 
 def test_breaker_ignores_results_of_calls_before_pause(breaker: Breaker, clock: Clock) -> None:
@@ -162,30 +164,30 @@ def test_breaker_ignores_results_of_calls_before_pause(breaker: Breaker, clock: 
     before = [enter(breaker) for _ in range(3)]
     call(breaker, refused(ErrorOwner.OUTAGE), 5)
     clock.seconds += 5
-    assert all(turn.lapsed for turn in before)
+    assert all(permit.is_revoked for permit in before)
     before[0].end(refused(ErrorOwner.OUTAGE))
     before[1].end(TAKEN)
     before[2].end(None)
     assert state_of(breaker) is BreakerState.HALF_OPEN
-    assert breaker.places() == 1
+    assert breaker.capacity() == 1
 
 
 def test_rejected_credentials_open_breaker_for_longer(breaker: Breaker, clock: Clock) -> None:
     """A single rejected login opens the breaker for a minute, which doubles up to ten."""
-    rests = []
+    cooldowns = []
     for _ in range(6):
         call(breaker, refused(ErrorOwner.CREDENTIAL))
         assert (breaker.state, breaker.reason) == (BreakerState.OPEN, Reason.CREDENTIAL_REFUSED)
-        rests.append(breaker.wait())
-        clock.seconds += breaker.wait()
-    assert rests == [60, 120, 240, 480, 600, 600]
+        cooldowns.append(breaker.seconds_until_ready())
+        clock.seconds += breaker.seconds_until_ready()
+    assert cooldowns == [60, 120, 240, 480, 600, 600]
 
 
 def test_throttle_pauses_provider(breaker: Breaker, clock: Clock) -> None:
     """A provider that asks for two seconds gets them, and is then used gradually."""
     call(breaker, refused(ErrorOwner.THROTTLE, 2))
     assert (breaker.state, breaker.reason) == (BreakerState.PAUSED, Reason.PROVIDER_THROTTLED)
-    assert breaker.wait() == 2
+    assert breaker.seconds_until_ready() == 2
     clock.seconds += 2
     assert state_of(breaker) is BreakerState.HALF_OPEN
 
@@ -195,21 +197,21 @@ def test_throttle_without_delay_pauses_for_doubling_time(breaker: Breaker, clock
     pauses = []
     for answer in (refused(ErrorOwner.THROTTLE), refused(ErrorOwner.THROTTLE), TAKEN):
         call(breaker, answer)
-        pauses.append(breaker.wait())
-        clock.seconds += breaker.wait()
+        pauses.append(breaker.seconds_until_ready())
+        clock.seconds += breaker.seconds_until_ready()
     call(breaker, refused(ErrorOwner.THROTTLE))
-    assert [*pauses, breaker.wait()] == [5, 10, 0, 5]
+    assert [*pauses, breaker.seconds_until_ready()] == [5, 10, 0, 5]
 
 
 def test_longest_requested_pause_counts(breaker: Breaker) -> None:
     """Of several parallel calls, the longest requested pause counts, up to an hour."""
     calls = [enter(breaker) for _ in range(4)]
-    for turn, seconds in zip(calls, (2, 30, 10, 90_000), strict=True):
-        turn.end(refused(ErrorOwner.THROTTLE, seconds))
-    assert breaker.wait() == 3600
+    for permit, seconds in zip(calls, (2, 30, 10, 90_000), strict=True):
+        permit.end(refused(ErrorOwner.THROTTLE, seconds))
+    assert breaker.seconds_until_ready() == 3600
 
 
 def test_outage_with_retry_after_opens_breaker(breaker: Breaker) -> None:
     """A 503 with Retry-After opens the breaker immediately, for the requested time."""
     call(breaker, refused(ErrorOwner.OUTAGE, 7))
-    assert (breaker.state, breaker.wait()) == (BreakerState.OPEN, 7)
+    assert (breaker.state, breaker.seconds_until_ready()) == (BreakerState.OPEN, 7)

@@ -13,7 +13,7 @@ from support.polling import eventually
 from support.servers import ValkeyNode
 from tidings.contracts.codes import Channel, Priority
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.delivery.routing.budget import LONGEST_PATIENCE, Budget
+from tidings.delivery.routing.budget import MAX_BUDGET_WAIT, Budget
 from tidings.kit.redis.cache import open_redis
 
 
@@ -40,8 +40,8 @@ async def test_daily_budget_is_shared_by_workers(workers: list[Redis]) -> None:
     assert waits.count(0.0) == 10
     assert waits.count(None) == 20
     assert [await budget.reserve(30) for budget in budgets] == [None] * 3
-    assert all(0 < budget.wait(Priority.CRITICAL) <= 86_400 for budget in budgets)
-    assert budgets[0].words[Priority.CRITICAL] == "its budget of 10 a day is spent"
+    assert all(0 < budget.seconds_until_ready(Priority.CRITICAL) <= 86_400 for budget in budgets)
+    assert budgets[0].detail[Priority.CRITICAL] == "its budget of 10 a day is spent"
 
 
 async def test_budget_per_second_spaces_reservations(workers: list[Redis]) -> None:
@@ -70,9 +70,9 @@ async def test_lower_priorities_do_not_delay_higher_ones(workers: list[Redis]) -
 async def test_waiting_message_lets_higher_priorities_pass(workers: list[Redis]) -> None:
     """A place that was already reserved moves back, so the budget is not exceeded."""
     one, other, _ = shared(workers, ProviderConfig(per_second=2))
-    assert await one.enter(30, Priority.BULK)
-    waiting = asyncio.create_task(one.enter(30, Priority.BULK))
-    assert await asyncio.gather(*(other.enter(30, Priority.CRITICAL) for _ in range(4))) == [True] * 4
+    assert await one.acquire_slot(30, Priority.BULK)
+    waiting = asyncio.create_task(one.acquire_slot(30, Priority.BULK))
+    assert await asyncio.gather(*(other.acquire_slot(30, Priority.CRITICAL) for _ in range(4))) == [True] * 4
     assert not waiting.done()
     assert await waiting
 
@@ -80,10 +80,10 @@ async def test_waiting_message_lets_higher_priorities_pass(workers: list[Redis])
 async def test_batch_counts_once_a_second_and_each_message_for_the_day(workers: list[Redis]) -> None:
     """Seven messages share the only place of these minutes, and use seven places of the day."""
     one, other, _ = shared(workers, ProviderConfig(per_second=0.001, per_day=10))
-    entered = await asyncio.gather(*(one.enter(30, Priority.BULK, batch_size=100) for _ in range(9)))
+    entered = await asyncio.gather(*(one.acquire_slot(30, Priority.BULK, batch_size=100) for _ in range(9)))
     assert entered == [True] * 7 + [False] * 2
     assert await other.reserve(2_000, Priority.NORMAL, dry_run=True) == 0
-    left = await other.left()
+    left = await other.remaining()
     assert left is not None
     assert (left.left_this_second, left.left_today) == (0, 3)
 
@@ -91,7 +91,7 @@ async def test_batch_counts_once_a_second_and_each_message_for_the_day(workers: 
 async def test_each_batch_needs_its_own_place(workers: list[Redis]) -> None:
     """Messages beyond the size of a batch wait for the next place, until they are cancelled."""
     one, other, _ = shared(workers, ProviderConfig(per_second=0.001))
-    entering = [asyncio.create_task(one.enter(30, Priority.BULK, batch_size=3)) for _ in range(6)]
+    entering = [asyncio.create_task(one.acquire_slot(30, Priority.BULK, batch_size=3)) for _ in range(6)]
     assert await asyncio.gather(*entering[:3]) == [True] * 3
 
     async def second_place_is_taken() -> bool:
@@ -100,7 +100,7 @@ async def test_each_batch_needs_its_own_place(workers: list[Redis]) -> None:
     await eventually(second_place_is_taken)
     assert all(task.cancel() for task in entering[3:])
     await asyncio.wait(entering)
-    assert not await one.enter(30, Priority.BULK, batch_size=3)
+    assert not await one.acquire_slot(30, Priority.BULK, batch_size=3)
 
 
 async def test_budget_reserves_nothing_beyond_patience(workers: list[Redis]) -> None:
@@ -108,8 +108,8 @@ async def test_budget_reserves_nothing_beyond_patience(workers: list[Redis]) -> 
     budget, other, _ = shared(workers, ProviderConfig(per_second=0.04))
     assert await budget.reserve(1) == 0
     assert [await budget.reserve(1) for _ in range(5)] == [None] * 5
-    assert budget.wait(Priority.BULK) == 0  # a longer patience would be enough
-    wait = await other.reserve(LONGEST_PATIENCE)
+    assert budget.seconds_until_ready(Priority.BULK) == 0  # a longer patience would be enough
+    wait = await other.reserve(MAX_BUDGET_WAIT)
     assert wait is not None
     assert 0 < wait <= 25
 
@@ -117,11 +117,11 @@ async def test_budget_reserves_nothing_beyond_patience(workers: list[Redis]) -> 
 async def test_budget_knows_when_asking_again_is_pointless(workers: list[Redis]) -> None:
     """If even the longest patience does not reach the next place, the budget says how long to wait."""
     budget = shared(workers, ProviderConfig(per_second=0.01))[0]
-    assert await budget.reserve(LONGEST_PATIENCE) == 0
-    assert await budget.reserve(LONGEST_PATIENCE) is None
-    assert 0 < budget.wait(Priority.BULK) <= 100 - LONGEST_PATIENCE
-    assert budget.wait(Priority.CRITICAL) == 0
-    assert budget.words[Priority.BULK] == "its budget of 0.01 a second is spent"
+    assert await budget.reserve(MAX_BUDGET_WAIT) == 0
+    assert await budget.reserve(MAX_BUDGET_WAIT) is None
+    assert 0 < budget.seconds_until_ready(Priority.BULK) <= 100 - MAX_BUDGET_WAIT
+    assert budget.seconds_until_ready(Priority.CRITICAL) == 0
+    assert budget.detail[Priority.BULK] == "its budget of 0.01 a second is spent"
 
 
 async def test_budget_allows_short_bursts(workers: list[Redis]) -> None:
@@ -144,4 +144,4 @@ async def test_budget_is_unlimited_without_redis() -> None:
         budget = Budget(redis, Channel.EMAIL, "smtp", ProviderConfig(per_day=1))
         node.stop()
         assert [await budget.reserve(0) for _ in range(3)] == [0.0] * 3
-        assert budget.wait(Priority.BULK) == 0
+        assert budget.seconds_until_ready(Priority.BULK) == 0

@@ -13,8 +13,8 @@ from support.ports import free_port
 from support.reports import Reports
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Status
 from tidings.delivery.outcome import Refused
-from tidings.delivery.routing.failover import drawn
-from tidings.delivery.routing.responses import summary
+from tidings.delivery.routing.failover import shuffle_by_weight
+from tidings.delivery.routing.responses import combine_refusals
 from tidings.kit.broker.port import Acknowledge, Delay, Reject
 
 
@@ -228,7 +228,7 @@ async def test_lanes_have_separate_orders(
 
 def test_weights_distribute_messages() -> None:
     """Within a step, the first provider is chosen by weight, and the others follow in the order."""
-    orders = [drawn(((("ses", 3.0), ("sendgrid", 1.0)), (("relay", 1.0),))) for _ in range(4_000)]
+    orders = [shuffle_by_weight(((("ses", 3.0), ("sendgrid", 1.0)), (("relay", 1.0),))) for _ in range(4_000)]
     firsts = Counter(order[0] for order in orders)
     assert all(order[2] == "relay" and set(order) == {"ses", "sendgrid", "relay"} for order in orders)
     assert 2_700 < firsts["ses"] < 3_300
@@ -246,7 +246,7 @@ def test_weights_distribute_messages() -> None:
 def test_combined_rejections(owners: tuple[ErrorOwner, ...], decides: ErrorOwner) -> None:
     """An unknown outcome outweighs an outage, and an error of the recipient decides."""
     refusals = [Refused(f"p{n}", owner, "no", retry_after=9.0 - n) for n, owner in enumerate(owners)]
-    one = summary(refusals)
+    one = combine_refusals(refusals)
     assert one.owner is decides
     assert one.detail == "p0: no; p1: no"
 

@@ -19,7 +19,7 @@ from support.reports import Reports
 from support.servers import ValkeyNode
 from tidings.contracts.codes import Priority, Reason, Status
 from tidings.contracts.messages import DeliveryMessage
-from tidings.delivery.routing.backpressure import Entry
+from tidings.delivery.routing.backpressure import GateResult
 from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import UNTOUCHED, Acknowledge, Delay, Settlement
 from tidings.kit.ids import now
@@ -106,7 +106,7 @@ async def test_wait_for_provider_has_a_limit(down: EmailSettings, new_message: N
     """After the time limit, a waiting handler is told that no provider is available."""
     async with open_handler(down) as handler:
         await fail(handler, new_message)
-        assert await handler.runtime.backpressure.enter(Priority.NORMAL, 0.01) is Entry.HELD
+        assert await handler.runtime.backpressure.enter(Priority.NORMAL, 0.01) is GateResult.HELD
 
 
 async def test_message_is_parked_if_its_lane_is_blocked(

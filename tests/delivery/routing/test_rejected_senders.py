@@ -34,42 +34,42 @@ def senders(clock: Clock) -> RejectedSenders:
 
 def reject(senders: RejectedSenders, times: int) -> None:
     for _ in range(times):
-        senders.ended(SHOP, NOT_VERIFIED)
+        senders.record_response(SHOP, NOT_VERIFIED)
 
 
 def test_only_rejected_sender_is_paused(senders: RejectedSenders) -> None:
     """After five rejections in a row, the sender waits for a minute. Others are not affected."""
     reject(senders, 4)
-    senders.ended(SHOP, TAKEN)
+    senders.record_response(SHOP, TAKEN)
     reject(senders, 4)
-    assert senders.enter(SHOP)
+    assert senders.admit(SHOP)
     reject(senders, 1)
-    assert (senders.enter(SHOP), senders.wait(SHOP)) == (False, 60)
-    assert (senders.enter(BANK), senders.wait(BANK)) == (True, 0)
+    assert (senders.admit(SHOP), senders.seconds_until_ready(SHOP)) == (False, 60)
+    assert (senders.admit(BANK), senders.seconds_until_ready(BANK)) == (True, 0)
     assert senders.paused() == [SHOP]
-    assert senders.words(SHOP) == f"it rejects the sender {SHOP}: not verified"
+    assert senders.detail(SHOP) == f"it rejects the sender {SHOP}: not verified"
 
 
 def test_single_message_probes_rejected_sender(senders: RejectedSenders, clock: Clock) -> None:
     """After the pause, one message tries the provider, and the others wait. Success ends the pause."""
     reject(senders, 5)
     clock.seconds += 60
-    assert [senders.enter(SHOP) for _ in range(3)] == [True, False, False]
-    assert senders.wait(SHOP) == PROBE_SECONDS
-    senders.ended(SHOP, TAKEN)
-    assert senders.enter(SHOP)
+    assert [senders.admit(SHOP) for _ in range(3)] == [True, False, False]
+    assert senders.seconds_until_ready(SHOP) == PROBE_SECONDS
+    senders.record_response(SHOP, TAKEN)
+    assert senders.admit(SHOP)
     assert senders.paused() == []
 
 
 def test_pause_of_rejected_sender_doubles(senders: RejectedSenders, clock: Clock) -> None:
     """It doubles with each failed probe, up to ten minutes. Messages that were on their way do not count."""
     reject(senders, 30)
-    pauses = [senders.wait(SHOP)]
+    pauses = [senders.seconds_until_ready(SHOP)]
     for _ in range(5):
-        clock.seconds += senders.wait(SHOP)
-        assert senders.enter(SHOP)
+        clock.seconds += senders.seconds_until_ready(SHOP)
+        assert senders.admit(SHOP)
         reject(senders, 2)
-        pauses.append(senders.wait(SHOP))
+        pauses.append(senders.seconds_until_ready(SHOP))
     assert pauses == [60, 120, 240, 480, 600, 600]
 
 
@@ -79,13 +79,13 @@ def test_unused_sender_is_forgotten(senders: RejectedSenders, clock: Clock) -> N
     clock.seconds += 60 + LONGEST_PAUSE
     assert senders.paused() == [SHOP]
     clock.seconds += 1
-    assert (senders.paused(), senders.enter(SHOP)) == ([], True)
+    assert (senders.paused(), senders.admit(SHOP)) == ([], True)
 
 
 def test_lost_probe_is_repeated(senders: RejectedSenders, clock: Clock) -> None:
     """If a probe gives no result, the next message tries the provider."""
     reject(senders, 5)
     clock.seconds += 60
-    assert senders.enter(SHOP)
+    assert senders.admit(SHOP)
     clock.seconds += PROBE_SECONDS
-    assert senders.enter(SHOP)
+    assert senders.admit(SHOP)

@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from support.dns_server import dns_server
 from support.servers import SERVICE_SECRET
-from tidings.email.diagnosis.domains import look_at_domains
+from tidings.email.diagnosis.domains import domain_checks
 from tidings.email.diagnosis.records import spf_record
 from tidings.email.settings import EmailSettings
 from tidings.kit.diagnosis.check_runner import CheckRunner
@@ -57,7 +57,7 @@ def pem_of(key):
 
 async def found_with(settings, **changed):
     """The findings, by the first word of their subject."""
-    looks = look_at_domains(msgspec.structs.replace(settings, **changed))
+    looks = domain_checks(msgspec.structs.replace(settings, **changed))
     return {one.subject.split()[0]: one for one in await CheckRunner("email", looks).findings()}
 
 
@@ -199,7 +199,7 @@ async def test_each_domain_is_checked(settings, dns, tmp_path, key_file):
     dns.records = {("_dmarc.brand3.com", "TXT"): [DMARC]}
     for silent in (False, True):
         dns.silent = silent
-        found = {one.subject: one for one in await CheckRunner("email", look_at_domains(changed)).findings()}
+        found = {one.subject: one for one in await CheckRunner("email", domain_checks(changed)).findings()}
         assert {f"DMARC of brand{number}.com" for number in range(30)} <= set(found)
         assert {f"DKIM at tidings._domainkey.brand{number}.com" for number in range(30)} <= set(found)
         returns = {"bounces.acme.com", "returns.brand7.com.br"}
@@ -218,7 +218,7 @@ async def test_example_domains_are_not_looked_up(settings, dns):
 def test_resolver_without_ip_address_is_rejected(settings):
     """A name instead of the resolver's IP address is rejected at the start, with an example."""
     with pytest.raises(SettingsError, match="TIDINGS_EMAIL_DNS_SERVER is not an IP address"):
-        look_at_domains(msgspec.structs.replace(settings, dns_server="dns.acme.com"))
+        domain_checks(msgspec.structs.replace(settings, dns_server="dns.acme.com"))
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from support.answering import answering, http
 from support.email_providers import config_of, outbound, sending
 from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.delivery.channel import Send
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers.batches import MAX_BYTES
 from tidings.email.composed_email import AttachedFile, OutboundEmail
 
@@ -36,23 +36,25 @@ class FailingSend(Send):
 
 async def send_batch(
     kind: str, where: Simulator | str, emails: Sequence[OutboundEmail] = (), *, denied: Collection[str] = ()
-) -> list[Answer | Exception | None]:
+) -> list[ProviderResponse | Exception | None]:
     """The answer or bug for each email. The `denied` addresses get no claim, and so no answer."""
     url = where if isinstance(where, str) else f"{str(where.http.base_url).rstrip('/')}/{kind}"
     sends = [FailingSend(email, in_batch=True) for email in emails or map(bulk, ADDRESSES)]
-    found: dict[Send, Answer] = {}
+    found: dict[Send, ProviderResponse] = {}
 
-    async def turn(answers: Sequence[tuple[Send, Answer]], following: Sequence[Send]) -> list[bool]:
+    async def record_and_claim(
+        answers: Sequence[tuple[Send, ProviderResponse]], following: Sequence[Send]
+    ) -> list[bool]:
         assert not found.keys() & dict(answers).keys()
         found.update(answers)
         return [send.outbound.target not in denied for send in following]
 
     async with sending(config_of(kind, url=url, batches=True)) as one:
-        await one.provider.send_all(sends, turn)
+        await one.provider.send_all(sends, record_and_claim)
     return [found.get(send, send.bug) for send in sends]
 
 
-def meaning(answer: Answer | None) -> object:
+def meaning(answer: ProviderResponse | None) -> object:
     """The provider's id, or the owner of the error and whether the email is to be sent alone."""
     if isinstance(answer, Refused):
         return answer.owner, answer.of_batch

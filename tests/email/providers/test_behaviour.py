@@ -33,7 +33,7 @@ from support.ports import free_port
 from support.senders import email_sender
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.email import EmailParts, RenderedEmail
-from tidings.delivery.outcome import Answer, ProviderAccepted
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.email.composed_email import AttachedFile
 from tidings.email.providers.references import read_reference
@@ -244,8 +244,8 @@ async def test_international_domain_is_sent_in_ascii(outside: Outside, to: str, 
 async def test_only_smtp_supports_international_local_parts(outside: Outside) -> None:
     """Local parts beyond ASCII (RFC 6531) only work with SMTP. Other providers leave them to it."""
     async with sending(outside.config()) as client:
-        assert client.provider.takes("ada@例子.example")
-        assert client.provider.takes("用户@example.com") == (outside.kind == "smtp")
+        assert client.provider.can_reach("ada@例子.example")
+        assert client.provider.can_reach("用户@example.com") == (outside.kind == "smtp")
 
 
 @pytest.mark.parametrize("to", ["ada", "@example.com", "ada@" + "ü" * 64 + ".example", "a\r\nBcc: x@y.z"])
@@ -418,7 +418,7 @@ async def test_truncated_response_is_ambiguous(simulator: Simulator, kind: str) 
 async def test_simultaneous_emails_arrive_once(outside: Outside) -> None:
     """Fifty simultaneous emails all arrive once."""
 
-    async def one(client: Sending, number: int) -> Answer:
+    async def one(client: Sending, number: int) -> ProviderResponse:
         return await client.send(outbound(f"ada{number}@example.com"))
 
     async with sending(outside.config()) as client:

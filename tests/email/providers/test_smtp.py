@@ -8,6 +8,7 @@ import pytest
 from simulator.running import Simulator
 from support.ports import free_port
 from support.senders import email_sender
+from support.sends import send_one
 from support.smtp_provider import (
     config_at,
     config_for,
@@ -18,7 +19,6 @@ from support.smtp_provider import (
     rude_server,
     smtp_sending,
 )
-from support.turns import send_one
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.email.composed_email import AttachedFile, OutboundEmail
@@ -273,5 +273,5 @@ async def test_smtp_ping(simulator: Simulator) -> None:
 async def test_smtp_accepts_every_address(simulator: Simulator) -> None:
     """A mail server can send to every address, and does not ignore repeated emails."""
     async with provider_of(config_for(simulator)) as provider:
-        assert provider.takes("ada@example.com")
+        assert provider.can_reach("ada@example.com")
         assert not provider.idempotent

@@ -11,8 +11,8 @@ import pytest
 
 from simulator.running import Simulator
 from support.polling import eventually
+from support.sends import WatchedSend, forbid, send_list, send_one
 from support.smtp_provider import config_at, config_for, email, inbox, misbehave, provider_of
-from support.turns import WatchedSend, forbid, send_list, send_one
 from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.delivery.outcome import ProviderAccepted, Refused
 from tidings.email.composed_email import LARGE_BYTES, AttachedFile

@@ -23,7 +23,7 @@ from support.smtp_provider import (
     smtp_sending,
 )
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import ProbeResult
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.email.providers.refresh_tokens import TokenStore
 from tidings.email.providers.smtp.config import SmtpConfig
@@ -189,13 +189,13 @@ async def test_new_refresh_token_is_stored_encrypted(
 
 
 async def test_ping_does_not_repeat_rejected_login(simulator: Simulator) -> None:
-    """Frequent health checks do not lock the account. `prove` always logs in."""
+    """Frequent health checks do not lock the account. `probe` always logs in."""
     async with provider_of(config_for(simulator, username=USERNAME, password=PASSWORD)) as provider:
         await misbehave(simulator, {"stage": "auth", "smtp_code": 535, "times": 1})
         for _ in range(2):
             with pytest.raises(SmtpError, match="535"):
                 await provider.ping()
-        assert isinstance(await provider.prove(), Proven)
+        assert isinstance(await provider.probe(), ProbeResult)
 
 
 async def test_rejected_new_refresh_token(
@@ -222,7 +222,7 @@ async def test_new_refresh_token_without_redis(simulator: Simulator, endpoint: T
         provider_of(config, tokens=TokenStore(redis, [SERVICE_SECRET])) as provider,
     ):
         for _ in range(2):
-            assert isinstance(await provider.prove(), Proven)
+            assert isinstance(await provider.probe(), ProbeResult)
     assert [form["refresh_token"] for form in endpoint.forms] == ["first", "second"]
 
 

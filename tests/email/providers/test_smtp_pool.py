@@ -13,6 +13,7 @@ from simulator.running import Simulator
 from support.metrics import sample
 from support.polling import eventually
 from support.ports import free_port
+from support.sends import WatchedSend, forbid, send_list, send_one
 from support.smtp_provider import (
     PASSWORD,
     USERNAME,
@@ -23,11 +24,10 @@ from support.smtp_provider import (
     misbehave,
     provider_of,
 )
-from support.turns import WatchedSend, forbid, send_list, send_one
 from support.wire import Wire, wire_to
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.channel import ProbeResult
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.email.providers.smtp import wire as smtp_wire
 from tidings.email.providers.smtp.provider import SmtpProvider
 
@@ -42,7 +42,7 @@ async def wired(simulator: Simulator) -> AsyncIterator[tuple[SmtpProvider, Wire]
         yield provider, wire
 
 
-async def send(provider: SmtpProvider, to: str = "ada@example.com") -> Answer:
+async def send(provider: SmtpProvider, to: str = "ada@example.com") -> ProviderResponse:
     return await send_one(provider, email(to))
 
 
@@ -76,7 +76,7 @@ async def test_checks_of_the_login_do_not_exceed_the_limit(wired: tuple[SmtpProv
     """Each check of the login opens a connection, and an idle one is closed for it."""
     provider, wire = wired
     for _ in range(5):
-        assert isinstance(await provider.prove(), Proven)
+        assert isinstance(await provider.probe(), ProbeResult)
     assert wire.opened == 5
     await eventually(lambda: wire.open == 3)
 

@@ -1,13 +1,13 @@
 """The number of emails that a mail server has at a time: it is small, unless the server is slow or silent."""
 
 from tidings.contracts.codes import Priority
-from tidings.email.providers.smtp.scheduler import RAISED_AFTER_SECONDS, Request, SmtpScheduler
+from tidings.email.providers.smtp.scheduler import RAISED_AFTER_SECONDS, SlotRequest, SmtpScheduler
 
 CRITICAL = Priority.CRITICAL
 
 
-def add(scheduler: SmtpScheduler, number: int, lane: Priority = CRITICAL) -> list[Request]:
-    requests = [Request(lane) for _ in range(number)]
+def add(scheduler: SmtpScheduler, number: int, lane: Priority = CRITICAL) -> list[SlotRequest]:
+    requests = [SlotRequest(lane) for _ in range(number)]
     scheduler.add(*requests)
     return requests
 
@@ -18,7 +18,7 @@ def most_at_once(scheduler: SmtpScheduler, seconds: float) -> int:
     for request in add(scheduler, 100):
         assert request.is_taken
         most = max(most, scheduler.taken)
-        scheduler.took(CRITICAL, seconds)
+        scheduler.record_duration(CRITICAL, seconds)
         scheduler.leave(CRITICAL)
     return most
 
@@ -76,7 +76,7 @@ def test_limit_grows_again() -> None:
     """A minute after the last rejected connection, one more is tried, up to the configured number."""
     now = 0.0
     scheduler = SmtpScheduler(8, lambda: now)
-    assert scheduler.lower(scheduler.reductions)
+    assert scheduler.reduce_limit(scheduler.reductions)
     assert scheduler.limit == 6
     for _ in range(5):
         now += RAISED_AFTER_SECONDS

@@ -21,7 +21,7 @@ from support.relay import relay_to
 from tidings.contracts.codes import Channel, ErrorOwner
 from tidings.contracts.push import RenderedPush, StoredManner
 from tidings.contracts.users import PushToken
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers.http import (
     ApiReply,
 )
@@ -43,7 +43,7 @@ async def misbehave(simulator: Simulator, *faults: dict[str, object]) -> None:
     assert answer.status_code == 200, answer.text
 
 
-def refused(answer: Answer) -> Refused:
+def refused(answer: ProviderResponse) -> Refused:
     assert isinstance(answer, Refused), answer
     return answer
 

@@ -16,7 +16,7 @@ from support.polling import eventually
 from support.ports import free_port
 from tidings.contracts.codes import Channel, ErrorOwner, Priority
 from tidings.contracts.push import RenderedAction, RenderedPush, StoredManner
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.kit.ids import now
 from tidings.push.outbound_message import Urgency
 
@@ -40,7 +40,7 @@ async def way(request: pytest.FixtureRequest, outside: Outside) -> AsyncIterator
         yield way
 
 
-def refused(answer: Answer) -> Refused:
+def refused(answer: ProviderResponse) -> Refused:
     assert isinstance(answer, Refused), answer
     return answer
 
@@ -142,7 +142,7 @@ async def test_devices_of_other_providers_are_left_out(way: Way, outside: Outsid
     """A provider only accepts its own devices."""
     for kind in ALL:
         async with open_way(kind, outside) as other:
-            assert way.provider.takes(await other.device()) == (kind == way.kind)
+            assert way.provider.can_reach(await other.device()) == (kind == way.kind)
 
 
 @pytest.mark.parametrize("status", [429, 500, 503])

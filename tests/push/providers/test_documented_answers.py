@@ -16,7 +16,7 @@ from push.outside import misbehave_as
 from push.ways import Outside, open_way
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.push import RenderedPush, StoredManner
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.push.providers.webpush.encryption import BRIDGED_BYTES
 
 RECIPIENT, CONTENT, CREDENTIAL = ErrorOwner.RECIPIENT, ErrorOwner.CONTENT, ErrorOwner.CREDENTIAL
@@ -37,7 +37,7 @@ def fcm(code: int, status: str, error: str, message: str = "") -> web.Response:
     return google(code, status, message, {"@type": FCM_ERROR, "errorCode": error})
 
 
-def meaning(answer: Answer) -> tuple[ErrorOwner, bool, bool]:
+def meaning(answer: ProviderResponse) -> tuple[ErrorOwner, bool, bool]:
     """The owner of the error, whether it affects the whole provider, and whether the device is dead."""
     assert isinstance(answer, Refused), answer
     return answer.owner, answer.provider_wide, answer.dead

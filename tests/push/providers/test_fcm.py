@@ -19,14 +19,14 @@ from support.ports import free_port
 from tidings.contracts.codes import Channel, ErrorOwner
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.push import RenderedAction, RenderedPush, StoredManner
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.kit.ids import now
 from tidings.push.outbound_message import MAX_TTL_SECONDS
 from tidings.push.providers.fcm.access_token import CredentialProblem
 from tidings.push.providers.fcm.errors import QUOTA_SECONDS
 from tidings.push.providers.fcm.provider import FcmProvider
 
-Send = Callable[..., Awaitable[Answer]]
+Send = Callable[..., Awaitable[ProviderResponse]]
 
 
 @pytest.fixture
@@ -34,7 +34,9 @@ async def send(outside: Outside, token: str) -> AsyncIterator[Send]:
     """Sends one message to a new device."""
     async with open_way("fcm", outside) as way:
 
-        async def send_it(content: RenderedPush = CONTENT, message: DeliveryMessage | None = None) -> Answer:
+        async def send_it(
+            content: RenderedPush = CONTENT, message: DeliveryMessage | None = None
+        ) -> ProviderResponse:
             return await way.send(content, to=device("fcm", token), message=message)
 
         yield send_it
@@ -343,7 +345,7 @@ async def test_log_says_that_fcm_key_file_is_missing(outside: Outside, tmp_path:
         async with open_way("fcm", outside, credentials_file=str(file)) as way:
             assert isinstance(way.provider, FcmProvider)
             with capture_logs() as lines:
-                way.provider.look_for_key()
+                way.provider.check_key()
         lines = [line for line in lines if line["event"].startswith("fcm_")]
         assert [line["event"] for line in lines] == expected
         assert all(line["provider"] == "fcm" and str(missing) in line["detail"] for line in lines)

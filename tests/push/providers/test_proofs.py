@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from push.ways import ALL, open_way
 from support.ports import free_port
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import ProbeResult
 
 WRONG = "wrong-key-0123456789"
 
@@ -20,8 +20,8 @@ async def test_valid_push_credentials(outside, kind):
     http = outside.simulator.http
     before = (await http.get("/api/push")).json()
     async with open_way(kind, outside) as way:
-        proof = await way.provider.prove()
-    assert isinstance(proof, Proven), proof
+        proof = await way.provider.probe()
+    assert isinstance(proof, ProbeResult), proof
     assert (await http.get("/api/push")).json() == before
 
 
@@ -37,7 +37,7 @@ async def test_valid_push_credentials(outside, kind):
 async def test_invalid_push_credentials(outside, kind, changes):
     """An operator has to act, and the error does not contain the credential."""
     async with open_way(kind, outside, **changes) as way:
-        refused = await way.provider.prove()
+        refused = await way.provider.probe()
     assert (refused.owner, WRONG in refused.detail) == (ErrorOwner.CREDENTIAL, False)
 
 
@@ -51,7 +51,7 @@ async def test_deleted_google_key_is_noticed(outside, tmp_path):
         key = generate_private_key(public_exponent=65537, key_size=2048)
         pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
         file.write_text(json.dumps(account | {"private_key": pem.decode()}))
-        refused = await way.provider.prove()
+        refused = await way.provider.probe()
     assert refused.owner is ErrorOwner.CREDENTIAL
 
 
@@ -59,5 +59,5 @@ async def test_deleted_google_key_is_noticed(outside, tmp_path):
 async def test_unreachable_push_provider_is_an_outage(outside, kind):
     """A provider that cannot be reached is different from one that rejects us."""
     async with open_way(kind, outside, url=f"http://127.0.0.1:{free_port()}") as way:
-        refused = await way.provider.prove()
+        refused = await way.provider.probe()
     assert refused.owner is ErrorOwner.OUTAGE

@@ -68,7 +68,7 @@ async def test_console_prints_push(capsys: pytest.CaptureFixture[str]) -> None:
     target = device("fcm", f"secretly-{uuid4()}")
     async with open_session() as session, open_outbound() as outbound:
         provider = PushConsoleProvider("dry", ConsoleConfig(), PushResources(session, outbound))
-        assert provider.takes(target)
+        assert provider.can_reach(target)
         assert isinstance(await provider.send(parcel_of(message, CONTENT, target), ready), ProviderAccepted)
     (line,) = capsys.readouterr().out.splitlines()
     printed = msgspec.json.decode(line)

@@ -14,7 +14,7 @@ from support.signed_webhooks import TOPIC, SesSender
 from support.sms_providers import AWS, PHONE, config_of, outbound, resources, sending
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.messages import ReceiptKind
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import ProbeResult
 from tidings.delivery.receipts.webhook import Forged, WebhookRequest
 from tidings.kit.ids import now
 from tidings.kit.security.outbound import open_outbound
@@ -71,9 +71,9 @@ async def test_key_that_can_only_send():
     denied = {"__type": "AccessDeniedException"}
     answer = http(400, json.dumps(denied))
     async with answering(answer) as server, sending(config_of("aws", url=server.url)) as client:
-        assert isinstance(await client.provider.prove(), Proven)
+        assert isinstance(await client.provider.probe(), ProbeResult)
         server.answer = http(400, json.dumps({**denied, "Reason": "ACCOUNT_DISABLED"}))
-        assert (await client.provider.prove()).owner is ErrorOwner.CREDENTIAL
+        assert (await client.provider.probe()).owner is ErrorOwner.CREDENTIAL
 
 
 @asynccontextmanager

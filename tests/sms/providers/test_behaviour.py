@@ -11,7 +11,7 @@ from support.answering import answering, http
 from support.ports import free_port
 from support.sms_providers import CONFIGS, PHONE, SECRET, config_of, outbound, sending
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import ProbeResult
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.kit.telemetry.logs import mask_address
 
@@ -39,7 +39,7 @@ async def test_missing_server_is_an_outage(kind):
     """If no server is listening, nothing was sent, and another provider can send the text message."""
     async with sending(config_of(kind, url=f"http://127.0.0.1:{free_port()}")) as client:
         assert (await client.refused()).owner is ErrorOwner.OUTAGE
-        assert (await client.provider.prove()).owner is ErrorOwner.OUTAGE
+        assert (await client.provider.probe()).owner is ErrorOwner.OUTAGE
         with pytest.raises(ConnectionError):
             await client.provider.ping()
 
@@ -111,11 +111,11 @@ async def test_credentials_are_tested_without_a_text_message(kind):
         if hasattr(config, "check_url"):
             config = config_of(kind, url=server.url, check_url=f"{server.url}/balance")
         async with sending(config) as client:
-            proven = await client.provider.prove()
+            proven = await client.provider.probe()
             await client.provider.ping()
             server.answer = http(401, '{"message": "no"}')
-            refused = await client.provider.prove()
+            refused = await client.provider.probe()
             assert client.claims == 0
-    assert isinstance(proven, Proven)
+    assert isinstance(proven, ProbeResult)
     assert proven.clock is not None
     assert refused.owner is ErrorOwner.CREDENTIAL

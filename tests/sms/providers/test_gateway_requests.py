@@ -10,7 +10,7 @@ import pytest
 from support.answering import answering, http
 from support.sms_providers import PHONE, PUBLIC_URL, SECRET, config_of, outbound, sending
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import ProbeResult
 from tidings.kit.ids import now
 from tidings.sms.providers.gateway.config import GatewayConfig
 
@@ -144,10 +144,10 @@ async def test_check_url_tests_the_credentials():
     async with answering(http(200, "{}")) as server:
         config = config_of("vonage", url=server.url, check_url=f"{server.url}/balance")
         async with sending(config) as client:
-            assert isinstance(await client.provider.prove(), Proven)
+            assert isinstance(await client.provider.probe(), ProbeResult)
             await client.provider.ping()
             server.answer = http(401)
-            refused = await client.provider.prove()
+            refused = await client.provider.probe()
         assert all(request.startswith(b"GET /balance ") for request in server.requests)
     assert refused.owner is ErrorOwner.CREDENTIAL
 
@@ -155,7 +155,7 @@ async def test_check_url_tests_the_credentials():
 async def test_gateway_without_check_url():
     """Without `check_url`, any response shows that the gateway can be reached. No password is sent."""
     async with answering(http(404)) as server, sending(config_of("kannel", url=server.url)) as client:
-        proven = await client.provider.prove()
+        proven = await client.provider.probe()
         await client.provider.ping()
         assert SECRET.encode() not in b"".join(server.requests)
     assert "check_url" in proven.detail

@@ -15,7 +15,7 @@ from support.polling import eventually
 from support.sms_providers import config_of, outbound, resources, sending
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.messages import Receipt, ReceiptKind
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import ProbeResult
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.providers_file import ProviderConfig, read_providers
 from tidings.delivery.receipts.webhook import Webhook, WebhookRequest
@@ -109,9 +109,9 @@ async def test_wrong_credentials(simulator, kind):
     """A wrong secret is found without a text message, and never sends one."""
     secret = {"twilio": "auth_token", "aws": "secret_access_key"}[kind]
     async with sending(config(simulator, kind)) as good:
-        assert isinstance(await good.provider.prove(), Proven)
+        assert isinstance(await good.provider.probe(), ProbeResult)
     async with sending(config(simulator, kind, **{secret: "wrong-key-0123456789"})) as bad:
-        assert (await bad.provider.prove()).owner is ErrorOwner.CREDENTIAL
+        assert (await bad.provider.probe()).owner is ErrorOwner.CREDENTIAL
         assert (await bad.refused()).owner is ErrorOwner.CREDENTIAL
     assert await phones(simulator) == []
 

@@ -81,7 +81,7 @@ class DiscordProvider(ChatProvider):
         error = reply.decoded(_Error)
         return error is not None and error.code == _INVALID_FORM and b'"url"' in reply.body
 
-    def _judge(self, reply: ApiReply, _url: str) -> Verdict:
+    def _interpret_reply(self, reply: ApiReply, _url: str) -> Verdict:
         if is_success(reply):
             ref = reply.field("id")
             return AcceptedMessage(ref) if ref or reply.status == HTTPStatus.NO_CONTENT else None

@@ -15,17 +15,17 @@ from tidings.chat.providers.texts import Draft
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.chat import RenderedChat
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import BeforeBody, OutboundMessage, Proven, Provider
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.channel import BeforeBody, OutboundMessage, ProbeResult, Provider
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers.http import (
     JSON,
+    MAX_DETAIL_CHARS,
     MAX_REPLY_BYTES,
-    MAX_WORDS,
     AcceptedMessage,
     ApiReply,
     RejectedMessage,
 )
-from tidings.delivery.providers.statuses import MAX_WAIT_SECONDS, owner_of_status, wait_of
+from tidings.delivery.providers.statuses import MAX_WAIT_SECONDS, owner_of_status, requested_delay
 from tidings.kit.ids import now
 from tidings.kit.security.outbound import ForbiddenAddress, NotConnected, Outbound, TooLarge, Unreachable
 
@@ -64,7 +64,7 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
         """The body of the request, as JSON."""
 
     @abstractmethod
-    def _judge(self, reply: ApiReply, url: str, /) -> Verdict:
+    def _interpret_reply(self, reply: ApiReply, url: str, /) -> Verdict:
         """The meaning of a response from this URL."""
 
     def _url(self, target: OpenDestination, /) -> str:
@@ -81,7 +81,7 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
         """The same message for the address to which its destination has moved, if the response names one."""
         return None
 
-    def takes(self, target: OpenDestination) -> bool:
+    def can_reach(self, target: OpenDestination) -> bool:
         return target.provider == self.name
 
     def fits(self, outbound: OutboundChat) -> bool:
@@ -89,11 +89,11 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
         self._payload(draft := Draft(outbound.content), outbound)
         return f"the {'body' if draft.body.strip() else 'title'} was shortened" not in draft.changes
 
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Always succeed: the address of each destination is its own credential."""
-        return Proven("It needs no credentials: each destination has its own URL")
+        return ProbeResult("It needs no credentials: each destination has its own URL")
 
-    async def send(self, outbound: OutboundChat, before_body: BeforeBody) -> Answer:
+    async def send(self, outbound: OutboundChat, before_body: BeforeBody) -> ProviderResponse:
         draft = Draft(outbound.content)
         body = self._body(draft, outbound)
         await before_body()
@@ -110,11 +110,11 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
         if isinstance(reply, Refused):
             return _naming(target, reply)
         url, has_secrets = self._url(target), bool(outbound.message.secrets)
-        verdict = self._judge(reply, url)
+        verdict = self._interpret_reply(reply, url)
         if not isinstance(verdict, AcceptedMessage):
             refused = self._rejected(reply, verdict, url, target.secret or "", has_secrets=has_secrets)
             return _naming(target, refused)
-        detail = "; ".join([f"{target.shown}: HTTP {reply.status}{verdict.words}", *draft.changes])
+        detail = "; ".join([f"{target.shown}: HTTP {reply.status}{verdict.detail}", *draft.changes])
         ref = _cleaned(verdict.ref, url) if verdict.ref and not has_secrets else None
         return ProviderAccepted(provider=self.name, provider_ref=ref, detail=detail, at=now())
 
@@ -152,14 +152,14 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
             words = "Redirects are not followed"
         elif has_secrets:
             # A server may quote the request, in which secrets are escaped and shortened beyond recognition.
-            words = max((one for one in self.documented if one in verdict.words), key=len, default=_NOT_KEPT)
+            words = max((one for one in self.documented if one in verdict.detail), key=len, default=_NOT_KEPT)
         else:
-            words = _cleaned(verdict.words, *secrets)
+            words = _cleaned(verdict.detail, *secrets)
         return Refused(
             self.name,
             verdict.owner,
             f"HTTP {reply.status}: {words}",
-            retry_after=verdict.wait or wait_of(reply.headers, verdict.owner),
+            retry_after=verdict.wait or requested_delay(reply.headers, verdict.owner),
             dead=verdict.dead,
             provider_wide=verdict.provider_wide,
         )
@@ -203,7 +203,7 @@ def _cleaned(text: str, *secrets: str) -> str:
         if len(word) >= _SHORTEST_PIECE
         for start in range(max(len(word) - _LONGEST_PIECE, 0) + 1)
     }
-    line = "".join(one if one.isprintable() else " " for one in text[: 2 * MAX_WORDS])
+    line = "".join(one if one.isprintable() else " " for one in text[: 2 * MAX_DETAIL_CHARS])
     return _WORD.sub(
         lambda word: "***" if any(piece in word[0] for piece in pieces) else word[0], _URL.sub("***", line)
-    )[:MAX_WORDS]
+    )[:MAX_DETAIL_CHARS]

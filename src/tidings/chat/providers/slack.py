@@ -70,7 +70,7 @@ class SlackProvider(ChatProvider):
         # A preview would open the link, which may only work once.
         return {"text": text, "blocks": blocks, "unfurl_links": False, "unfurl_media": False}
 
-    def _judge(self, reply: ApiReply, url: str) -> Verdict:
+    def _interpret_reply(self, reply: ApiReply, url: str) -> Verdict:
         if is_success(reply):
             return AcceptedMessage(None) if form_at(url).confirms(reply) else None
         if owner_of_status(reply.status) in {ErrorOwner.OUTAGE, ErrorOwner.THROTTLE, ErrorOwner.AMBIGUOUS}:

@@ -61,7 +61,7 @@ class TeamsProvider(ChatProvider):
             draft.changes["a long link was left out"] = None
         return message(draft.fit("body", draft.body, MESSAGE_BYTES, lambda body: _bytes(message(body))))
 
-    def _judge(self, reply: ApiReply, url: str) -> Verdict:
+    def _interpret_reply(self, reply: ApiReply, url: str) -> Verdict:
         run = reply.headers.get("x-ms-workflow-run-id")
         if reply.status == HTTPStatus.ACCEPTED or (run and is_success(reply)):
             return AcceptedMessage(run, ": the workflow has started, and does not report whether it posts")

@@ -15,7 +15,7 @@ from tidings.chat.providers.http import ChatProvider, OutboundChat, Verdict, gon
 from tidings.chat.providers.texts import BARE_URL, Draft, encoded, utf16_units
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import ProbeResult
 from tidings.delivery.outcome import Refused
 from tidings.delivery.providers.http import AcceptedMessage, ApiReply, RejectedMessage
 from tidings.delivery.providers.statuses import owner_of_status
@@ -81,14 +81,14 @@ class TelegramProvider(ChatProvider):
         """One a second, and 20 a minute in a group (https://core.telegram.org/bots/faq)."""
         return [Pace(1, 1), Pace(20, 60)] if target.address.startswith(("-", "@")) else [Pace(1, 1)]
 
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Ask for the name of the bot."""
         reply = await self._ask(f"{self._bot}/getMe", b"{}", {})
         if isinstance(reply, Refused):
             return reply
-        verdict = self._judge(reply, self._bot)
+        verdict = self._interpret_reply(reply, self._bot)
         if isinstance(verdict, AcceptedMessage):
-            return Proven("The token is valid")
+            return ProbeResult("The token is valid")
         return self._rejected(reply, verdict, self._bot)
 
     def _url(self, _target: OpenDestination) -> str:
@@ -136,7 +136,7 @@ class TelegramProvider(ChatProvider):
             return Refused(self.name, ErrorOwner.CREDENTIAL, detail)
         return Refused(self.name, owner, detail, provider_wide=owner is ErrorOwner.OUTAGE)
 
-    def _judge(self, reply: ApiReply, _url: str) -> Verdict:
+    def _interpret_reply(self, reply: ApiReply, _url: str) -> Verdict:
         if (response := reply.decoded(_Response)) is None:
             return None
         if response.ok and is_success(reply):

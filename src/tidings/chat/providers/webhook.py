@@ -48,7 +48,7 @@ class WebhookProvider(ChatProvider):
         event_id = f"{outbound.message.notification_id}_{target.id}"
         return signed_headers(event_id, now(), body, [target.secret] if target.secret else [])
 
-    def _judge(self, reply: ApiReply, _url: str) -> Verdict:
+    def _interpret_reply(self, reply: ApiReply, _url: str) -> Verdict:
         if reply.status == HTTPStatus.GONE:
             return gone(reply.text)
         return AcceptedMessage(None) if is_success(reply) else None

@@ -23,11 +23,11 @@ class Forecasts:
         self._routes = routes
         self._file = file
 
-    async def of(self, wanted: NewForecast) -> Forecast:
+    async def predict(self, wanted: NewForecast) -> Forecast:
         own = await self._channel.forecast(wanted)
-        return Forecast(warnings=[*own, *await self._of_budgets(wanted)])
+        return Forecast(warnings=[*own, *await self._budget_warnings(wanted)])
 
-    async def _of_budgets(self, wanted: NewForecast) -> Sequence[RequestWarning]:
+    async def _budget_warnings(self, wanted: NewForecast) -> Sequence[RequestWarning]:
         """The providers of a lane take over from each other, so their budgets add up."""
         names = list(dict.fromkeys(name for step in self._file.lanes[wanted.priority] for name, _ in step))
         is_today = wanted.at.astimezone(UTC).date() <= now().date()
@@ -37,20 +37,20 @@ class Forecasts:
             share = budget.shares.get(wanted.priority)
             if share is None:
                 return []
-            rest = await budget.left() if is_today else None
+            remaining = await budget.remaining() if is_today else None
             per_day += share
-            left += rest.left_today_for[wanted.priority] if rest else share
+            left += remaining.left_today_for[wanted.priority] if remaining else share
         if wanted.recipients <= left:
             return []
         detail = (
             f"The daily budget of {' and '.join(names)} has room for {left:,} of the {wanted.recipients:,} "
-            f"recipients. {waiting(wanted.recipients - left, per_day)} To send sooner, raise `per_day` in "
+            f"recipients. {describe_wait(wanted.recipients - left, per_day)} To send sooner, raise `per_day` in "
             "the providers file"
         )
         return [RequestWarning(code="waits_for_budget", field=AUDIENCE, message=detail)]
 
 
-def waiting(recipients: int, per_day: int) -> str:
+def describe_wait(recipients: int, per_day: int) -> str:
     """The sentences of a warning that say how long recipients wait for a daily allowance."""
     days = ceil(recipients / per_day)
     return (

@@ -113,7 +113,7 @@ class SendClaim:
 
     @property
     def retry_window(self) -> float:
-        """See `Send.patience`. A repetition may be the first request that arrives, so the expiry applies."""
+        """See `Send.retry_window`. A repetition may be the first request that arrives, so the expiry applies."""
         left = inf if self._expires_at is None else (self._expires_at - now()).total_seconds()
         return min(left, FAIL_OVER_SECONDS) if self.policy is WhenAmbiguous.FAIL_OVER else left
 

@@ -5,7 +5,7 @@
     history, prepare      `Pipeline.deliver`      each message
     admit                 `FailoverRouter.send`   each send: share, sender, breaker, budget
     hand over             `Dispatcher`            one list for each provider; failover is the next list
-    claim, body, record   `Provider.send_all`     with `Turns`, its only way to the ledger
+    claim, body, record   `Provider.send_all`     with `LedgerBatcher`, its only way to the ledger
     finish                `Pipeline.deliver`      each message: release its frequency caps
     report, settle        `_report_and_settle`               one report, confirmed before its messages are settled
 
@@ -38,7 +38,7 @@ from tidings.delivery.pipeline.steps import Pipeline
 from tidings.delivery.preparation.lookups import LookupClient
 from tidings.delivery.reporting.messages import read_message
 from tidings.delivery.reporting.reporter import Reporter
-from tidings.delivery.routing.backpressure import Backpressure, Entry
+from tidings.delivery.routing.backpressure import Backpressure, GateResult
 from tidings.delivery.routing.bulkhead import current_source
 from tidings.delivery.routing.dispatch import Dispatcher
 from tidings.delivery.routing.routes import Routes
@@ -84,7 +84,7 @@ class DeliveryConsumer:
         The sends to a quick provider end before the next list is prepared, which would delay their records. A
         slow provider gets further messages while it works on half of them. Smaller parts cost more CPU time.
         """
-        if self.dispatcher.turns.are_slow:
+        if self.dispatcher.ledger_batcher.providers_are_slow:
             return max(0, min(wanted, most // 2) - free) * 2 * SLOT_WAIT_SECONDS
         return max((wanted - free) * SLOT_WAIT_SECONDS, (most - free) * YIELD_SECONDS)
 
@@ -135,9 +135,9 @@ class DeliveryConsumer:
                 continue
             ends_at = min(gives_up_at, *(job.message.expires_at or gives_up_at for job in jobs))
             entry = await gate.enter(lane, (ends_at - now()).total_seconds(), len(jobs))
-            if entry is Entry.IN_TURN:
+            if entry is GateResult.PROBING:
                 await self._start_jobs([jobs.pop(0)], tasks, finish, gate.leave)
-            elif entry is Entry.HELD:
+            elif entry is GateResult.HELD:
                 jobs = self._expire_or_park_jobs(jobs, finish, ends_at, gives_up=ends_at == gives_up_at)
         for job in jobs:
             finish(job, None)
@@ -150,8 +150,10 @@ class DeliveryConsumer:
         for job in jobs:
             if gives_up or (job.message.expires_at is not None and job.message.expires_at <= at):
                 for route in routes:
-                    job.trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skipped())
-                finish(job, Attempt(as_parked_retry(self.routes.held(routes)) if gives_up else Expired()))
+                    job.trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skip_reason())
+                finish(
+                    job, Attempt(as_parked_retry(self.routes.hold_outcome(routes)) if gives_up else Expired())
+                )
             else:
                 waiting.append(job)
         return waiting

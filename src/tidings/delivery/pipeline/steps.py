@@ -45,7 +45,7 @@ from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.delivery.preparation.preparer import MessagePreparer, PreparedSends
 from tidings.delivery.reporting.messages import DeliveryKind
 from tidings.delivery.reporting.quoted_secrets import SecretRedactor
-from tidings.delivery.routing.failover import FailoverRouter, Stopped
+from tidings.delivery.routing.failover import FailoverRouter, SendStopped
 from tidings.kit.ids import now
 
 CANCELLED = "it was cancelled"
@@ -119,7 +119,7 @@ class Pipeline(Generic[Content, Target]):
             outcomes = await self._send_to_targets(
                 prepared, trace, history, waits, attempt=attempt, kind=kind
             )
-            await self.channel.taken(prepared.outbound_messages, outcomes)
+            await self.channel.after_attempt(prepared.outbound_messages, outcomes)
             made, counted = self._summarise_attempt(prepared, outcomes), prepared.contact
             is_counted_in_vain = all(map(is_unsent, outcomes.values()))
         else:
@@ -224,7 +224,7 @@ class Pipeline(Generic[Content, Target]):
             return outcome
         wait = waits.schedule_retry(key, outcome)
         if self.channel.pacer and not outcome.is_turn and not to.message.sandbox:
-            await self.channel.pacer.keep_place(to, wait.after or 0)
+            await self.channel.pacer.keep_position(to, wait.after or 0)
         return wait
 
     async def _send_to_target(
@@ -236,7 +236,7 @@ class Pipeline(Generic[Content, Target]):
             answer = await self.router.send(
                 outbound, claim, trace=trace, when_ambiguous=claim.policy, prefer=doubt
             )
-        except Stopped as stopped:
+        except SendStopped as stopped:
             await claim.release()
             waits = isinstance(stopped.outcome, Retry)
             trace.note(

@@ -160,7 +160,7 @@ class MessagePreparer(Generic[Content, Target]):
         link = None if category.required else added.links["unsubscribe_url"]
         targets = self.channel.targets(contact)
         outbound = OutboundMessage(message, contact, targets[0][1], content, link) if targets else None
-        return self.channel.shown(template, content, outbound)
+        return self.channel.preview(template, content, outbound)
 
     async def _look_up_inputs(
         self,
@@ -257,7 +257,7 @@ class MessagePreparer(Generic[Content, Target]):
             )
             for key, target in self.channel.targets(contact)
         }
-        left_out = self.channel.left_out(contact)
+        left_out = self.channel.unreachable_targets(contact)
         reasons = list(dict.fromkeys(left_out.values())) if left_out else ()
         for one in reasons:
             trace.note(Step.ADDRESS, Verdict.SKIPPED, one.detail)
@@ -388,7 +388,7 @@ class MessagePreparer(Generic[Content, Target]):
         if contact.preferences.frequency_caps and not category.required:
             cap = await self._check_frequency_caps(message, contact, at=at, counts=False)
         if cap is not Verdict.STOPPED:
-            limited = await self.channel.refusal(prepared.outbound_messages, at, counts=counts)
+            limited = await self.channel.check_limits(prepared.outbound_messages, at, counts=counts)
         if counts and cap is Verdict.PASSED and limited is None:
             cap = await self._check_frequency_caps(message, contact, at=at, counts=True)
         trace.note(Step.FREQUENCY_CAP, cap, consent.REQUIRED if category.required else _CAP_DETAILS.get(cap))

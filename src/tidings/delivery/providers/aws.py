@@ -9,7 +9,7 @@ import aiohttp
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Content, Target
 from tidings.delivery.outcome import Refused
-from tidings.delivery.providers.aws_credentials import AwsFields, NoAwsKey, keys_of
+from tidings.delivery.providers.aws_credentials import AwsFields, NoAwsKey, create_key_source
 from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider
 from tidings.kit.ids import now
 from tidings.kit.security.sigv4 import AwsKey, SigningScope, sign
@@ -40,27 +40,27 @@ class AwsProvider(HttpProvider[Content, Target]):
     ) -> None:
         super().__init__(name, session, url, config.seconds, secrets=())
         self._scope = SigningScope(config.region, service)
-        self._new_keys = partial(keys_of, name, config)
+        self._new_keys = partial(create_key_source, name, config)
         self._current_key = self._new_keys()
         self._used_keys: list[AwsKey] = []
 
-    async def _authorised(self, request: ApiRequest) -> ApiRequest | Refused:
+    async def _authorise(self, request: ApiRequest) -> ApiRequest | Refused:
         try:
             key = await self._current_key()
         except NoAwsKey as error:
-            return self._refused(error.owner, str(error))
+            return self._build_refusal(error.owner, str(error))
         if key not in self._used_keys:
             # Requests with the previous key may still be running, and AWS quotes keys in its errors.
             self._used_keys = [*self._used_keys[-1:], key]
             parts = [(one.session_token, one.secret_access_key, one.access_key_id) for one in self._used_keys]
-            self._hide(*(part for secrets in parts for part in secrets if part))
+            self._set_secrets(*(part for secrets in parts for part in secrets if part))
         method, url, body = request.method, request.url, request.body
         signing = partial(sign, method, url, request.headers, body, key=key, scope=self._scope, at=now())
         headers = await asyncio.to_thread(signing) if len(body) >= _THREAD_FROM_BYTES else signing()
         return ApiRequest(url, headers, body, method)
 
-    async def _ask(self, request: ApiRequest) -> ApiReply:
-        keys, reply = self._current_key, await super()._ask(request)
+    async def _send_request(self, request: ApiRequest) -> ApiReply:
+        keys, reply = self._current_key, await super()._send_request(request)
         # A key can end before its time. Requests that were running together discard it only once.
         if keys is self._current_key and error_code(reply) == "ExpiredTokenException":
             self._current_key = self._new_keys()

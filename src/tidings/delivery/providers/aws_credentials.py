@@ -79,7 +79,7 @@ Raises:
 """
 
 
-def keys_of(name: str, config: AwsFields) -> CurrentKey:
+def create_key_source(name: str, config: AwsFields) -> CurrentKey:
     """The keys of the provider `name`. No source is contacted before the first key is needed.
 
     Raises:
@@ -88,10 +88,10 @@ def keys_of(name: str, config: AwsFields) -> CurrentKey:
     if config.credentials is None:
         key = AwsKey(config.access_key_id or "", config.secret_access_key or "", config.session_token)
 
-        async def fixed() -> AwsKey:
+        async def fixed_key() -> AwsKey:
             return key
 
-        return fixed
+        return fixed_key
     if find_spec("botocore") is None:
         raise SettingsError(
             f"The provider `{name}` sets `credentials`, which needs botocore. "
@@ -107,7 +107,7 @@ class _RenewedKeys:
         self._source = source
         self._region = region
         self._seconds = seconds
-        self._found: Any = None
+        self._credentials: Any = None
         self._key: AwsKey | None = None
         self._renewal: asyncio.Task[AwsKey | NoAwsKey] | None = None
 
@@ -117,36 +117,38 @@ class _RenewedKeys:
                 return self._key
             if self._expires_within(_LAST_SECONDS):
                 self._key = None
-            self._renewal = asyncio.create_task(asyncio.to_thread(self._renew))
+            self._renewal = asyncio.create_task(asyncio.to_thread(self._renew_key))
         if self._key is not None:
             return self._key
         try:
             result = await asyncio.wait_for(asyncio.shield(self._renewal), self._seconds)
         except TimeoutError:
-            result = self._failure(ErrorOwner.OUTAGE, f"No response within {self._seconds:g} s")
+            result = self._no_key_error(ErrorOwner.OUTAGE, f"No response within {self._seconds:g} s")
         if isinstance(result, NoAwsKey):
             raise NoAwsKey(result.owner, str(result))
         return result
 
     def _expires_within(self, seconds: int | None) -> bool:
         """Without `seconds`, botocore decides when a renewal is due. Permanent keys never expire."""
-        return hasattr(self._found, "refresh_needed") and bool(self._found.refresh_needed(seconds))
+        return hasattr(self._credentials, "refresh_needed") and bool(
+            self._credentials.refresh_needed(seconds)
+        )
 
-    def _renew(self) -> AwsKey | NoAwsKey:
+    def _renew_key(self) -> AwsKey | NoAwsKey:
         try:
-            self._found = self._found or self._find()
-            if self._found is None:
-                return self._failure(ErrorOwner.CREDENTIAL, _SOURCES[self._source][1])
-            found = self._found.get_frozen_credentials()
+            self._credentials = self._credentials or self._load_credentials()
+            if self._credentials is None:
+                return self._no_key_error(ErrorOwner.CREDENTIAL, _SOURCES[self._source][1])
+            found = self._credentials.get_frozen_credentials()
         except Exception as error:  # noqa: BLE001 - botocore also passes on the errors of files and parsers
             # Like a rejected key, this uses up no attempt: the message is not the cause.
-            failure = self._failure(ErrorOwner.CREDENTIAL, f"{type(error).__name__}: {error}")
+            failure = self._no_key_error(ErrorOwner.CREDENTIAL, f"{type(error).__name__}: {error}")
             log.warning("aws_key_not_renewed", error=str(failure))
             return failure
         self._key = key = AwsKey(found.access_key, found.secret_key, found.token or None)
         return key
 
-    def _find(self) -> object:
+    def _load_credentials(self) -> object:
         from botocore.config import Config  # noqa: PLC0415 - an extra
         from botocore.credentials import create_credential_resolver  # noqa: PLC0415 - the same
         from botocore.session import Session  # noqa: PLC0415 - the same
@@ -160,5 +162,5 @@ class _RenewedKeys:
         method = _SOURCES[self._source][0]
         return chain.load_credentials() if method is None else chain.get_provider(method).load()
 
-    def _failure(self, owner: ErrorOwner, reason: str) -> NoAwsKey:
+    def _no_key_error(self, owner: ErrorOwner, reason: str) -> NoAwsKey:
         return NoAwsKey(owner, f'No AWS key from `credentials = "{self._source}"`. {reason}')

@@ -12,10 +12,10 @@ import structlog
 
 from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.contracts.secrets import without_secrets
-from tidings.delivery.channel import Content, OutboundMessage, Send, Target, Turn
-from tidings.delivery.outcome import Answer, Refused, still_unknown
+from tidings.delivery.channel import Content, OutboundMessage, RecordAndClaim, Send, Target
+from tidings.delivery.outcome import ProviderResponse, Refused, still_unknown
 from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider, RejectedMessage
-from tidings.delivery.providers.statuses import wait_of
+from tidings.delivery.providers.statuses import requested_delay
 from tidings.kit.telemetry.logs import mask_address
 
 MAX_MESSAGES: Final = 100
@@ -32,7 +32,7 @@ log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class _Member:
+class _BatchMember:
     """A send, and the JSON that its own request would contain."""
 
     send: Send[Any, Any]
@@ -54,43 +54,50 @@ class BatchProvider(HttpProvider[Content, Target]):
         """The request that sends this array."""
 
     @abstractmethod
-    def _split(self, reply: ApiReply) -> Sequence[ApiReply]:
+    def _split_reply(self, reply: ApiReply) -> Sequence[ApiReply]:
         """The response that each message would have got alone, in their order. Empty if it cannot be read."""
 
     def batch_size(self, outbound: OutboundMessage[Content, Target], /) -> int:
         return MAX_MESSAGES if self._batches and outbound.message.priority is Priority.BULK else 1
 
-    async def send_all(self, sends: Sequence[Send[Content, Target]], turn: Turn) -> None:
+    async def send_all(
+        self, sends: Sequence[Send[Content, Target]], record_and_claim: RecordAndClaim
+    ) -> None:
         members = []
         for send in sends:
-            if send.in_batch and (body := await self._body(send.outbound)):
-                members.append(_Member(send, body))
+            if send.in_batch and (body := await self._build_body(send.outbound)):
+                members.append(_BatchMember(send, body))
             else:
                 send.in_batch = False
-        work = [super().send_all([send for send in sends if not send.in_batch], turn)]
-        work += [self._send_batch(one, turn, has_place=not at) for at, one in enumerate(_packed(members))]
+        work = [super().send_all([send for send in sends if not send.in_batch], record_and_claim)]
+        work += [
+            self._send_batch(one, record_and_claim, has_slot=not at)
+            for at, one in enumerate(_pack_batches(members))
+        ]
         for error in await asyncio.gather(*work, return_exceptions=True):
             if error is not None:
                 raise error
 
-    async def _body(self, outbound: OutboundMessage[Content, Target]) -> bytes | None:
+    async def _build_body(self, outbound: OutboundMessage[Content, Target]) -> bytes | None:
         """The body of the message's own request; None if it cannot be written."""
         try:
-            request = await self._written(outbound)
+            request = await self._build_request(outbound)
         except Exception:  # noqa: BLE001 - it is raised again when the message goes alone, and stops no other
             return None
         return None if isinstance(request, Refused) else request.body
 
-    async def _send_batch(self, batch: Sequence[_Member], turn: Turn, *, has_place: bool) -> None:
+    async def _send_batch(
+        self, batch: Sequence[_BatchMember], record_and_claim: RecordAndClaim, *, has_slot: bool
+    ) -> None:
         """Send one batch. The pipeline has reserved a place in the budget only for the first of a list."""
         first = batch[0].send
-        if not has_place:
+        if not has_slot:
             await first.pace()
         if len(batch) == 1:
             first.in_batch = False  # alone, it is protected by its own key
-            await super().send_all([first], turn)
+            await super().send_all([first], record_and_claim)
             return
-        allowed = await turn((), [member.send for member in batch])
+        allowed = await record_and_claim((), [member.send for member in batch])
         batch = [member for member, is_allowed in zip(batch, allowed, strict=True) if is_allowed]
         if not batch:
             return
@@ -98,20 +105,20 @@ class BatchProvider(HttpProvider[Content, Target]):
         request = self._batch_request(b"[%b]" % b",".join(member.body for member in batch))
         result = await self._post_batch(request, sends)
         if self.idempotent and isinstance(result, Refused) and result.owner is ErrorOwner.AMBIGUOUS:
-            result = await self._repeat(request, sends, result)
-        answers = _for_each(result, sends) if isinstance(result, Refused) else result
-        await turn(list(zip(sends, answers, strict=True)), ())
+            result = await self._repeat_batch(request, sends, result)
+        responses = _refusal_for_each(result, sends) if isinstance(result, Refused) else result
+        await record_and_claim(list(zip(sends, responses, strict=True)), ())
 
-    async def _repeat(
+    async def _repeat_batch(
         self, request: ApiRequest, sends: Sequence[Send[Content, Target]], lost: Refused
-    ) -> list[Answer] | Refused:
+    ) -> list[ProviderResponse] | Refused:
         """Repeat a batch with its key. Only a result for each message shows the outcome of the `lost` one."""
-        ends_at = monotonic() + min(REPEAT_SECONDS, *(send.patience for send in sends))
+        ends_at = monotonic() + min(REPEAT_SECONDS, *(send.retry_window for send in sends))
         unknown, delay = lost, 0.0
         while monotonic() + (wait := max(delay, unknown.retry_after or 0)) < ends_at:
             log.warning("batch_repeated", provider=self.name, messages=len(sends), after_seconds=wait)
             # Otherwise batch after batch would end in doubt, and hold its messages for the whole time.
-            sends[0].note_failure(_for_each(unknown, sends)[0])
+            sends[0].note_failure(_refusal_for_each(unknown, sends)[0])
             await asyncio.sleep(wait)
             await sends[0].pace()
             for send in sends:
@@ -124,44 +131,46 @@ class BatchProvider(HttpProvider[Content, Target]):
 
     async def _post_batch(
         self, request: ApiRequest, sends: Sequence[Send[Content, Target]]
-    ) -> list[Answer] | Refused:
+    ) -> list[ProviderResponse] | Refused:
         """The answer for each send, or the error of the whole request.
 
         If an error may be caused by the batch, its message is sent alone.
         """
-        reply = await self._exchange(request)
+        reply = await self._try_request(request)
         if isinstance(reply, Refused):
             return reply
-        parts = self._split(reply) if reply.status == HTTPStatus.OK else ()
+        parts = self._split_reply(reply) if reply.status == HTTPStatus.OK else ()
         if len(parts) != len(sends):
-            return self._of_whole(reply, sends[0].outbound)
-        answers = [self._answer(part, send.outbound) for part, send in zip(parts, sends, strict=True)]
+            return self._batch_refusal(reply, sends[0].outbound)
+        responses = [self._to_response(part, send.outbound) for part, send in zip(parts, sends, strict=True)]
         return [
             replace(one, of_batch=True)
             if isinstance(one, Refused) and one.owner is ErrorOwner.CONTENT
             else one
-            for one in answers
+            for one in responses
         ]
 
-    def _of_whole(self, reply: ApiReply, outbound: OutboundMessage[Content, Target]) -> Refused:
+    def _batch_refusal(self, reply: ApiReply, outbound: OutboundMessage[Content, Target]) -> Refused:
         """The meaning of a response without a result for each message."""
-        answer = self._answer(reply, outbound)
-        if not isinstance(answer, Refused) or answer.owner is ErrorOwner.AMBIGUOUS:
+        response = self._to_response(reply, outbound)
+        if not isinstance(response, Refused) or response.owner is ErrorOwner.AMBIGUOUS:
             detail = f"HTTP {reply.status} without a result for each email"
-            return Refused(self.name, ErrorOwner.AMBIGUOUS, detail, wait_of(reply.headers, ErrorOwner.OUTAGE))
+            return Refused(
+                self.name, ErrorOwner.AMBIGUOUS, detail, requested_delay(reply.headers, ErrorOwner.OUTAGE)
+            )
         # The provider, or a proxy in front of it, may have failed after the messages were accepted.
         if reply.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
-            return replace(answer, owner=ErrorOwner.AMBIGUOUS)
-        of_one = answer.sender_only or answer.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}
-        return replace(answer, of_batch=of_one)
+            return replace(response, owner=ErrorOwner.AMBIGUOUS)
+        of_one = response.sender_only or response.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}
+        return replace(response, of_batch=of_one)
 
-    def _rejected(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
+    def _refusal_from_reply(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
         """The error in a response. After a server error, a message must keep its key, and join no batch."""
         in_doubt = self.idempotent and reply.status >= HTTPStatus.INTERNAL_SERVER_ERROR
-        return replace(super()._rejected(reply, verdict), may_have_arrived=in_doubt)
+        return replace(super()._refusal_from_reply(reply, verdict), may_have_arrived=in_doubt)
 
 
-def _for_each(error: Refused, sends: Sequence[Send[Any, Any]]) -> list[Refused]:
+def _refusal_for_each(error: Refused, sends: Sequence[Send[Any, Any]]) -> list[Refused]:
     """The error of a request for each of its messages, without the secrets and addresses of any of them."""
     detail = error.detail
     for send in sends:
@@ -170,9 +179,9 @@ def _for_each(error: Refused, sends: Sequence[Send[Any, Any]]) -> list[Refused]:
     return [first, *[replace(first, is_echo=True)] * (len(sends) - 1)]
 
 
-def _packed(members: Sequence[_Member]) -> list[list[_Member]]:
+def _pack_batches(members: Sequence[_BatchMember]) -> list[list[_BatchMember]]:
     """The members in batches that are not too large. A member that is too large itself divides none."""
-    batches: list[list[_Member]] = []
+    batches: list[list[_BatchMember]] = []
     size = 0
     for member in sorted(members, key=lambda one: len(one.body) > MAX_BYTES):
         size += len(member.body)

@@ -5,8 +5,8 @@ import sys
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import BeforeBody, Content, OutboundMessage, Proven, Provider, Target
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.channel import BeforeBody, Content, OutboundMessage, ProbeResult, Provider, Target
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.kit.ids import now
 
@@ -21,7 +21,9 @@ class ConsoleProvider(Provider[Content, Target]):
     def __init__(self, name: str, _config: ProviderConfig, _resources: object) -> None:
         self.name = name
 
-    async def send(self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody) -> Answer:
+    async def send(
+        self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody
+    ) -> ProviderResponse:
         text = self._text(outbound)
         if isinstance(text, Refused):
             return text
@@ -33,8 +35,8 @@ class ConsoleProvider(Provider[Content, Target]):
             return Refused(self.name, ErrorOwner.OUTAGE, f"Cannot write to standard output: {error}")
         return ProviderAccepted(provider=self.name, detail="Printed, not sent", at=now())
 
-    async def prove(self) -> Proven:
-        return Proven("It sends nothing, and needs no credentials")
+    async def probe(self) -> ProbeResult:
+        return ProbeResult("It sends nothing, and needs no credentials")
 
     def _text(self, outbound: OutboundMessage[Content, Target]) -> str | Refused:
         """The text to print, or the reason why a real provider would reject the message."""

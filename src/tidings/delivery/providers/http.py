@@ -16,15 +16,15 @@ from yarl import URL
 
 import tidings
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import BeforeBody, Content, OutboundMessage, Proven, Provider, Target
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
-from tidings.delivery.providers.statuses import owner_of_status, wait_of
+from tidings.delivery.channel import BeforeBody, Content, OutboundMessage, ProbeResult, Provider, Target
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
+from tidings.delivery.providers.statuses import owner_of_status, requested_delay
 from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.ids import now
 from tidings.kit.security.outbound import exact_url
 from tidings.kit.settings import SettingsError
 
-MAX_WORDS = 500
+MAX_DETAIL_CHARS = 500
 MAX_REPLY_BYTES = 65_536
 MAX_CONNECT_TIMEOUT = 10.0
 JSON = {"Content-Type": "application/json", "Accept": "application/json"}
@@ -36,7 +36,7 @@ T = TypeVar("T")
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]+")
 _SLICE_BYTES = 256 * 1024
 """Larger bodies are streamed. aiohttp and TLS would copy the whole body, also from a `BytesIO`."""
-_NO_ANSWER = (aiohttp.ClientError, TimeoutError, OSError)
+_NO_RESPONSE = (aiohttp.ClientError, TimeoutError, OSError)
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +98,7 @@ class AcceptedMessage:
     """The provider accepted the message, and identifies it as `ref`. It has `rejected` these copies."""
 
     ref: str | None
-    words: str = ""
+    detail: str = ""
     rejected: tuple[str, ...] = ()
 
 
@@ -112,7 +112,7 @@ class RejectedMessage:
     """
 
     owner: ErrorOwner
-    words: str
+    detail: str
     wait: float | None = None
     sender: bool = False
     elsewhere: bool = False
@@ -135,42 +135,44 @@ class HttpProvider(Provider[Content, Target]):
         self, name: str, session: aiohttp.ClientSession, url: str, seconds: float, *, secrets: Iterable[str]
     ) -> None:
         self.name = name
-        self._url = _base_url(name, url)
+        self._url = _parse_base_url(name, url)
         self._session = session
-        self._hide(*secrets)
-        self._proof = "The key is valid"
+        self._set_secrets(*secrets)
+        self._probe_detail = "The key is valid"
         self._rejection = ""
         self._rejected_until = 0.0
         self._timeout = aiohttp.ClientTimeout(total=seconds, connect=min(seconds / 2, MAX_CONNECT_TIMEOUT))
 
     @abstractmethod
-    async def _written(self, outbound: OutboundMessage[Content, Target]) -> ApiRequest | Refused:
+    async def _build_request(self, outbound: OutboundMessage[Content, Target]) -> ApiRequest | Refused:
         """The request that sends this message, or the reason why it cannot be written."""
 
     @abstractmethod
-    def _judge(
+    def _interpret_reply(
         self, reply: ApiReply, outbound: OutboundMessage[Content, Target]
     ) -> AcceptedMessage | RejectedMessage | None:
         """The meaning of the response. None means that its status decides."""
 
     @abstractmethod
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         """The cheapest request that shows whether the provider responds and accepts our credentials."""
 
-    async def _authorised(self, request: ApiRequest) -> ApiRequest | Refused:
+    async def _authorise(self, request: ApiRequest) -> ApiRequest | Refused:
         """The request with credentials that change over time, or the reason why there are none."""
         return request
 
-    def _known_by_ping(self, reply: ApiReply) -> bool:
+    def _is_ping_successful(self, reply: ApiReply) -> bool:
         return HTTPStatus.OK <= reply.status < HTTPStatus.MULTIPLE_CHOICES
 
-    def _owner_by_ping(self, reply: ApiReply) -> ErrorOwner:
+    def _ping_error_owner(self, reply: ApiReply) -> ErrorOwner:
         """The owner of the error if the response to a ping shows no valid credentials."""
         return owner_of_status(reply.status)
 
-    async def send(self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody) -> Answer:
-        written = await self._written(outbound)
-        request = written if isinstance(written, Refused) else await self._authorised(written)
+    async def send(
+        self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody
+    ) -> ProviderResponse:
+        written = await self._build_request(outbound)
+        request = written if isinstance(written, Refused) else await self._authorise(written)
         if isinstance(request, Refused):
             return request
         await before_body()
@@ -185,33 +187,33 @@ class HttpProvider(Provider[Content, Target]):
         """
         if monotonic() < self._rejected_until:
             raise ConnectionError(self._rejection)
-        request = await self._authorised(self._ping())
+        request = await self._authorise(self._ping_request())
         if isinstance(request, Refused):
             raise ConnectionError(request.detail)
         try:
-            reply = await self._ask(request)
-        except _NO_ANSWER as error:
-            raise ConnectionError(self._clean(f"No answer: {_words_of(error)}")) from error
-        if not self._known_by_ping(reply):
-            words = self._clean(f"HTTP {reply.status}: {reply.text}")
-            if self._owner_by_ping(reply) is ErrorOwner.CREDENTIAL:
-                self._rejection, self._rejected_until = words, monotonic() + REJECTED_LOGIN_SECONDS
-            raise ConnectionError(words)
+            reply = await self._send_request(request)
+        except _NO_RESPONSE as error:
+            raise ConnectionError(self._sanitise_text(f"No answer: {_describe_error(error)}")) from error
+        if not self._is_ping_successful(reply):
+            detail = self._sanitise_text(f"HTTP {reply.status}: {reply.text}")
+            if self._ping_error_owner(reply) is ErrorOwner.CREDENTIAL:
+                self._rejection, self._rejected_until = detail, monotonic() + REJECTED_LOGIN_SECONDS
+            raise ConnectionError(detail)
 
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Send the same request. If it fails, return the owner of the error."""
-        request = await self._authorised(self._ping())
+        request = await self._authorise(self._ping_request())
         if isinstance(request, Refused):
             return request
         try:
-            reply = await self._ask(request)
-        except _NO_ANSWER as error:
-            return self._refused(ErrorOwner.OUTAGE, _words_of(error))
-        if not self._known_by_ping(reply):
-            return self._refused(self._owner_by_ping(reply), f"HTTP {reply.status}: {reply.text}")
-        return Proven(self._proof, clock_in(reply.headers))
+            reply = await self._send_request(request)
+        except _NO_RESPONSE as error:
+            return self._build_refusal(ErrorOwner.OUTAGE, _describe_error(error))
+        if not self._is_ping_successful(reply):
+            return self._build_refusal(self._ping_error_owner(reply), f"HTTP {reply.status}: {reply.text}")
+        return ProbeResult(self._probe_detail, clock_in(reply.headers))
 
-    async def _ask(self, request: ApiRequest) -> ApiReply:
+    async def _send_request(self, request: ApiRequest) -> ApiReply:
         headers = {"User-Agent": f"tidings/{tidings.__version__}", **request.headers}
         is_streamed = len(request.body) > _SLICE_BYTES
         if is_streamed:
@@ -224,42 +226,44 @@ class HttpProvider(Provider[Content, Target]):
             timeout=self._timeout,
             allow_redirects=False,  # a redirect would send the key to another host
         ) as response:
-            body = await _start_of_body(response, self.max_reply_bytes)
+            body = await _read_body_start(response, self.max_reply_bytes)
             return ApiReply(response.status, response.headers, body)
 
-    async def _exchange(self, request: ApiRequest) -> ApiReply | Refused:
+    async def _try_request(self, request: ApiRequest) -> ApiReply | Refused:
         """The response to a request, or the reason why there is none."""
         try:
-            return await self._ask(request)
+            return await self._send_request(request)
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
-            return self._refused(ErrorOwner.OUTAGE, f"No connection: {_words_of(error)}")
-        except _NO_ANSWER as error:
-            detail = f"The request was sent, but got no response: {_words_of(error)}"
-            return self._refused(ErrorOwner.AMBIGUOUS, detail)
+            return self._build_refusal(ErrorOwner.OUTAGE, f"No connection: {_describe_error(error)}")
+        except _NO_RESPONSE as error:
+            detail = f"The request was sent, but got no response: {_describe_error(error)}"
+            return self._build_refusal(ErrorOwner.AMBIGUOUS, detail)
 
-    async def _post(self, request: ApiRequest, outbound: OutboundMessage[Content, Target]) -> Answer:
+    async def _post(
+        self, request: ApiRequest, outbound: OutboundMessage[Content, Target]
+    ) -> ProviderResponse:
         """Send the request of a claimed message, and interpret the response."""
-        reply = await self._exchange(request)
-        return reply if isinstance(reply, Refused) else self._answer(reply, outbound)
+        reply = await self._try_request(request)
+        return reply if isinstance(reply, Refused) else self._to_response(reply, outbound)
 
-    def _answer(self, reply: ApiReply, outbound: OutboundMessage[Content, Target]) -> Answer:
-        verdict = self._judge(reply, outbound)
+    def _to_response(self, reply: ApiReply, outbound: OutboundMessage[Content, Target]) -> ProviderResponse:
+        verdict = self._interpret_reply(reply, outbound)
         if not isinstance(verdict, AcceptedMessage):
-            return self._rejected(reply, verdict)
-        detail = self._clean(f"HTTP {reply.status} {verdict.words}".strip())
-        ref = self._clean(verdict.ref) if verdict.ref else None
+            return self._refusal_from_reply(reply, verdict)
+        detail = self._sanitise_text(f"HTTP {reply.status} {verdict.detail}".strip())
+        ref = self._sanitise_text(verdict.ref) if verdict.ref else None
         return ProviderAccepted(
             provider=self.name, provider_ref=ref, detail=detail, at=now(), rejected=verdict.rejected
         )
 
-    def _rejected(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
+    def _refusal_from_reply(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
         """The error in a response. Without a verdict, its status decides."""
         verdict = verdict or RejectedMessage(owner_of_status(reply.status), reply.text)
         return Refused(
             self.name,
             verdict.owner,
-            self._clean(f"HTTP {reply.status}: {verdict.words}"),
-            retry_after=verdict.wait or wait_of(reply.headers, verdict.owner),
+            self._sanitise_text(f"HTTP {reply.status}: {verdict.detail}"),
+            retry_after=verdict.wait or requested_delay(reply.headers, verdict.owner),
             dead=verdict.dead,
             provider_wide=verdict.provider_wide,
             sender_only=verdict.sender,
@@ -268,17 +272,17 @@ class HttpProvider(Provider[Content, Target]):
             accepted_copies=verdict.accepted_copies,
         )
 
-    def _refused(self, owner: ErrorOwner, detail: str) -> Refused:
-        return Refused(self.name, owner, self._clean(detail))
+    def _build_refusal(self, owner: ErrorOwner, detail: str) -> Refused:
+        return Refused(self.name, owner, self._sanitise_text(detail))
 
-    def _hide(self, *secrets: str) -> None:
+    def _set_secrets(self, *secrets: str) -> None:
         """Set the secrets that are removed from all texts."""
         self._secrets = (*secrets, *map(quote_plus, secrets))  # some are in a URL or a form
 
-    def _clean(self, text: str) -> str:
+    def _sanitise_text(self, text: str) -> str:
         for secret in self._secrets:  # before the text is cut, because half a secret could remain
             text = text.replace(secret, "***")
-        return _UNPRINTABLE.sub(" ", text)[:MAX_WORDS]
+        return _UNPRINTABLE.sub(" ", text)[:MAX_DETAIL_CHARS]
 
 
 def text_of(members: Mapping[str, Any], name: str) -> str:
@@ -291,23 +295,23 @@ async def _slice_body(body: bytes) -> AsyncIterator[bytes]:
         yield body[start : start + _SLICE_BYTES]
 
 
-async def _start_of_body(response: aiohttp.ClientResponse, most: int) -> bytes:
+async def _read_body_start(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
     body = bytearray()
     try:
-        while len(body) < most and not response.content.at_eof():
+        while len(body) < max_bytes and not response.content.at_eof():
             body += await response.content.readany()
-    except _NO_ANSWER:
+    except _NO_RESPONSE:
         pass  # The status is enough, even if the rest of the body is missing.
-    return bytes(body[:most])
+    return bytes(body[:max_bytes])
 
 
-def _words_of(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     """The error without its URL, which may contain credentials and the message."""
     text = error.message if isinstance(error, aiohttp.ClientResponseError) else error
     return f"{type(error).__name__}: {text}"
 
 
-def _base_url(name: str, url: str) -> URL:
+def _parse_base_url(name: str, url: str) -> URL:
     try:
         base = exact_url(url.rstrip("/"))
     except ValueError as error:

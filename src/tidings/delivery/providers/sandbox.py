@@ -5,8 +5,16 @@ from datetime import timedelta
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.messages import Receipt, ReceiptKind
-from tidings.delivery.channel import SANDBOX, BeforeBody, Content, OutboundMessage, Proven, Provider, Target
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.channel import (
+    SANDBOX,
+    BeforeBody,
+    Content,
+    OutboundMessage,
+    ProbeResult,
+    Provider,
+    Target,
+)
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.receipts.publisher import PublishReceipts
 from tidings.kit.broker.port import BrokerUnavailable
 from tidings.kit.ids import now
@@ -28,7 +36,9 @@ class SandboxProvider(Provider[Content, Target]):
     def __init__(self, publish: PublishReceipts | None = None) -> None:
         self._publish = publish
 
-    async def send(self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody) -> Answer:
+    async def send(
+        self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody
+    ) -> ProviderResponse:
         """Accept or reject the message. Sending it again repeats the same receipts."""
         await before_body()
         if refused := self._refusal(outbound.target):
@@ -53,8 +63,8 @@ class SandboxProvider(Provider[Content, Target]):
                 return Refused(self.name, ErrorOwner.OUTAGE, detail)
         return ProviderAccepted(provider=self.name, detail=NOTHING_SENT, at=accepted_at)
 
-    async def prove(self) -> Proven:
-        return Proven("It sends nothing, and needs no credentials")
+    async def probe(self) -> ProbeResult:
+        return ProbeResult("It sends nothing, and needs no credentials")
 
     def _refusal(self, _target: Target, /) -> Refused | None:
         """The error that a magic recipient asks for."""

@@ -56,7 +56,7 @@ def owner_of_status(status: int) -> ErrorOwner:
     return ErrorOwner.CONTENT if status < HTTPStatus.INTERNAL_SERVER_ERROR else ErrorOwner.OUTAGE
 
 
-def wait_of(headers: Mapping[str, str], owner: ErrorOwner) -> float | None:
+def requested_delay(headers: Mapping[str, str], owner: ErrorOwner) -> float | None:
     """The delay in seconds that an error asks for, at most a day; None if it asks for none.
 
     `Retry-After` is defined in RFC 9110, section 10.2.3, and `RateLimit-Reset`, which Resend sends, in
@@ -64,22 +64,22 @@ def wait_of(headers: Mapping[str, str], owner: ErrorOwner) -> float | None:
     time in the past, our own schedule decides.
     """
     for name in _WAITS.get(owner, ()):
-        seconds = _seconds(headers.get(name, "").strip())
+        seconds = _parse_delay(headers.get(name, "").strip())
         if seconds is not None and seconds > 0:
             return min(seconds, MAX_WAIT_SECONDS)
     return None
 
 
-def _seconds(given: str) -> float | None:
+def _parse_delay(given: str) -> float | None:
     if not _NUMBER.fullmatch(given):
-        return _until(given)
+        return _seconds_until_date(given)
     number = float(given)
     if number >= _FIRST_UNIX_MILLISECONDS:
         return number / 1000 - now().timestamp()
     return number - now().timestamp() if number >= _FIRST_UNIX_TIME else number
 
 
-def _until(given: str) -> float | None:
+def _seconds_until_date(given: str) -> float | None:
     try:
         then = parsedate_to_datetime(given)
     except (ValueError, OverflowError):

@@ -50,28 +50,28 @@ class ProviderWebhooks:
         """
         webhook = self._by_name.get(name)
         if webhook is None:
-            self.rejected.unknown(name)
+            self.rejected.count_unknown(name)
             raise NotFound(
                 "No provider with this name has a webhook. Add its webhook secret to the providers file",
                 code="unknown_webhook",
             )
         try:
-            events = await self._events(webhook, request)
+            events = await self._read_and_publish(webhook, request)
         except ProblemError as refusal:
             WEBHOOKS.labels(name, refusal.code).inc()
             log.warning("webhook_refused", provider=name, code=refusal.code, detail=refusal.detail)
             if not isinstance(refusal, Unavailable):  # the provider sends those again
-                self.rejected.invalid(name, refusal.detail)
+                self.rejected.count_invalid(name, refusal.detail)
             raise
         WEBHOOKS.labels(name, "taken").inc()
         for event in events:
-            EVENTS.labels(name, _kind(event)).inc()
+            EVENTS.labels(name, _event_label(event)).inc()
         if unrecognised := next((one for one in events if isinstance(one, Unrecognised)), None):
             log.warning("webhook_unrecognised", provider=name, detail=unrecognised.expected)
-            self.rejected.unrecognised(name, unrecognised.expected)
+            self.rejected.count_unrecognised(name, unrecognised.expected)
         return webhook.response_to(request) if isinstance(webhook, RespondingWebhook) else WebhookResponse()
 
-    async def _events(
+    async def _read_and_publish(
         self, webhook: Webhook, request: WebhookRequest
     ) -> Sequence[WebhookEvent | Unrecognised | None]:
         """Publish the events in the request, and return them when they are durable."""
@@ -86,7 +86,7 @@ class ProviderWebhooks:
         return events
 
 
-def _kind(event: WebhookEvent | Unrecognised | None) -> str:
+def _event_label(event: WebhookEvent | Unrecognised | None) -> str:
     if isinstance(event, Unrecognised):
         return "unrecognised"
     if isinstance(event, SubscriptionChange):

@@ -28,15 +28,15 @@ class RejectedWebhooks:
         self._unknown = Incidents()
         self.check = DiagnosticCheck(Subject(Area.PROVIDERS, "webhooks"), self._examine, quick=True)
 
-    def invalid(self, provider: str, reason: str) -> None:
+    def count_invalid(self, provider: str, reason: str) -> None:
         """Count a webhook with a wrong signature or body."""
         self._invalid.note(provider, mask_address(reason[:DETAIL_CHARS]))
 
-    def unrecognised(self, provider: str, expected: str) -> None:
+    def count_unrecognised(self, provider: str, expected: str) -> None:
         """Count a verified webhook that is neither a report nor a reply."""
         self._unrecognised.note(provider, expected)
 
-    def unknown(self, name: str) -> None:
+    def count_unknown(self, name: str) -> None:
         """Count a request for a name that has no webhook."""
         if _NAME.fullmatch(name):
             self._unknown.note(name)

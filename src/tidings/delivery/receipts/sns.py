@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.hashes import SHA1, SHA256
 from msgspec import Meta
 
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.delivery.receipts.webhook import OLDEST, Forged, decoded
+from tidings.delivery.receipts.webhook import OLDEST, Forged, decode_json
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 from tidings.kit.security.outbound import ForbiddenAddress, Outbound, TooLarge, Unreachable
@@ -78,13 +78,13 @@ class SnsVerifier:
             Forged: the message is of another topic or too old, or it or an address in it is not Amazon's.
             Unavailable: the certificate cannot be fetched now, or the confirmation gets no response.
         """
-        message = decoded(body, SnsMessage)
+        message = decode_json(body, SnsMessage)
         if message.topic_arn != self._topic_arn:
             raise Forged("The message is of another SNS topic than the provider's `topic_arn`")
         algorithm = _HASHES.get(message.signature_version)
         if algorithm is None:
             raise Forged(f"Of signature versions there are 1 and 2, not {message.signature_version[:10]!r}")
-        key = await self._key_at(message.signing_cert_url)
+        key = await self._fetch_public_key(message.signing_cert_url)
         try:
             # Version 1 uses SHA-1. It is the default of SNS, and forging a message would need a second
             # preimage.
@@ -93,14 +93,14 @@ class SnsVerifier:
             raise Forged("The signature is not that of Amazon SNS for this message") from error
         _check_age(message.timestamp)
         if message.type == "SubscriptionConfirmation":
-            await self._get(message.subscribe_url or "")
+            await self._fetch_from_amazon(message.subscribe_url or "")
         return message
 
-    async def _key_at(self, url: str) -> RSAPublicKey:
+    async def _fetch_public_key(self, url: str) -> RSAPublicKey:
         if (known := self._keys.get(url)) is not None:
             return known
         try:
-            certificate = x509.load_pem_x509_certificate(await self._get(url))
+            certificate = x509.load_pem_x509_certificate(await self._fetch_from_amazon(url))
         except ValueError as error:
             raise Forged("There is no certificate at SigningCertURL") from error
         key = certificate.public_key()
@@ -110,20 +110,20 @@ class SnsVerifier:
         self._keys[url] = key
         return key
 
-    async def _get(self, url: str) -> bytes:
-        if not self._is_amazons(url):
+    async def _fetch_from_amazon(self, url: str) -> bytes:
+        if not self._is_amazon_url(url):
             raise Forged("The message names an address that is not Amazon SNS's")
         try:
-            answer = await self._outbound.request(
+            response = await self._outbound.request(
                 "GET", url, limit_bytes=ANSWER_BYTES, seconds=RESPONSE_TIMEOUT
             )
         except (ForbiddenAddress, TooLarge, Unreachable) as error:
             raise _unavailable(str(error)) from error
-        if answer.status >= HTTPStatus.MULTIPLE_CHOICES:
-            raise _unavailable(f"{answer.status} at {url[:200]}")
-        return answer.body
+        if response.status >= HTTPStatus.MULTIPLE_CHOICES:
+            raise _unavailable(f"{response.status} at {url[:200]}")
+        return response.body
 
-    def _is_amazons(self, url: str) -> bool:
+    def _is_amazon_url(self, url: str) -> bool:
         if self._url_prefix is not None:
             return url.startswith(f"{self._url_prefix.rstrip('/')}/")
         try:

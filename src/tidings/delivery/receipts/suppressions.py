@@ -38,7 +38,7 @@ class SuppressionRules:
     soft_bounces_count: bool
 
 
-class AddressNotes:
+class SuppressionUpdater:
     """Updates the suppression list after receipts."""
 
     def __init__(self, users: UsersClient, memory: ReceiptMemory, rules: SuppressionRules) -> None:
@@ -46,101 +46,105 @@ class AddressNotes:
         self._memory = memory
         self._rules = rules
 
-    async def note(self, receipts: Sequence[Receipt]) -> None:
+    async def apply_receipts(self, receipts: Sequence[Receipt]) -> None:
         """Apply receipts, sorted by time. Each address is handled in order."""
         by_address: defaultdict[str, list[Receipt]] = defaultdict(list)
         for receipt in receipts:
             if receipt.address:
                 by_address[receipt.address.casefold()].append(receipt)
-        await concurrently(ADDRESSES_AT_ONCE, self._note_one, by_address.values())
+        await run_concurrently(ADDRESSES_AT_ONCE, self._apply_for_address, by_address.values())
 
     async def note_subscription(self, change: SubscriptionChange) -> None:
         """Suppress an address that unsubscribed at a provider, or end that suppression."""
         if await self._memory.note_subscription(change):
-            await self._apply(change)
+            await self._update_opt_out(change)
         if change.wanted and change.event_id:
             await self._memory.remember_opt_in(change)
 
-    async def _apply(self, change: SubscriptionChange) -> None:
-        address, about = change.address, change.notification_id
-        whose, reason, source = self._whose(address), self._rules.opt_out, ""
+    async def _update_opt_out(self, change: SubscriptionChange) -> None:
+        address, notification_id = change.address, change.notification_id
+        argument, reason, source = self._address_argument(address), self._rules.opt_out, ""
         if self._rules.has_subscriptions or change.scope:
             reason = SuppressionReason.UNSUBSCRIBE
             source = f'{change.provider}: unsubscribed from "{change.scope}"'
         try:
             if change.wanted:
-                await self._users.end_suppression(**whose, reason=reason, source=source)
+                await self._users.end_suppression(**argument, reason=reason, source=source)
             else:
                 source = source or f"{change.provider}: the recipient asked for it"
-                await self._users.suppress(**whose, reason=reason, source=source, notification_id=about)
+                await self._users.suppress(
+                    **argument, reason=reason, source=source, notification_id=notification_id
+                )
         except RemoteProblem as problem:
             log.warning("subscription_refused", address=address, problem=str(problem))
 
-    async def _note_one(self, receipts: Sequence[Receipt]) -> None:
+    async def _apply_for_address(self, receipts: Sequence[Receipt]) -> None:
         for kind in dict.fromkeys(receipt.kind for receipt in receipts):
-            await self._note_kind(kind, [receipt for receipt in receipts if receipt.kind is kind])
+            await self._apply_kind(kind, [receipt for receipt in receipts if receipt.kind is kind])
 
-    async def _note_kind(self, kind: ReceiptKind, receipts: Sequence[Receipt]) -> None:
+    async def _apply_kind(self, kind: ReceiptKind, receipts: Sequence[Receipt]) -> None:
         """Apply one address's receipts of one kind, oldest first."""
         latest = receipts[-1]
         address = latest.address or ""
         match kind:
             case ReceiptKind.HARD_BOUNCE:
                 await self._memory.note_dead(address, latest.at)
-                await self._suppress(latest, SuppressionReason.HARD_BOUNCE, _source(latest))
+                await self._suppress(latest, SuppressionReason.HARD_BOUNCE, _describe_source(latest))
             case ReceiptKind.COMPLAINT:
-                await self._suppress(latest, SuppressionReason.COMPLAINT, _source(latest))
+                await self._suppress(latest, SuppressionReason.COMPLAINT, _describe_source(latest))
             case ReceiptKind.SOFT_BOUNCE if self._rules.soft_bounces_count:
-                await self._count(address, receipts)
+                await self._count_soft_bounces(address, receipts)
             case ReceiptKind.DELIVERED:
                 if await self._memory.note_delivered(address, latest.at):
-                    await self._clear(address)
+                    await self._report_success(address)
             case _:
                 pass
 
-    async def _count(self, address: str, bounces: Sequence[Receipt]) -> None:
+    async def _count_soft_bounces(self, address: str, bounces: Sequence[Receipt]) -> None:
         full = [await self._memory.note_soft_bounce(address, bounce) for bounce in bounces]
         if any(full):
             latest = bounces[-1]
             await self._memory.note_dead(address, latest.at)
-            source = f"{SOFT_BOUNCE_LIMIT} soft bounces within 7 days; the last: {_source(latest)}"
+            source = f"{SOFT_BOUNCE_LIMIT} soft bounces within 7 days; the last: {_describe_source(latest)}"
             await self._suppress(latest, SuppressionReason.HARD_BOUNCE, source)
 
     async def _suppress(self, receipt: Receipt, reason: SuppressionReason, source: str) -> None:
-        address, about = receipt.address, receipt.notification_id
+        address, notification_id = receipt.address, receipt.notification_id
         try:
-            whose = self._whose(address or "")
-            await self._users.suppress(**whose, reason=reason, source=source, notification_id=about)
+            argument = self._address_argument(address or "")
+            await self._users.suppress(
+                **argument, reason=reason, source=source, notification_id=notification_id
+            )
         except RemoteProblem as problem:
             # Providers may report addresses that our user service would never have accepted.
             log.warning("suppression_refused", address=address, problem=str(problem))
 
-    async def _clear(self, address: str) -> None:
+    async def _report_success(self, address: str) -> None:
         try:
-            await self._users.succeeded(**self._whose(address))
+            await self._users.succeeded(**self._address_argument(address))
         except RemoteProblem as problem:
             log.warning("success_refused", address=address, problem=str(problem))
 
-    def _whose(self, address: str) -> dict[str, Any]:
+    def _address_argument(self, address: str) -> dict[str, Any]:
         return {self._rules.address: address}
 
 
-def _source(receipt: Receipt) -> str:
+def _describe_source(receipt: Receipt) -> str:
     return f"{receipt.provider}: {receipt.detail or receipt.kind}"
 
 
-async def concurrently(limit: int, call: Callable[[T], Awaitable[None]], items: Iterable[T]) -> None:
+async def run_concurrently(limit: int, call: Callable[[T], Awaitable[None]], items: Iterable[T]) -> None:
     """Call the function for each item, at most `limit` at a time.
 
     The first error is raised after all calls.
     """
     slots = asyncio.Semaphore(limit)
 
-    async def one(item: T) -> None:
+    async def call_in_slot(item: T) -> None:
         async with slots:
             await call(item)
 
-    results = await asyncio.gather(*map(one, items), return_exceptions=True)
+    results = await asyncio.gather(*map(call_in_slot, items), return_exceptions=True)
     for result in results:
         if result is not None:
             raise result

@@ -92,7 +92,7 @@ def check_age(signed_at: str, oldest: timedelta = OLDEST) -> None:
         )
 
 
-def decoded(body: bytes | str, kind: type[T]) -> T:
+def decode_json(body: bytes | str, kind: type[T]) -> T:
     """Decode the JSON of a verified request. Null counts as a missing field.
 
     Raises:
@@ -107,7 +107,7 @@ def decoded(body: bytes | str, kind: type[T]) -> T:
         raise _malformed(error) from error
 
 
-def each_of(body: bytes, kind: type[T]) -> list[T | None]:
+def decode_json_array(body: bytes, kind: type[T]) -> list[T | None]:
     """Decode the JSON array of a verified request. Elements that are not of this `kind` become None.
 
     Raises:
@@ -117,31 +117,31 @@ def each_of(body: bytes, kind: type[T]) -> list[T | None]:
         events = msgspec.json.decode(replace_lone_surrogates(body), type=list[msgspec.Raw])
     except _UNREADABLE as error:
         raise _malformed(error) from error
-    return [_one_of(raw, kind) for raw in events]
+    return [_decode_element(raw, kind) for raw in events]
 
 
-def moment(seconds: float) -> datetime:
+def time_from_unix(seconds: float) -> datetime:
     """A provider's time in seconds since 1970. If its clock is ahead of ours, this is the current time."""
     try:
-        return past(datetime.fromtimestamp(seconds, UTC))
+        return clamp_to_now(datetime.fromtimestamp(seconds, UTC))
     except (ValueError, OverflowError, OSError):
         return now()
 
 
-def past(at: datetime) -> datetime:
+def clamp_to_now(at: datetime) -> datetime:
     """A provider's time, at most now."""
     return min(at, now())
 
 
-def words(*parts: str | None) -> str | None:
+def join_detail(*parts: str | None) -> str | None:
     """The provider's message in a form that timelines can store."""
     text = " ".join(part.strip() for part in parts if part).replace("\0", "")
     return text[:DETAIL_CHARS] or None
 
 
-def _one_of(raw: msgspec.Raw, kind: type[T]) -> T | None:
+def _decode_element(raw: msgspec.Raw, kind: type[T]) -> T | None:
     try:
-        return decoded(bytes(raw), kind)
+        return decode_json(bytes(raw), kind)
     except Malformed:
         return None
 

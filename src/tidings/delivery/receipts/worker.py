@@ -22,7 +22,7 @@ from tidings.delivery.ledger.entries import UnconfirmedSend
 from tidings.delivery.ledger.store import Ledger, LedgerUnavailable
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.receipts.memory import ReceiptMemory
-from tidings.delivery.receipts.suppressions import AddressNotes, SuppressionRules, concurrently
+from tidings.delivery.receipts.suppressions import SuppressionRules, SuppressionUpdater, run_concurrently
 from tidings.delivery.reporting.messages import read_message
 from tidings.delivery.reporting.quoted_secrets import SecretRedactor
 from tidings.delivery.reporting.reporter import Reporter
@@ -42,7 +42,7 @@ CONCURRENCY = 4
 """The number of reports that are processed at the same time."""
 LOOKUPS_AT_ONCE = 20
 EVENTS_AT_ONCE = 200
-NEIGHBOUR_DOWN_SECONDS = 5.0
+SERVICE_DOWN_SECONDS = 5.0
 
 RECEIPTS = Counter("tidings_receipts_total", "Receipts applied, each event once", ["provider", "kind"])
 SENT_TO_DELIVERED = Histogram(
@@ -90,7 +90,7 @@ class ReceiptsConsumer:
     quotes: SecretRedactor
 
     def __post_init__(self) -> None:
-        self._addresses = AddressNotes(self.users, self.memory, self.rules.suppressions)
+        self._addresses = SuppressionUpdater(self.users, self.memory, self.rules.suppressions)
 
     def running(
         self, broker: Broker, providers: Iterable[str], *, limit: float
@@ -107,32 +107,34 @@ class ReceiptsConsumer:
         if isinstance(report, Reject):
             return report
         try:
-            await self._apply([*report.receipts, *report.accepted])
+            await self._apply_receipts([*report.receipts, *report.accepted])
             for change in sorted(report.subscriptions, key=attrgetter("at")):
                 await self._addresses.note_subscription(change)
             for reply in report.replies:
                 await self.users.replies.add(reply)
         except (RemoteUnavailable, BrokerUnavailable) as error:
             log.warning("receipts_wait", error=str(error))
-            return Delay(NEIGHBOUR_DOWN_SECONDS, counted=False)
+            return Delay(SERVICE_DOWN_SECONDS, counted=False)
         return Acknowledge()
 
-    async def _apply(self, receipts: Sequence[Receipt]) -> None:
+    async def _apply_receipts(self, receipts: Sequence[Receipt]) -> None:
         new = await self.quotes.redact(sorted(await self.memory.unseen(receipts), key=attrgetter("at")))
         real = [receipt for receipt in new if receipt.provider != SANDBOX]
         # Use the latest receipt of each send, and prefer the user's to a copy's. Any of them proves that a
         # provider accepted the send.
-        latest = {(one.notification_id, one.target): one for one in sorted(real, key=_is_the_persons)}
+        latest = {(one.notification_id, one.target): one for one in sorted(real, key=_is_about_user)}
         senders: dict[UUID, str] = {}
         proven: set[UUID] = set()
-        await concurrently(LOOKUPS_AT_ONCE, partial(self._note_taken, senders, proven), latest.values())
-        await self._addresses.note(real)
+        await run_concurrently(
+            LOOKUPS_AT_ONCE, partial(self._reconcile_with_ledger, senders, proven), latest.values()
+        )
+        await self._addresses.apply_receipts(real)
         # The worker itself reports each send with a response.
         reported = [
             one for one in new if one.kind is not ReceiptKind.ACCEPTED or one.notification_id in proven
         ]
-        events = map(_event, filter(_is_the_persons, reported))
-        await concurrently(EVENTS_AT_ONCE, self.reporter.report, events)
+        events = map(_to_status_event, filter(_is_about_user, reported))
+        await run_concurrently(EVENTS_AT_ONCE, self.reporter.report, events)
         # Do this last, because a remembered receipt is never applied again.
         await self.memory.remember(new)
         for receipt in new:
@@ -141,7 +143,9 @@ class ReceiptsConsumer:
                 senders.get(receipt.notification_id, receipt.provider), self.rules.counted_as(receipt)
             ).inc()
 
-    async def _note_taken(self, senders: dict[UUID, str], proven: set[UUID], receipt: Receipt) -> None:
+    async def _reconcile_with_ledger(
+        self, senders: dict[UUID, str], proven: set[UUID], receipt: Receipt
+    ) -> None:
         """If a send had no response, note that it is `proven`, and prevent a repetition.
 
         If it had one, measure it and find its provider.
@@ -157,18 +161,18 @@ class ReceiptsConsumer:
         if known is None and receipt.copy:  # a provider may accept copies, although it rejects the user
             return
         if not isinstance(known, ProviderAccepted):
-            taken = ProviderAccepted(
+            accepted = ProviderAccepted(
                 provider=receipt.provider,
                 provider_ref=receipt.provider_ref,
                 # A copy must follow its email and its earlier steps, whatever the provider's clock says.
                 at=now() if receipt.target else receipt.at,
             )
-            await self.ledger.record(receipt.notification_id, key, taken)
+            await self.ledger.record(receipt.notification_id, key, accepted)
             if not isinstance(known, UnconfirmedSend) or not known.attempt:  # the send is still running
                 return
             if receipt.target:
                 # With an attempt, the step belongs to the copy and leaves the notification's state.
-                event = _event(structs.replace(receipt, kind=ReceiptKind.ACCEPTED, at=taken.at))
+                event = _to_status_event(structs.replace(receipt, kind=ReceiptKind.ACCEPTED, at=accepted.at))
                 await self.reporter.report(structs.replace(event, target=key, attempt=known.attempt))
             else:
                 proven.add(receipt.notification_id)
@@ -179,12 +183,12 @@ class ReceiptsConsumer:
             SENT_TO_DELIVERED.labels(known.provider).observe(max(0.0, seconds))
 
 
-def _is_the_persons(receipt: Receipt) -> bool:
+def _is_about_user(receipt: Receipt) -> bool:
     # Providers accept an email for all its recipients together, unless a copy was sent alone.
     return not receipt.copy or (receipt.kind is ReceiptKind.ACCEPTED and not receipt.target)
 
 
-def _event(receipt: Receipt) -> StatusEvent:
+def _to_status_event(receipt: Receipt) -> StatusEvent:
     status, reason = _STEPS[receipt.kind]
     return StatusEvent(
         notification_id=receipt.notification_id,

@@ -16,12 +16,12 @@ from tidings.delivery.routing.routes import Routes
 WAITING = Gauge("tidings_gate_waiting", "Messages that wait because no provider is available", ["channel"])
 
 
-class Entry(Enum):
+class GateResult(Enum):
     """The results of waiting at the gate."""
 
     OPEN = auto()
     """Continue."""
-    IN_TURN = auto()
+    PROBING = auto()
     """Continue, with one of the few messages that may pass while a provider is probed. Then call `leave`."""
     HELD = auto()
     """After the time limit, still no provider can be tried."""
@@ -35,34 +35,34 @@ class Backpressure:
     def __init__(self, channel: Channel, routes: Routes[Any, Any]) -> None:
         self._routes = routes
         self._waiting = WAITING.labels(channel)
-        self._in_turn = 0
+        self._probing = 0
         self.is_stopping = False
 
     def is_open(self, lane: Priority) -> bool:
         """Whether all messages of a lane may pass, so that `enter` is not needed."""
-        return self._routes.places(lane) == inf
+        return self._routes.capacity(lane) == inf
 
-    async def enter(self, lane: Priority, limit: float, messages: int = 1) -> Entry:
+    async def enter(self, lane: Priority, limit: float, messages: int = 1) -> GateResult:
         """Wait for at most `limit` seconds, with so many messages."""
-        if (entry := self._try(lane)) is not None:
-            return entry
+        if (result := self._try_enter(lane)) is not None:
+            return result
         self._waiting.inc(messages)
         until = monotonic() + limit
         try:
             while (remaining := until - monotonic()) > 0:
                 # Read this before the state. Otherwise a pause could end between the two, and the wait would
                 # miss it.
-                next_end = self._routes.next_end()
-                if (entry := self._try(lane)) is not None:
-                    return entry
-                await self._routes.changed(min(remaining, next_end))
-            return self._try(lane) or Entry.HELD
+                next_pause_end = self._routes.next_pause_end()
+                if (result := self._try_enter(lane)) is not None:
+                    return result
+                await self._routes.wait_for_change(min(remaining, next_pause_end))
+            return self._try_enter(lane) or GateResult.HELD
         finally:
             self._waiting.dec(messages)
 
     def leave(self) -> None:
-        """End the attempt of a message that has passed `IN_TURN`."""
-        self._in_turn -= 1
+        """End the attempt of a message that has passed `PROBING`."""
+        self._probing -= 1
         self._routes.wake()
 
     async def stop(self) -> None:
@@ -70,12 +70,12 @@ class Backpressure:
         self.is_stopping = True
         self._routes.wake()
 
-    def _try(self, lane: Priority) -> Entry | None:
+    def _try_enter(self, lane: Priority) -> GateResult | None:
         if self.is_open(lane):
-            return Entry.OPEN
+            return GateResult.OPEN
         if self.is_stopping:
-            return Entry.STOPPING
-        if self._in_turn >= self._routes.places(lane):
+            return GateResult.STOPPING
+        if self._probing >= self._routes.capacity(lane):
             return None
-        self._in_turn += 1
-        return Entry.IN_TURN
+        self._probing += 1
+        return GateResult.PROBING

@@ -6,12 +6,12 @@ from contextlib import suppress
 from contextvars import Context
 from typing import Final
 
-GATHER_SECONDS: Final = 0.25
+FILL_SECONDS: Final = 0.25
 """How long a batch waits to become full. This is longer than a request and the next messages usually take.
 Otherwise two half batches would take turns, and use twice as many requests."""
 
 
-class Gathering:
+class BatchAccumulator:
     """Lets messages continue in batches. `pace` waits until one more request may be made.
 
     Messages still join a batch while it waits for `pace`.
@@ -32,7 +32,7 @@ class Gathering:
         if len(self._waiting) >= size:
             self._full.set()
         if self._running is None:
-            self._running = asyncio.create_task(self._run(), context=Context())
+            self._running = asyncio.create_task(self._release_batches(), context=Context())
         try:
             await member
         except asyncio.CancelledError:
@@ -43,23 +43,23 @@ class Gathering:
                 self._running = None
             raise
 
-    async def _run(self) -> None:
+    async def _release_batches(self) -> None:
         while self._waiting:
             if len(self._waiting) < self._size:
                 self._full.clear()
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(GATHER_SECONDS):
+                    async with asyncio.timeout(FILL_SECONDS):
                         await self._full.wait()
             try:
                 await self._pace()
             except Exception as error:  # noqa: BLE001 - it belongs to every waiting message
-                for member in self._next():
+                for member in self._take_batch():
                     member.set_exception(error)
             else:
-                for member in self._next():
+                for member in self._take_batch():
                     member.set_result(None)
         self._running = None
 
-    def _next(self) -> list[asyncio.Future[None]]:
+    def _take_batch(self) -> list[asyncio.Future[None]]:
         batch, self._waiting = self._waiting[: self._size], self._waiting[self._size :]
         return [member for member in batch if not member.cancelled()]

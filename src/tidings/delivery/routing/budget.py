@@ -15,11 +15,11 @@ from tidings.contracts.allowances import RANKED, reserve_note, share_of
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.providers import BudgetLeft
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.delivery.routing.batch_accumulator import Gathering
+from tidings.delivery.routing.batch_accumulator import BatchAccumulator
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
-LONGEST_PATIENCE = 30.0
+MAX_BUDGET_WAIT = 30.0
 """Seconds that a message waits in its worker for a place in the budget, which holds back the queue."""
 BURST_SECONDS = 0.1
 """This part of a second's budget may be used at once, so no second exceeds the budget by more than a
@@ -82,20 +82,20 @@ UNCHECKED = Counter(
 log = structlog.get_logger(__name__)
 
 
-class _Wanted(NamedTuple):
+class _SlotRequest(NamedTuple):
     """The arguments of `reserve` in the script.
 
     `share` limits the day, unless it is 0. `counts` takes a place of the day, and `paced` one of the second.
     """
 
     lane: int
-    patience: float = _KEPT_SECONDS
+    max_wait: float = _KEPT_SECONDS
     share: int = 0
     counts: bool = False
     paced: bool = False
 
 
-class _Place(NamedTuple):
+class _Reservation(NamedTuple):
     """The script's response. `taken` is the use of the day if that is spent, and otherwise `ahead`."""
 
     verdict: Literal["reserved", "second", "day"]
@@ -103,8 +103,8 @@ class _Place(NamedTuple):
     taken: int
 
 
-_PLACES = msgspec.json.Decoder(list[_Place])
-_FREE = _Place("reserved", 0.0, 0)
+_RESERVATIONS = msgspec.json.Decoder(list[_Reservation])
+_FREE = _Reservation("reserved", 0.0, 0)
 _LANES = {priority: number for number, priority in enumerate(RANKED, start=1)}
 
 
@@ -125,8 +125,8 @@ class Budget:
     ) -> None:
         self._redis = redis
         self._script = redis.register_script(_RESERVE)
-        self._calls = Batcher(self._call)
-        self._batches = {one: Gathering(partial(self._pace_batch, one)) for one in RANKED}
+        self._calls = Batcher(self._run_script)
+        self._batches = {one: BatchAccumulator(partial(self._pace_batch, one)) for one in RANKED}
         self._key = f"budget:{channel}:{provider}"
         self._labels = (channel, provider)
         self._per_second = config.per_second
@@ -139,7 +139,7 @@ class Budget:
         """The priorities that share the budget, the highest first."""
         self.shares = {one: share_of(config.per_day, one, lanes) for one in RANKED} if config.per_day else {}
         """How much of the day each priority may fill; empty without a daily budget."""
-        self.words = dict.fromkeys(RANKED, "")
+        self.detail = dict.fromkeys(RANKED, "")
         """The budget that each priority used up last, for people."""
 
     @property
@@ -147,14 +147,14 @@ class Budget:
         """Whether the provider has any limit."""
         return self._per_second is not None or self._per_day is not None
 
-    def wait(self, priority: Priority) -> float:
+    def seconds_until_ready(self, priority: Priority) -> float:
         """Seconds until it is worth asking again, as far as this process knows."""
         return max(0.0, self._spent_until[priority] - monotonic())
 
-    async def enter(
-        self, patience: float, priority: Priority, batch_size: int = 1, *, is_counted: bool = False
+    async def acquire_slot(
+        self, max_wait: float, priority: Priority, batch_size: int = 1, *, is_counted: bool = False
     ) -> bool:
-        """Wait for a place. False: it would take more than `patience` seconds.
+        """Wait for a place. False: it would take more than `max_wait` seconds.
 
         If messages with a higher priority come meanwhile, this takes longer. Up to `batch_size` messages
         share a request, and so a place of the second. They continue together, and each counts for the day,
@@ -163,76 +163,82 @@ class Budget:
         if batch_size == 1 and not self.is_limited:
             return True
         share = 0 if is_counted else self.shares.get(priority, 0)
-        wanted = _Wanted(_LANES[priority], patience, share, counts=not is_counted, paced=batch_size == 1)
-        place = await self._reserve(wanted, priority)
-        if place is None:
+        request = _SlotRequest(
+            _LANES[priority], max_wait, share, counts=not is_counted, paced=batch_size == 1
+        )
+        reservation = await self._reserve(request, priority)
+        if reservation is None:
             return False
         await (
-            self._wait_for(place, priority) if batch_size == 1 else self._batches[priority].join(batch_size)
+            self._wait_for_slot(reservation, priority)
+            if batch_size == 1
+            else self._batches[priority].join(batch_size)
         )
         return True
 
     async def pace(self, priority: Priority) -> None:
         """Wait for the place of a further request for messages that have entered.
 
-        If there is none within `LONGEST_PATIENCE`, the request leaves without one. It may prevent duplicates.
+        If there is none within `MAX_BUDGET_WAIT`, the request leaves without one. It may prevent duplicates.
         """
         if self._per_second is not None:
-            await self.enter(LONGEST_PATIENCE, priority, is_counted=True)
+            await self.acquire_slot(MAX_BUDGET_WAIT, priority, is_counted=True)
 
     async def reserve(
-        self, patience: float, priority: Priority = Priority.BULK, *, dry_run: bool = False
+        self, max_wait: float, priority: Priority = Priority.BULK, *, dry_run: bool = False
     ) -> float | None:
-        """Reserve a place. Returns the seconds to wait for it, or None if that is more than `patience`.
+        """Reserve a place. Returns the seconds to wait for it, or None if that is more than `max_wait`.
 
         A `dry_run` reserves nothing. Without Redis there is always a place, which is counted and logged.
         """
         share = self.shares.get(priority, 0)
-        wanted = _Wanted(_LANES[priority], patience, share, counts=not dry_run, paced=not dry_run)
-        place = await self._reserve(wanted, priority)
-        return None if place is None else place.seconds
+        request = _SlotRequest(_LANES[priority], max_wait, share, counts=not dry_run, paced=not dry_run)
+        reservation = await self._reserve(request, priority)
+        return None if reservation is None else reservation.seconds
 
-    async def _reserve(self, wanted: _Wanted, priority: Priority) -> _Place | None:
+    async def _reserve(self, request: _SlotRequest, priority: Priority) -> _Reservation | None:
         if not self.is_limited:
             return _FREE
-        place = await self._ask(wanted)
-        if place.verdict == "reserved":
-            return place
-        if place.verdict == "day":
-            self._note_day_spent(place.taken, place.seconds)
+        reservation = await self._request_slot(request)
+        if reservation.verdict == "reserved":
+            return reservation
+        if reservation.verdict == "day":
+            self._note_day_spent(reservation.taken, reservation.seconds)
         else:
-            self._note_second_spent(priority, place.seconds)
+            self._note_second_spent(priority, reservation.seconds)
         return None
 
     async def _pace_batch(self, priority: Priority) -> None:
         """Wait for the place of a batch."""
         if self._per_second is not None:
-            await self._wait_for(await self._ask(_Wanted(_LANES[priority], paced=True)), priority)
+            await self._wait_for_slot(
+                await self._request_slot(_SlotRequest(_LANES[priority], paced=True)), priority
+            )
 
-    async def _wait_for(self, place: _Place, priority: Priority) -> None:
+    async def _wait_for_slot(self, reservation: _Reservation, priority: Priority) -> None:
         """Sleep until the place is due, and then for the places that higher priorities took meanwhile."""
-        wait, ahead = place.seconds, place.taken
+        wait, ahead = reservation.seconds, reservation.taken
         WAITED.labels(*self._labels).observe(wait)
         while wait > 0:
             await asyncio.sleep(wait)
             if priority is Priority.CRITICAL:
                 return
-            before, ahead = ahead, (await self._ask(_Wanted(_LANES[priority]))).taken
+            before, ahead = ahead, (await self._request_slot(_SlotRequest(_LANES[priority]))).taken
             wait = (ahead - before) * self.interval
 
-    async def _ask(self, wanted: _Wanted) -> _Place:
+    async def _request_slot(self, request: _SlotRequest) -> _Reservation:
         try:
-            return await self._calls.submit(wanted)
+            return await self._calls.submit(request)
         except UNREACHABLE as error:
-            self._unchecked(error)
+            self._report_unchecked_send(error)
             return _FREE
 
-    async def _call(self, wanted: list[_Wanted]) -> list[_Place]:
+    async def _run_script(self, request: list[_SlotRequest]) -> list[_Reservation]:
         slack = max(0.0, BURST_SECONDS - self.interval) if self.interval else 0.0
-        arguments = (self.interval, slack, _KEPT_SECONDS, msgspec.json.encode(wanted))
-        return _PLACES.decode(await self._script(keys=[self._key], args=arguments))
+        arguments = (self.interval, slack, _KEPT_SECONDS, msgspec.json.encode(request))
+        return _RESERVATIONS.decode(await self._script(keys=[self._key], args=arguments))
 
-    async def left(self) -> BudgetLeft | None:
+    async def remaining(self) -> BudgetLeft | None:
         """The rest of the budget for all workers; None without a limit, or without Redis."""
         if not self.is_limited:
             return None
@@ -256,17 +262,17 @@ class Budget:
 
     def _note_day_spent(self, used: int, seconds: float) -> None:
         per_day = self._per_day or 0
-        words = f"its budget of {per_day} a day is spent{reserve_note(per_day, used)}"
+        detail = f"its budget of {per_day} a day is spent{reserve_note(per_day, used)}"
         for priority, share in self.shares.items():
             if used >= share:
-                self.words[priority] = words
+                self.detail[priority] = detail
                 self._spent_until[priority] = monotonic() + seconds
 
     def _note_second_spent(self, priority: Priority, seconds: float) -> None:
-        self.words[priority] = f"its budget of {self._per_second:g} a second is spent"
-        self._spent_until[priority] = monotonic() + max(0.0, seconds - LONGEST_PATIENCE)
+        self.detail[priority] = f"its budget of {self._per_second:g} a second is spent"
+        self._spent_until[priority] = monotonic() + max(0.0, seconds - MAX_BUDGET_WAIT)
 
-    def _unchecked(self, error: Exception) -> None:
+    def _report_unchecked_send(self, error: Exception) -> None:
         UNCHECKED.labels(*self._labels).inc()
         if monotonic() >= self._log_from:
             self._log_from = monotonic() + _LOG_EVERY

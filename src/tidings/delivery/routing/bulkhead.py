@@ -11,16 +11,16 @@ from typing import Final
 from cachetools import LRUCache
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.outcome import Answer, ProviderAccepted
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse
 
-SILENT_SECONDS: Final = 2.0
+UNRESPONSIVE_SECONDS: Final = 2.0
 """After this time without a response, a provider counts as silent, unless it is often slow."""
-SLOWER: Final = 3
+SLOWDOWN_FACTOR: Final = 3
 """A response may always take this many times as long as the slowest recent one."""
-REMEMBERED: Final = 20
+RECENT_RESPONSES: Final = 20
 SLOW_SECONDS: Final = 3.0
 """A provider that keeps its places for longer than this counts as slow."""
-LONGEST_TURN: Final = 300.0
+MAX_PARK_SECONDS: Final = 300.0
 """Seconds after which a parked message asks again at the latest, because its provider may have recovered."""
 MAX_SOURCES: Final = 1_000
 _NO_RESPONSE = frozenset({ErrorOwner.OUTAGE, ErrorOwner.AMBIGUOUS})
@@ -37,107 +37,111 @@ class ReturnTimes:
 
     def __init__(self, clock: Callable[[], float] = monotonic) -> None:
         self._clock = clock
-        self._booked_until: LRUCache[str | None, float] = LRUCache(MAX_SOURCES)
+        self._reserved_until: LRUCache[str | None, float] = LRUCache(MAX_SOURCES)
 
-    def book(self, interval: float) -> float:
+    def reserve(self, interval: float) -> float:
         """Seconds for which to park a message, so that it returns `interval` after the previous one."""
         now = self._clock()
         source = current_source.get()
-        booked = self._booked_until.get(source, now) - now
-        wait = (booked if 0 < booked < LONGEST_TURN else 0) + interval
-        self._booked_until[source] = now + wait
+        reserved = self._reserved_until.get(source, now) - now
+        wait = (reserved if 0 < reserved < MAX_PARK_SECONDS else 0) + interval
+        self._reserved_until[source] = now + wait
         return wait
 
 
-class ProviderShare:
+class ProviderBulkhead:
     """The places of a lane that one provider may use: three quarters of them if there are other providers.
 
     While the provider responds, further messages wait for their turn. While it is silent, they are rejected.
     So the other providers can use the other places, long before the calls that hang have timed out.
     """
 
-    def __init__(self, places: int, clock: Callable[[], float] = monotonic) -> None:
-        self.places = self._free = places
+    def __init__(self, slots: int, clock: Callable[[], float] = monotonic) -> None:
+        self.slots = self._free = slots
         self._clock = clock
         self._waiting: deque[asyncio.Future[None]] = deque()
-        self._entered_at: deque[float] = deque(maxlen=places)
+        self._entered_at: deque[float] = deque(maxlen=slots)
         self._return_times = ReturnTimes(clock)
         self._calls = 0
-        self._heard_at = 0.0
-        self._response_times: deque[float] = deque(maxlen=REMEMBERED)
+        self._responded_at = 0.0
+        self._response_times: deque[float] = deque(maxlen=RECENT_RESPONSES)
 
     @property
-    def is_silent(self) -> bool:
+    def is_unresponsive(self) -> bool:
         """Whether the provider is not responding, and has no free place."""
-        return not self._free and self._patience() <= 0
+        return not self._free and self._seconds_until_unresponsive() <= 0
 
-    async def enter(self, *, gives_way: bool = False) -> bool:
-        """Wait for a place, until `leave`. False: the provider is silent, or slow and this `gives_way`."""
+    async def enter(self, *, can_park: bool = False) -> bool:
+        """Wait for a place, until `leave`. False: the provider is silent, or slow and this `can_park`."""
         if self._free:
-            self._take()
+            self._take_slot()
             return True
-        turn = asyncio.get_running_loop().create_future()
-        self._waiting.append(turn)
-        longest = SLOW_SECONDS if gives_way else inf
+        waiter = asyncio.get_running_loop().create_future()
+        self._waiting.append(waiter)
+        longest = SLOW_SECONDS if can_park else inf
         try:
-            while not turn.done() and (patience := min(self._patience(), longest - self._turnover())) > 0:
-                await asyncio.wait([turn], timeout=patience)
+            while (
+                not waiter.done()
+                and (max_wait := min(self._seconds_until_unresponsive(), longest - self._turnover_seconds()))
+                > 0
+            ):
+                await asyncio.wait([waiter], timeout=max_wait)
         except asyncio.CancelledError:
-            if turn.done():
+            if waiter.done():
                 self.leave()
             raise
         finally:
-            was_called = turn.done()
-            turn.cancel()
-        return was_called
+            has_slot = waiter.done()
+            waiter.cancel()
+        return has_slot
 
     def leave(self) -> None:
         """Release a place."""
         self._free += 1
         while self._waiting and self._free:
-            turn = self._waiting.popleft()
-            if not turn.done():
-                self._take()
-                turn.set_result(None)
+            waiter = self._waiting.popleft()
+            if not waiter.done():
+                self._take_slot()
+                waiter.set_result(None)
 
-    def book_turn(self, interval: float) -> float:
+    def reserve_return_time(self, interval: float) -> float:
         """Seconds for which to park a message, so that all return at the provider's pace.
 
         `interval` is the time between two messages in its budget.
         """
-        return self._return_times.book(max(interval, self._turnover() / self.places))
+        return self._return_times.reserve(max(interval, self._turnover_seconds() / self.slots))
 
-    def call_begins(self) -> None:
+    def record_call_start(self) -> None:
         """Take note of a request to the provider."""
         if not self._calls:
-            self._heard_at = self._clock()
+            self._responded_at = self._clock()
         self._calls += 1
 
-    def call_ends(self) -> None:
+    def record_call_end(self) -> None:
         """Take note of its end, with or without a response."""
         self._calls -= 1
 
-    def note_answer(self, answer: Answer, seconds: float) -> None:
+    def record_response(self, response: ProviderResponse, seconds: float) -> None:
         """Take note of the provider's response after this time."""
-        if isinstance(answer, ProviderAccepted) or answer.owner not in _NO_RESPONSE:
-            self._heard_at = self._clock()
+        if isinstance(response, ProviderAccepted) or response.owner not in _NO_RESPONSE:
+            self._responded_at = self._clock()
             self._response_times.append(seconds)
 
-    def _take(self) -> None:
+    def _take_slot(self) -> None:
         self._free -= 1
         self._entered_at.append(self._clock())
 
-    def _turnover(self) -> float:
+    def _turnover_seconds(self) -> float:
         """The seconds in which as many messages have entered as there are places; 0 if one is free."""
         return 0.0 if self._free else self._clock() - self._entered_at[0]
 
-    def _patience(self) -> float:
+    def _seconds_until_unresponsive(self) -> float:
         """Seconds until the provider counts as silent."""
-        usual = max(SILENT_SECONDS, SLOWER * max(self._response_times, default=0.0))
-        return usual - (self._clock() - self._heard_at) if self._calls else usual
+        usual = max(UNRESPONSIVE_SECONDS, SLOWDOWN_FACTOR * max(self._response_times, default=0.0))
+        return usual - (self._clock() - self._responded_at) if self._calls else usual
 
 
-def shares(providers: Collection[str], places: int) -> dict[str, ProviderShare]:
+def create_bulkheads(providers: Collection[str], slots: int) -> dict[str, ProviderBulkhead]:
     """The share of each provider in the places of one lane."""
-    most = places if len(providers) == 1 else max(1, places * 3 // 4)
-    return {provider: ProviderShare(most) for provider in providers}
+    limit = slots if len(providers) == 1 else max(1, slots * 3 // 4)
+    return {provider: ProviderBulkhead(limit) for provider in providers}

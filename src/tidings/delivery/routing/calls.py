@@ -8,7 +8,7 @@ from time import monotonic
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.providers import ProviderRefusal
-from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.kit.ids import now
 from tidings.kit.telemetry.logs import mask_address
 
@@ -20,7 +20,7 @@ DETAIL_CHARS = 500
 
 
 @dataclass(slots=True)
-class _Slice:
+class _TimeSlice:
     number: int
     calls: int = 0
     failures: int = 0
@@ -41,46 +41,46 @@ class CallLog:
 
     def __init__(self, clock: Callable[[], float] = monotonic) -> None:
         self._clock = clock
-        self._slices: deque[_Slice] = deque(maxlen=RECENT_SECONDS // _SLICE_SECONDS)
+        self._slices: deque[_TimeSlice] = deque(maxlen=RECENT_SECONDS // _SLICE_SECONDS)
         self.last_refusal: ProviderRefusal | None = None
         """The last error that is about the provider, and not about a recipient or a message."""
         self.rejected = 0
         """How many calls in a row the provider has rejected, without errors of a single target."""
-        self.last_words = ""
+        self.last_detail = ""
         """The response to the last of these calls, with shortened addresses."""
 
-    def add(self, answer: Answer, seconds: float) -> None:
+    def add(self, response: ProviderResponse, seconds: float) -> None:
         """Add a call and its duration."""
         number = int(self._clock() // _SLICE_SECONDS)
         if not self._slices or self._slices[-1].number != number:
-            self._slices.append(_Slice(number))
+            self._slices.append(_TimeSlice(number))
         current = self._slices[-1]
         current.calls += 1
         current.latencies[round(log(max(1.0, seconds * 1000), _STEP))] += 1
-        if not isinstance(answer, Refused):
+        if not isinstance(response, Refused):
             self.rejected = 0
             return
-        if answer.provider_wide:
+        if response.provider_wide:
             self.rejected += 1
-        self.last_words = mask_address(answer.detail)[:DETAIL_CHARS]
-        if answer.provider_wide and answer.owner not in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}:
+        self.last_detail = mask_address(response.detail)[:DETAIL_CHARS]
+        if response.provider_wide and response.owner not in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}:
             current.failures += 1
-            self.last_refusal = ProviderRefusal(at=now(), owner=answer.owner, detail=self.last_words)
+            self.last_refusal = ProviderRefusal(at=now(), owner=response.owner, detail=self.last_detail)
 
     def counts(self) -> CallCounts:
         """The calls of the last `RECENT_SECONDS`."""
         oldest = int(self._clock() // _SLICE_SECONDS) - (self._slices.maxlen or 0)
-        return added_up([one for one in self._slices if one.number > oldest])
+        return sum_counts([one for one in self._slices if one.number > oldest])
 
 
-def added_up(counts: Sequence[CallCounts | _Slice]) -> CallCounts:
+def sum_counts(counts: Sequence[CallCounts | _TimeSlice]) -> CallCounts:
     latencies: Counter[int] = Counter()
     for one in counts:
         latencies.update(one.latencies)
     return CallCounts(sum(one.calls for one in counts), sum(one.failures for one in counts), latencies)
 
 
-def milliseconds(latencies: Mapping[int, int], share: float) -> int | None:
+def latency_percentile(latencies: Mapping[int, int], share: float) -> int | None:
     """The latency that this share of the calls did not exceed; None if there were no calls."""
     wanted = share * sum(latencies.values())
     for latency in sorted(latencies):

@@ -10,16 +10,16 @@ from typing import Any
 from tidings.contracts.codes import Priority
 from tidings.delivery.channel import Provider
 from tidings.delivery.ledger.arbiter import ClaimArbiter
-from tidings.delivery.outcome import Answer, Outcome
-from tidings.delivery.routing.ledger_batcher import OpenSend, Turns, shared_bug, spans_of
+from tidings.delivery.outcome import Outcome, ProviderResponse
+from tidings.delivery.routing.ledger_batcher import InFlightSend, LedgerBatcher, joined_span_ids, redacted_bug
 from tidings.kit.telemetry.logs import current_span, set_log_ids
 
 
 @dataclass(slots=True, eq=False)
-class _Call:
+class _ProviderCall:
     """One call of `Provider.send_all`."""
 
-    sends: list[OpenSend] = field(default_factory=list)
+    sends: list[InFlightSend] = field(default_factory=list)
     task: asyncio.Task[None] | None = None
 
 
@@ -31,9 +31,9 @@ class Dispatcher:
     """
 
     def __init__(self, arbiter: ClaimArbiter) -> None:
-        self.turns = Turns(arbiter)
+        self.ledger_batcher = LedgerBatcher(arbiter)
         self.loop = asyncio.get_running_loop()
-        self._calls: dict[Priority, dict[tuple[Provider[Any, Any], OpenSend | None], _Call]] = {}
+        self._calls: dict[Priority, dict[tuple[Provider[Any, Any], InFlightSend | None], _ProviderCall]] = {}
         self._lists = dict.fromkeys(Priority, 0)
         self._running: set[asyncio.Task[None]] = set()
 
@@ -45,15 +45,15 @@ class Dispatcher:
             yield
         finally:
             self._lists[lane] -= 1
-            self._hand_over(lane)
+            self._start_calls(lane)
 
-    async def ask(self, send: OpenSend) -> Answer | Outcome | None:
+    async def submit(self, send: InFlightSend) -> ProviderResponse | Outcome | None:
         """The `result` of a send. Raises the error of a provider that has a bug."""
         lane = send.outbound.message.priority
         if lane not in self._calls:
-            self._calls[lane] = defaultdict(_Call)
+            self._calls[lane] = defaultdict(_ProviderCall)
             if not self._lists[lane]:
-                self.loop.call_soon(self._hand_over, lane)
+                self.loop.call_soon(self._start_calls, lane)
         # In a shared call, large files would delay the other sends, and stay in memory until they end.
         call = self._calls[lane][send.provider, send if send.outbound.is_large else None]
         call.sends.append(send)
@@ -65,7 +65,7 @@ class Dispatcher:
                 await asyncio.wait([call.task])
             raise
 
-    def _hand_over(self, lane: Priority) -> None:
+    def _start_calls(self, lane: Priority) -> None:
         for (provider, _), call in self._calls.pop(lane, {}).items():
             if sends := [send for send in call.sends if not send.result.done()]:
                 call.task = self.loop.create_task(
@@ -74,16 +74,16 @@ class Dispatcher:
                 self._running.add(call.task)
                 call.task.add_done_callback(self._running.discard)
 
-    async def _send_all(self, provider: Provider[Any, Any], sends: Sequence[OpenSend]) -> None:
+    async def _send_all(self, provider: Provider[Any, Any], sends: Sequence[InFlightSend]) -> None:
         if len(sends) > 1:
             set_log_ids({})
-            current_span.set(spans_of(sends))
+            current_span.set(joined_span_ids(sends))
         bug: Exception = RuntimeError(f"The provider {provider.name} left a send without an answer")
         try:
-            await provider.send_all(sends, self.turns)
+            await provider.send_all(sends, self.ledger_batcher)
         except Exception as error:  # noqa: BLE001 - it is raised for each open send
-            bug = shared_bug(error) if len(sends) > 1 else error
+            bug = redacted_bug(error) if len(sends) > 1 else error
         finally:
-            self.turns.resume()
+            self.ledger_batcher.resume()
             for send in sends:
                 send.fail(bug)

@@ -15,27 +15,39 @@ from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict,
 from tidings.contracts.tracing import Trace
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
 from tidings.delivery.ledger.claims import ALLOW_DUPLICATES, SendClaim
-from tidings.delivery.outcome import Answer, Held, Outcome, ProviderAccepted, Refused, more_certain_answer
+from tidings.delivery.outcome import (
+    Held,
+    Outcome,
+    ProviderAccepted,
+    ProviderResponse,
+    Refused,
+    more_certain_response,
+)
 from tidings.delivery.providers_file import Lane, Providers
 from tidings.delivery.routing.breaker import CallPermit
-from tidings.delivery.routing.budget import LONGEST_PATIENCE
-from tidings.delivery.routing.bulkhead import shares
+from tidings.delivery.routing.budget import MAX_BUDGET_WAIT
+from tidings.delivery.routing.bulkhead import create_bulkheads
 from tidings.delivery.routing.dispatch import Dispatcher
-from tidings.delivery.routing.ledger_batcher import OpenSend
-from tidings.delivery.routing.responses import short_result, summary, with_detours, with_hidden_secrets
+from tidings.delivery.routing.ledger_batcher import InFlightSend
+from tidings.delivery.routing.responses import (
+    combine_refusals,
+    short_result,
+    with_earlier_refusals,
+    with_hidden_secrets,
+)
 from tidings.delivery.routing.routes import SHORTEST_HOLD, Route, Routes, SenderRoute
 from tidings.kit.telemetry.tracing.spans import SpanKind, span
 
-TURN_SECONDS = 2.0
+PROBE_WAIT_SECONDS = 2.0
 """How long a message waits for its turn at a provider that is being probed."""
-PATIENCE_SECONDS = 2.0
+SHORT_BUDGET_WAIT = 2.0
 """How long a message waits for a place in a budget if there is another provider."""
-SILENT_HOLD = 5.0
+UNRESPONSIVE_HOLD = 5.0
 """How long a message waits in the broker if its provider does not respond."""
 KEPT_SENDER_ROUTES = 1_000
 TRIED_FIRST = "it would be tried first"
-NO_WAY = "it does not reach this address or device"
-SILENT = "it is not responding, and cannot get more messages until it does"
+CANNOT_REACH = "it does not reach this address or device"
+UNRESPONSIVE = "it is not responding, and cannot get more messages until it does"
 BUSY = "it has more messages than it can take now"
 NOT_FOR_SENDER = "the settings do not allow it for the sender's domain"
 
@@ -56,7 +68,7 @@ _attempts = cache(ATTEMPTS.labels)
 _seconds = cache(SECONDS.labels)
 
 
-class Stopped(Exception):
+class SendStopped(Exception):
     """The claim of a message does not allow it to be sent."""
 
     def __init__(self, outcome: Outcome) -> None:
@@ -64,7 +76,7 @@ class Stopped(Exception):
         self.outcome = outcome
 
 
-class _Routed(msgspec.Struct, Generic[Content, Target]):
+class _RoutedMessage(msgspec.Struct, Generic[Content, Target]):
     """A message that looks for a provider. `refusals` are the responses of those that were tried."""
 
     outbound: OutboundMessage[Content, Target]
@@ -73,26 +85,32 @@ class _Routed(msgspec.Struct, Generic[Content, Target]):
     when_ambiguous: WhenAmbiguous
     refusals: list[Refused] = []
 
-    def shown(self, answer: Answer) -> Answer:
+    def prepare_record(self, response: ProviderResponse) -> ProviderResponse:
         """The answer for the ledger and the timeline."""
-        answer = with_hidden_secrets(answer, self.outbound)
-        return with_detours(answer, self.refusals) if isinstance(answer, ProviderAccepted) else answer
+        response = with_hidden_secrets(response, self.outbound)
+        return (
+            with_earlier_refusals(response, self.refusals)
+            if isinstance(response, ProviderAccepted)
+            else response
+        )
 
 
 @dataclass(eq=False, repr=False)
 class FailoverRouter(Generic[Content, Target]):
-    """Sends messages through a channel's providers, which share the `places` of each priority."""
+    """Sends messages through a channel's providers, which share the `slots` of each priority."""
 
     channel: DeliveryChannel[Content, Target]
     file: Providers
     routes: Routes[Content, Target]
-    places: Mapping[Priority, int]
+    slots: Mapping[Priority, int]
     dispatcher: Dispatcher
 
     def __post_init__(self) -> None:
         self._for_sender: Callable[[Route[Content, Target], str], Route[Content, Target]]
         self._for_sender = lru_cache(KEPT_SENDER_ROUTES)(SenderRoute)
-        self._shares = {lane: shares(self.routes.by_name, most) for lane, most in self.places.items()}
+        self._bulkheads = {
+            lane: create_bulkheads(self.routes.by_name, slots) for lane, slots in self.slots.items()
+        }
 
     async def send(
         self,
@@ -102,7 +120,7 @@ class FailoverRouter(Generic[Content, Target]):
         trace: Trace,
         when_ambiguous: WhenAmbiguous,
         prefer: str | None = None,
-    ) -> Answer | Held:
+    ) -> ProviderResponse | Held:
         """Try providers until one accepts the message, or no other may be tried.
 
         The next provider is tried after a throttle, an outage, rejected credentials, or if only this provider
@@ -115,45 +133,45 @@ class FailoverRouter(Generic[Content, Target]):
         Raises:
             Stopped: the `claim` does not allow the send.
         """
-        routed = _Routed(outbound, claim, trace, when_ambiguous)
+        routed = _RoutedMessage(outbound, claim, trace, when_ambiguous)
         if self._is_sandboxed(outbound):
-            send = self._send_to(self.channel.sandbox, routed, None)
-            sandboxed = _answer_to(send, await self.dispatcher.ask(send), trace)
+            send = self._create_send(self.channel.sandbox, routed, None)
+            sandboxed = _unwrap_response(send, await self.dispatcher.submit(send), trace)
             assert sandboxed is not None  # noqa: S101 - only a send with a permit can lose it
             trace.note(Step.PROVIDER, Verdict.TRIED, short_result(sandboxed))
             return sandboxed
-        order = self._order(outbound, when_ambiguous, prefer, trace)
+        order = self._order_routes(outbound, when_ambiguous, prefer, trace)
         if not order:
-            return _nobody_reaches(outbound)
+            return _no_provider_refusal(outbound)
         if self.channel.pacer is None:
-            return await self._in_order(order, routed)
-        answer = await self.channel.pacer.send(outbound, partial(self._in_order, order, routed))
-        if isinstance(answer, Held) and answer.is_turn:
-            trace.note(Step.LIMITS, Verdict.WAITS, answer.reason)
-        return answer
+            return await self._send_or_hold(order, routed)
+        response = await self.channel.pacer.send(outbound, partial(self._send_or_hold, order, routed))
+        if isinstance(response, Held) and response.is_turn:
+            trace.note(Step.LIMITS, Verdict.WAITS, response.reason)
+        return response
 
-    async def _in_order(
-        self, order: Sequence[Route[Content, Target]], routed: _Routed[Content, Target]
-    ) -> Answer | Held:
-        trace, turns_end = routed.trace, monotonic() + TURN_SECONDS
-        own = self._shares[routed.outbound.message.priority]
+    async def _send_or_hold(
+        self, order: Sequence[Route[Content, Target]], routed: _RoutedMessage[Content, Target]
+    ) -> ProviderResponse | Held:
+        trace, deadline = routed.trace, monotonic() + PROBE_WAIT_SECONDS
+        bulkheads = self._bulkheads[routed.outbound.message.priority]
         while True:
             before = len(trace.decisions)
-            answer = await self._once_through(order, routed)
-            if answer is not None:
-                return answer
+            response = await self._try_each_provider(order, routed)
+            if response is not None:
+                return response
             names = {refused.provider for refused in routed.refusals}
             order = [route for route in order if route.provider.name not in names]
-            responding = [route for route in order if not own[route.provider.name].is_silent]
+            responding = [route for route in order if not bulkheads[route.provider.name].is_unresponsive]
             if not responding:
-                detail = ", ".join(f"{route.provider.name}: {SILENT}" for route in order)
-                return Held(Reason.PROVIDER_UNAVAILABLE, detail, SILENT_HOLD)
-            if self._gives_way(order) and order[0].places() == inf:
-                return self._parked(order[0])
-            remaining = turns_end - monotonic()
-            if min(route.wait() for route in responding) >= remaining:
-                return self.routes.held(responding)
-            await self.routes.changed(remaining)
+                detail = ", ".join(f"{route.provider.name}: {UNRESPONSIVE}" for route in order)
+                return Held(Reason.PROVIDER_UNAVAILABLE, detail, UNRESPONSIVE_HOLD)
+            if self._can_park(order) and order[0].capacity() == inf:
+                return self._park_message(order[0])
+            remaining = deadline - monotonic()
+            if min(route.seconds_until_ready() for route in responding) >= remaining:
+                return self.routes.hold_outcome(responding)
+            await self.routes.wait_for_change(remaining)
             # The next round would skip these providers for the same reason.
             tried = [one for one in trace.decisions[before:] if one.verdict == Verdict.TRIED]
             trace.decisions[before:] = tried
@@ -170,38 +188,38 @@ class FailoverRouter(Generic[Content, Target]):
         if self._is_sandboxed(outbound):
             trace.note(Step.PROVIDER, Verdict.PASSED, f"{self.channel.sandbox.name}: {TRIED_FIRST}")
             return None
-        order = self._order(outbound, WhenAmbiguous.RETRY, None, trace)
+        order = self._order_routes(outbound, WhenAmbiguous.RETRY, None, trace)
         if order and self.channel.pacer and (held := await self.channel.pacer.dry_run(outbound)):
             trace.note(Step.LIMITS, Verdict.WAITS, held.reason)
             return held
         for index, route in enumerate(order):
-            if await route.would_admit(self._patience(order, index)):
+            if await route.would_admit(self._max_budget_wait(order, index)):
                 trace.note(Step.PROVIDER, Verdict.PASSED, f"{route.provider.name}: {TRIED_FIRST}")
                 return None
-            trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skipped())
-        return self.routes.held(order) if order else _nobody_reaches(outbound)
+            trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skip_reason())
+        return self.routes.hold_outcome(order) if order else _no_provider_refusal(outbound)
 
     def _is_sandboxed(self, outbound: OutboundMessage[Content, Target]) -> bool:
         return outbound.message.sandbox or self.channel.is_magic(outbound.target)
 
-    def _gives_way(self, order: Sequence[Route[Content, Target]]) -> bool:
+    def _can_park(self, order: Sequence[Route[Content, Target]]) -> bool:
         """Whether a message can only use one of several providers. Those behind it may need another one."""
         return len(order) == 1 and sum(map(len, self.file.lanes[order[0].lane])) > 1
 
-    def _patience(self, order: Sequence[Route[Content, Target]], index: int) -> float:
+    def _max_budget_wait(self, order: Sequence[Route[Content, Target]], index: int) -> float:
         """How long to wait for a place in the budget of one route, given the routes after it."""
-        has_choice = any(other.places() for other in order[index + 1 :])
-        return PATIENCE_SECONDS if has_choice or self._gives_way(order) else LONGEST_PATIENCE
+        has_choice = any(other.capacity() for other in order[index + 1 :])
+        return SHORT_BUDGET_WAIT if has_choice or self._can_park(order) else MAX_BUDGET_WAIT
 
-    def _parked(self, route: Route[Content, Target]) -> Held:
+    def _park_message(self, route: Route[Content, Target]) -> Held:
         """A turn at a provider that works, for which the message waits in the broker."""
         name = route.provider.name
-        after = SHORTEST_HOLD + self._shares[route.lane][name].book_turn(route.budget.interval)
+        after = SHORTEST_HOLD + self._bulkheads[route.lane][name].reserve_return_time(route.budget.interval)
         return Held(Reason.PACED, f"{name}: {BUSY}", after, name, is_turn=True)
 
-    async def _once_through(
-        self, order: Sequence[Route[Content, Target]], routed: _Routed[Content, Target]
-    ) -> Answer | None:
+    async def _try_each_provider(
+        self, order: Sequence[Route[Content, Target]], routed: _RoutedMessage[Content, Target]
+    ) -> ProviderResponse | None:
         """The response of the first provider that decides, or all rejections.
 
         None if the remaining providers are unavailable now, and the others can never send this message.
@@ -209,99 +227,109 @@ class FailoverRouter(Generic[Content, Target]):
         deadline = monotonic() + self.file.message_seconds
         refusals, skipped = routed.refusals, False
         for index in range(len(order)):
-            if refusals and monotonic() >= deadline and not _only_unsuited(refusals):
+            if refusals and monotonic() >= deadline and not _all_providers_unsuited(refusals):
                 break
-            answer = await self._try(order, index, routed)
-            if isinstance(answer, str):
-                routed.trace.note(Step.PROVIDER, Verdict.SKIPPED, answer)
+            response = await self._try_provider(order, index, routed)
+            if isinstance(response, str):
+                routed.trace.note(Step.PROVIDER, Verdict.SKIPPED, response)
                 skipped = True
                 continue
-            routed.trace.note(Step.PROVIDER, Verdict.TRIED, short_result(answer))
-            if isinstance(answer, ProviderAccepted):
-                return answer
-            refusals.append(answer)
-            if not _moves_on(answer, routed.when_ambiguous):
+            routed.trace.note(Step.PROVIDER, Verdict.TRIED, short_result(response))
+            if isinstance(response, ProviderAccepted):
+                return response
+            refusals.append(response)
+            if not _should_fail_over(response, routed.when_ambiguous):
                 break
-        return None if skipped and _only_unsuited(refusals) else summary(refusals)
+        return None if skipped and _all_providers_unsuited(refusals) else combine_refusals(refusals)
 
-    async def _try(
-        self, order: Sequence[Route[Content, Target]], index: int, routed: _Routed[Content, Target]
-    ) -> Answer | str:
+    async def _try_provider(
+        self, order: Sequence[Route[Content, Target]], index: int, routed: _RoutedMessage[Content, Target]
+    ) -> ProviderResponse | str:
         """The response of one provider in the order, or the reason why it cannot be asked now."""
-        route, patience = order[index], self._patience(order, index)
-        share = self._shares[route.lane][route.provider.name]
-        if not await share.enter(gives_way=self._gives_way(order)):
-            return f"{route.provider.name}: {SILENT if share.is_silent else BUSY}"
+        route, max_wait = order[index], self._max_budget_wait(order, index)
+        bulkhead = self._bulkheads[route.lane][route.provider.name]
+        if not await bulkhead.enter(can_park=self._can_park(order)):
+            return f"{route.provider.name}: {UNRESPONSIVE if bulkhead.is_unresponsive else BUSY}"
         try:
             claim = routed.claim
-            size = min(route.provider.batch_size(routed.outbound), share.places)
+            size = min(route.provider.batch_size(routed.outbound), bulkhead.slots)
             if claim is None or not claim.may_join_batch:
                 size = 1
-            answer = await self._call(route, await route.admit(patience, size), routed, in_batch=size > 1)
-            if isinstance(answer, Refused) and answer.of_batch:
-                permit = await route.admit(patience, is_counted=True)
-                answer = await self._call(route, permit, routed, in_batch=False)
-            return answer or route.skipped()
+            response = await self._call_with_permit(
+                route, await route.admit(max_wait, size), routed, in_batch=size > 1
+            )
+            if isinstance(response, Refused) and response.of_batch:
+                permit = await route.admit(max_wait, is_counted=True)
+                response = await self._call_with_permit(route, permit, routed, in_batch=False)
+            return response or route.skip_reason()
         finally:
-            share.leave()
+            bulkhead.leave()
 
-    async def _call(
+    async def _call_with_permit(
         self,
         route: Route[Content, Target],
         permit: CallPermit | None,
-        routed: _Routed[Content, Target],
+        routed: _RoutedMessage[Content, Target],
         *,
         in_batch: bool,
-    ) -> Answer | None:
+    ) -> ProviderResponse | None:
         """The provider's response; None if its breaker, its budget or the sender allows no call."""
         if permit is None:
             return None
-        share, answer = self._shares[route.lane][route.provider.name], None
-        share.call_begins()
+        bulkhead, response = self._bulkheads[route.lane][route.provider.name], None
+        bulkhead.record_call_start()
         try:
-            answer, in_batch = await self._ask(route, routed, permit, in_batch=in_batch)
+            response, in_batch = await self._send_request(route, routed, permit, in_batch=in_batch)
             # Only the provider can repeat a batch with the same key.
-            if _is_ambiguous(answer) and route.provider.idempotent and not in_batch:
-                second, _ = await self._ask(route, routed, None, in_batch=False)
-                answer = more_certain_answer(answer, second or answer)
-            return answer
+            if _is_ambiguous(response) and route.provider.idempotent and not in_batch:
+                second, _ = await self._send_request(route, routed, None, in_batch=False)
+                response = more_certain_response(response, second or response)
+            return response
         finally:
-            permit.end(answer if _counts(answer) else None)
-            share.call_ends()
+            permit.end(response if _is_own_response(response) else None)
+            bulkhead.record_call_end()
 
-    async def _ask(
+    async def _send_request(
         self,
         route: Route[Content, Target],
-        routed: _Routed[Content, Target],
+        routed: _RoutedMessage[Content, Target],
         permit: CallPermit | None,
         *,
         in_batch: bool,
-    ) -> tuple[Answer | None, bool]:
+    ) -> tuple[ProviderResponse | None, bool]:
         """The provider's response, and whether it was for a batch. A repeated request has no `permit`."""
         name = route.provider.name
-        with span("ask provider", SpanKind.CLIENT, {"tidings.provider": name}) as asked:
-            send = self._send_to(route.provider, routed, permit)
+        with span("ask provider", SpanKind.CLIENT, {"tidings.provider": name}) as request_span:
+            send = self._create_send(route.provider, routed, permit)
             send.in_batch, send.budget = in_batch, route.budget
-            answer = _answer_to(send, await self.dispatcher.ask(send), routed.trace)
-            if isinstance(answer, Refused):
-                asked.fail(answer.owner)
-        if _counts(answer):
-            result = "taken" if isinstance(answer, ProviderAccepted) else answer.owner
+            response = _unwrap_response(send, await self.dispatcher.submit(send), routed.trace)
+            if isinstance(response, Refused):
+                request_span.fail(response.owner)
+        if _is_own_response(response):
+            result = "taken" if isinstance(response, ProviderAccepted) else response.owner
             _attempts(self.channel.name, name, result).inc()
             _seconds(self.channel.name, name).observe(send.seconds)
-            route.ended(answer, send.seconds)
-            self._shares[route.lane][name].note_answer(answer, send.seconds)
-        return answer, send.in_batch
+            route.record_response(response, send.seconds)
+            self._bulkheads[route.lane][name].record_response(response, send.seconds)
+        return response, send.in_batch
 
-    def _send_to(
-        self, provider: Provider[Content, Target], routed: _Routed[Content, Target], permit: CallPermit | None
-    ) -> OpenSend:
+    def _create_send(
+        self,
+        provider: Provider[Content, Target],
+        routed: _RoutedMessage[Content, Target],
+        permit: CallPermit | None,
+    ) -> InFlightSend:
         claim, result = routed.claim, self.dispatcher.loop.create_future()
-        return OpenSend(
-            routed.outbound, provider=provider, claim=claim, permit=permit, shown=routed.shown, result=result
+        return InFlightSend(
+            routed.outbound,
+            provider=provider,
+            claim=claim,
+            permit=permit,
+            prepare_record=routed.prepare_record,
+            result=result,
         )
 
-    def _order(
+    def _order_routes(
         self,
         outbound: OutboundMessage[Content, Target],
         when_ambiguous: WhenAmbiguous,
@@ -309,30 +337,34 @@ class FailoverRouter(Generic[Content, Target]):
         trace: Trace,
     ) -> list[Route[Content, Target]]:
         order = []
-        for name in dict.fromkeys(drawn(self.file.lanes[outbound.message.priority])):
-            route = self._route(name, outbound)
+        for name in dict.fromkeys(shuffle_by_weight(self.file.lanes[outbound.message.priority])):
+            route = self._find_route(name, outbound)
             if isinstance(route, str):
                 trace.note(Step.PROVIDER, Verdict.SKIPPED, f"{name}: {route}")
             else:
                 order.append(route)
-        preferred = self._route(prefer, outbound) if prefer and prefer in self.routes.by_name else None
+        preferred = self._find_route(prefer, outbound) if prefer and prefer in self.routes.by_name else None
         if not isinstance(preferred, Route) or not preferred.provider.idempotent:
             return order
         others = [route for route in order if route.provider is not preferred.provider]
         return [preferred, *others] if when_ambiguous is WhenAmbiguous.FAIL_OVER else [preferred]
 
-    def _route(self, name: str, outbound: OutboundMessage[Content, Target]) -> Route[Content, Target] | str:
+    def _find_route(
+        self, name: str, outbound: OutboundMessage[Content, Target]
+    ) -> Route[Content, Target] | str:
         """The provider, or the reason why it can never send this message."""
         route = self.routes.by_lane[outbound.message.priority][name]
         sender = self.channel.sender(outbound.content)
         if sender is not None and not sender.allows(name):
             return NOT_FOR_SENDER
-        if not route.provider.takes(outbound.target):
-            return NO_WAY
+        if not route.provider.can_reach(outbound.target):
+            return CANNOT_REACH
         return route if sender is None else self._for_sender(route, sender.address)
 
 
-def _answer_to(send: OpenSend, result: Answer | Outcome | None, trace: Trace) -> Answer | None:
+def _unwrap_response(
+    send: InFlightSend, result: ProviderResponse | Outcome | None, trace: Trace
+) -> ProviderResponse | None:
     """The answer in the result of a send. There is none if the provider was paused before its turn."""
     if send.is_claimed:
         trace.note(Step.CLAIM, Verdict.PASSED, send.provider.name)
@@ -340,38 +372,42 @@ def _answer_to(send: OpenSend, result: Answer | Outcome | None, trace: Trace) ->
         send.claim.note_provider_error(result)
     if isinstance(result, (ProviderAccepted, Refused)) or result is None:
         return result
-    raise Stopped(result)
+    raise SendStopped(result)
 
 
-def drawn(lane: Lane) -> list[str]:
+def shuffle_by_weight(lane: Lane) -> list[str]:
     """A random order of the lane's providers for one message: by steps, and by weight within a step."""
-    return [name for step in lane for name, _ in (sorted(step, key=_lot, reverse=True) if step[1:] else step)]
+    return [
+        name
+        for step in lane
+        for name, _ in (sorted(step, key=_random_sort_key, reverse=True) if step[1:] else step)
+    ]
 
 
-def _lot(provider: tuple[str, float]) -> float:
+def _random_sort_key(provider: tuple[str, float]) -> float:
     # Each provider gets the key u^(1/weight), and the largest key wins (Efraimidis and Spirakis, 2006).
     return float(random.random() ** (1 / provider[1]))  # noqa: S311 - shares out load, guards nothing
 
 
-def _nobody_reaches(outbound: OutboundMessage[Any, Any]) -> Refused:
+def _no_provider_refusal(outbound: OutboundMessage[Any, Any]) -> Refused:
     detail = f"No provider of the lane `{outbound.message.priority}` reaches this address or device"
     return Refused("none", ErrorOwner.CONTENT, detail)
 
 
-def _only_unsuited(refusals: Sequence[Refused]) -> bool:
+def _all_providers_unsuited(refusals: Sequence[Refused]) -> bool:
     return all(refused.elsewhere for refused in refusals)
 
 
-def _counts(answer: Answer | None) -> TypeGuard[Answer]:
+def _is_own_response(response: ProviderResponse | None) -> TypeGuard[ProviderResponse]:
     """Whether there is an answer that is about this message."""
-    return isinstance(answer, ProviderAccepted) or (answer is not None and not answer.of_batch)
+    return isinstance(response, ProviderAccepted) or (response is not None and not response.of_batch)
 
 
-def _is_ambiguous(answer: Answer | None) -> TypeGuard[Refused]:
-    return isinstance(answer, Refused) and answer.owner is ErrorOwner.AMBIGUOUS
+def _is_ambiguous(response: ProviderResponse | None) -> TypeGuard[Refused]:
+    return isinstance(response, Refused) and response.owner is ErrorOwner.AMBIGUOUS
 
 
-def _moves_on(refused: Refused, when_ambiguous: WhenAmbiguous) -> bool:
+def _should_fail_over(refused: Refused, when_ambiguous: WhenAmbiguous) -> bool:
     match refused.owner:
         case ErrorOwner.RECIPIENT | ErrorOwner.CONTENT:
             return refused.elsewhere

@@ -9,29 +9,29 @@ from msgspec import structs
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.secrets import without_secrets
 from tidings.delivery.channel import OutboundMessage
-from tidings.delivery.outcome import DETAIL_CHARS, Answer, ProviderAccepted, Refused
+from tidings.delivery.outcome import DETAIL_CHARS, ProviderAccepted, ProviderResponse, Refused
 
 
-def short_result(answer: Answer) -> str:
+def short_result(response: ProviderResponse) -> str:
     """The result without the provider's text, which often repeats the address.
 
     The timeline contains that text.
     """
-    return f"{answer.provider}: {'taken' if isinstance(answer, ProviderAccepted) else answer.owner}"
+    return f"{response.provider}: {'taken' if isinstance(response, ProviderAccepted) else response.owner}"
 
 
-def with_hidden_secrets(answer: Answer, outbound: OutboundMessage[Any, Any]) -> Answer:
+def with_hidden_secrets(response: ProviderResponse, outbound: OutboundMessage[Any, Any]) -> ProviderResponse:
     """A response that everyone may read. Providers quote codes and links in their errors."""
     message = outbound.message
-    if not message.secrets or not answer.detail:
-        return answer
-    detail = without_secrets(answer.detail, message)
-    if isinstance(answer, ProviderAccepted):
-        return structs.replace(answer, detail=detail)
-    return replace(answer, detail=detail)
+    if not message.secrets or not response.detail:
+        return response
+    detail = without_secrets(response.detail, message)
+    if isinstance(response, ProviderAccepted):
+        return structs.replace(response, detail=detail)
+    return replace(response, detail=detail)
 
 
-def summary(refusals: Sequence[Refused]) -> Refused:
+def combine_refusals(refusals: Sequence[Refused]) -> Refused:
     """Combine several rejections. The decisive reason comes first, and the detail contains all responses."""
     suited = [refused for refused in refusals if not refused.elsewhere] or refusals
     last = suited[-1]
@@ -47,9 +47,11 @@ def summary(refusals: Sequence[Refused]) -> Refused:
     return replace(chosen, detail=details, retry_after=min(waits, default=None))
 
 
-def with_detours(taken: ProviderAccepted, refusals: Sequence[Refused]) -> ProviderAccepted:
+def with_earlier_refusals(accepted: ProviderAccepted, refusals: Sequence[Refused]) -> ProviderAccepted:
     """Add the responses of the providers that were tried before, for the timeline."""
     if not refusals:
-        return taken
+        return accepted
     details = "; ".join(f"{refused.provider}: {refused.detail}" for refused in refusals)
-    return structs.replace(taken, detail=f"{taken.detail or ''} [after {details}]".strip()[:DETAIL_CHARS])
+    return structs.replace(
+        accepted, detail=f"{accepted.detail or ''} [after {details}]".strip()[:DETAIL_CHARS]
+    )

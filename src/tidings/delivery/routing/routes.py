@@ -16,7 +16,7 @@ from tidings.contracts.allowances import RANKED
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.providers import BreakerState
 from tidings.delivery.channel import Content, Provider, Target
-from tidings.delivery.outcome import Answer, Held
+from tidings.delivery.outcome import Held, ProviderResponse
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.breaker import Breaker, CallPermit
 from tidings.delivery.routing.budget import Budget
@@ -27,7 +27,7 @@ from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
 
 SHORTEST_HOLD = 1.0
-WORDS_CHARS = 300
+DETAIL_CHARS = 300
 
 STATE = Gauge(
     "tidings_provider_state", "1 for the state that a provider is in", ["channel", "provider", "state"]
@@ -53,74 +53,78 @@ class Route(Generic[Content, Target]):
     calls: CallLog
     lane: Priority = Priority.CRITICAL
 
-    def on(self, lane: Priority) -> "Route[Content, Target]":
+    def for_lane(self, lane: Priority) -> "Route[Content, Target]":
         """The same provider for the messages of another lane."""
         return Route(self.provider, self.breaker, self.budget, self.senders, self.calls, lane=lane)
 
-    def held_lane(self) -> "Route[Content, Target]":
+    def first_waiting_lane(self) -> "Route[Content, Target]":
         """The provider for the highest of its lanes that has to wait; for this lane if none has to."""
-        return next((route for route in map(self.on, self.budget.lanes) if route.wait()), self)
+        return next(
+            (route for route in map(self.for_lane, self.budget.lanes) if route.seconds_until_ready()), self
+        )
 
-    def wait(self) -> float:
+    def seconds_until_ready(self) -> float:
         """Seconds until the provider may be tried; 0 if the message only has to wait for its turn."""
-        return max(self.breaker.wait(), self.budget.wait(self.lane))
+        return max(self.breaker.seconds_until_ready(), self.budget.seconds_until_ready(self.lane))
 
-    def places(self) -> float:
+    def capacity(self) -> float:
         """How many sends the provider can take at the same time."""
-        return 0 if self.budget.wait(self.lane) else self.breaker.places()
+        return 0 if self.budget.seconds_until_ready(self.lane) else self.breaker.capacity()
 
     @property
     def reason(self) -> Reason:
         """The reason why the provider cannot be tried."""
-        if self.budget.wait(self.lane) > self.breaker.wait():
+        if self.budget.seconds_until_ready(self.lane) > self.breaker.seconds_until_ready():
             return Reason.BUDGET_SPENT
         return self.breaker.reason or Reason.BUDGET_SPENT
 
     @property
-    def words(self) -> str:
+    def detail(self) -> str:
         """The reason for people, with the provider's response."""
-        return self.budget.words[self.lane] if self.reason is Reason.BUDGET_SPENT else self.breaker.words
+        return self.budget.detail[self.lane] if self.reason is Reason.BUDGET_SPENT else self.breaker.detail
 
     def explain(self) -> str:
         """The reason and its end for people, with the provider's response."""
-        return f"{self.provider.name} {self._until()} ({self.words[:WORDS_CHARS]})"
+        return f"{self.provider.name} {self._format_pause_end()} ({self.detail[:DETAIL_CHARS]})"
 
-    def skipped(self) -> str:
+    def skip_reason(self) -> str:
         """The reason and its end, without the provider's response, which may name other recipients."""
-        return f"{self.provider.name}: {self.reason} {self._until()}"
+        return f"{self.provider.name}: {self.reason} {self._format_pause_end()}"
 
-    def _until(self) -> str:
-        return f"until {format_time(now() + timedelta(seconds=self.wait()))}"
+    def _format_pause_end(self) -> str:
+        return f"until {format_time(now() + timedelta(seconds=self.seconds_until_ready()))}"
 
     async def admit(
-        self, patience: float, batch_size: int = 1, *, is_counted: bool = False
+        self, max_wait: float, batch_size: int = 1, *, is_counted: bool = False
     ) -> CallPermit | None:
-        """Get permission for a call, or None if the budget has no place within `patience` seconds.
+        """Get permission for a call, or None if the budget has no place within `max_wait` seconds.
 
         Up to `batch_size` messages share a place for one request. `is_counted`: its batch was admitted.
         """
-        if not is_counted and self.budget.wait(self.lane):
+        if not is_counted and self.budget.seconds_until_ready(self.lane):
             return None
-        turn = self.breaker.enter()
-        if turn is None:
+        permit = self.breaker.acquire_permit()
+        if permit is None:
             return None
         try:
-            has_place = await self.budget.enter(patience, self.lane, batch_size, is_counted=is_counted)
+            has_slot = await self.budget.acquire_slot(max_wait, self.lane, batch_size, is_counted=is_counted)
         except BaseException:
-            turn.end(None)
+            permit.end(None)
             raise
-        if not has_place or turn.lapsed:
-            turn.end(None)
+        if not has_slot or permit.is_revoked:
+            permit.end(None)
             return None
-        return turn
+        return permit
 
-    async def would_admit(self, patience: float) -> bool:
+    async def would_admit(self, max_wait: float) -> bool:
         """Whether `admit` would give permission now. Nothing is reserved."""
-        return self.places() >= 1 and await self.budget.reserve(patience, self.lane, dry_run=True) is not None
+        return (
+            self.capacity() >= 1 and await self.budget.reserve(max_wait, self.lane, dry_run=True) is not None
+        )
 
-    def ended(self, answer: Answer, seconds: float) -> None:
+    def record_response(self, response: ProviderResponse, seconds: float) -> None:
         """Take note of the provider's response after this time."""
-        self.calls.add(answer, seconds)
+        self.calls.add(response, seconds)
 
     async def check(self) -> None:
         """Raise, with a message for people, unless the provider is in use and can be reached."""
@@ -137,35 +141,35 @@ class SenderRoute(Route[Content, Target]):
         super().__init__(route.provider, route.breaker, route.budget, route.senders, route.calls, route.lane)
         self._sender = sender
 
-    def wait(self) -> float:
-        return max(super().wait(), self.senders.wait(self._sender))
+    def seconds_until_ready(self) -> float:
+        return max(super().seconds_until_ready(), self.senders.seconds_until_ready(self._sender))
 
-    def places(self) -> float:
-        return 0 if self.senders.wait(self._sender) else super().places()
+    def capacity(self) -> float:
+        return 0 if self.senders.seconds_until_ready(self._sender) else super().capacity()
 
     @property
     def reason(self) -> Reason:
         return Reason.CREDENTIAL_REFUSED if self._is_rejected else super().reason
 
     @property
-    def words(self) -> str:
-        return self.senders.words(self._sender) if self._is_rejected else super().words
+    def detail(self) -> str:
+        return self.senders.detail(self._sender) if self._is_rejected else super().detail
 
     async def admit(
-        self, patience: float, batch_size: int = 1, *, is_counted: bool = False
+        self, max_wait: float, batch_size: int = 1, *, is_counted: bool = False
     ) -> CallPermit | None:
-        if not is_counted and not self.senders.enter(self._sender):
+        if not is_counted and not self.senders.admit(self._sender):
             return None
-        return await super().admit(patience, batch_size, is_counted=is_counted)
+        return await super().admit(max_wait, batch_size, is_counted=is_counted)
 
-    def ended(self, answer: Answer, seconds: float) -> None:
-        super().ended(answer, seconds)
-        self.senders.ended(self._sender, answer)
+    def record_response(self, response: ProviderResponse, seconds: float) -> None:
+        super().record_response(response, seconds)
+        self.senders.record_response(self._sender, response)
 
     @property
     def _is_rejected(self) -> bool:
         paused = self.senders.is_paused(self._sender)
-        return paused and self.senders.wait(self._sender) >= super().wait()
+        return paused and self.senders.seconds_until_ready(self._sender) >= super().seconds_until_ready()
 
 
 def rejected_senders(route: Route[Content, Target]) -> list[SenderRoute[Content, Target]]:
@@ -199,31 +203,35 @@ class Routes(Generic[Content, Target]):
             for provider in providers
         }
         self.by_lane = {
-            lane: {name: route.on(lane) for name, route in self.by_name.items()} for lane in RANKED
+            lane: {name: route.for_lane(lane) for name, route in self.by_name.items()} for lane in RANKED
         }
         for route in self.by_name.values():
-            _show(channel, route)
+            _register_gauges(channel, route)
 
-    def places(self, lane: Priority) -> float:
+    def capacity(self, lane: Priority) -> float:
         """How many messages of a lane may be in work at the same time, over all providers."""
-        return sum(route.places() for route in self.by_lane[lane].values())
+        return sum(route.capacity() for route in self.by_lane[lane].values())
 
-    def held(self, among: Iterable[Route[Content, Target]]) -> Held:
+    def hold_outcome(self, among: Iterable[Route[Content, Target]]) -> Held:
         """The reason why none of these routes can be tried, and when the first one can."""
         routes = list(among)
-        soonest = min(routes, key=Route.wait)
+        soonest = min(routes, key=Route.seconds_until_ready)
         detail = ", ".join(route.explain() for route in routes)
-        return Held(soonest.reason, f"No provider may be tried: {detail}", max(SHORTEST_HOLD, soonest.wait()))
+        return Held(
+            soonest.reason,
+            f"No provider may be tried: {detail}",
+            max(SHORTEST_HOLD, soonest.seconds_until_ready()),
+        )
 
-    def next_end(self) -> float:
+    def next_pause_end(self) -> float:
         """Seconds until the first pause ends; infinite if no provider is paused."""
-        waits = (route.wait() for routes in self.by_lane.values() for route in routes.values())
+        waits = (route.seconds_until_ready() for routes in self.by_lane.values() for route in routes.values())
         return min(filter(None, waits), default=inf)
 
-    async def changed(self, within: float) -> None:
+    async def wait_for_change(self, within: float) -> None:
         """Return when a provider's state changes or its pause ends, after at most `within` seconds."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(min(within, self.next_end())):
+            async with asyncio.timeout(min(within, self.next_pause_end())):
                 await self._changed.wait()
 
     def wake(self) -> None:
@@ -241,14 +249,14 @@ def _lanes_of(name: str, file: Providers) -> set[Priority]:
     return {lane for lane, steps in file.lanes.items() for step in steps for one, _ in step if one == name}
 
 
-def _show(channel: Channel, route: Route[Any, Any]) -> None:
+def _register_gauges(channel: Channel, route: Route[Any, Any]) -> None:
     """Set the gauges from the breaker, because a pause also ends without an event."""
     name, breaker, senders = route.provider.name, route.breaker, route.senders
     for state in BreakerState:
-        STATE.labels(channel, name, state).set_function(partial(_is_in, breaker, state))
+        STATE.labels(channel, name, state).set_function(partial(_state_gauge_value, breaker, state))
     refused = CREDENTIAL_REFUSED.labels(channel, name)
     refused.set_function(lambda: float(breaker.reason is Reason.CREDENTIAL_REFUSED or bool(senders.paused())))
 
 
-def _is_in(breaker: Breaker, state: BreakerState) -> float:
+def _state_gauge_value(breaker: Breaker, state: BreakerState) -> float:
     return float(breaker.state is state)

@@ -7,7 +7,7 @@ from typing import Final
 
 import structlog
 
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 
 REFUSALS_IN_A_ROW: Final = 5
 """A single rejection can be about the recipient, whose server checks the sender."""
@@ -23,7 +23,7 @@ log = structlog.get_logger(__name__)
 class _Refusals:
     """The rejections of one sender since its last success. `pause` is in seconds; 0 if there is none."""
 
-    words: str = ""
+    detail: str = ""
     count: int = 0
     pause: float = 0.0
     until: float = 0.0
@@ -51,40 +51,40 @@ class RejectedSenders:
 
     def is_paused(self, sender: str) -> bool:
         """Whether the sender is paused or probed."""
-        found = self._find(sender)
+        found = self._find_refusals(sender)
         return found is not None and found.pause > 0
 
-    def words(self, sender: str) -> str:
+    def detail(self, sender: str) -> str:
         """The reason for the pause, for people."""
-        found = self._find(sender)
-        return f"it rejects the sender {sender}: {found.words}" if found else ""
+        found = self._find_refusals(sender)
+        return f"it rejects the sender {sender}: {found.detail}" if found else ""
 
-    def wait(self, sender: str) -> float:
+    def seconds_until_ready(self, sender: str) -> float:
         """Seconds until a message from this sender may be tried; 0 if it may be tried now."""
-        found = self._find(sender)
+        found = self._find_refusals(sender)
         return max(0.0, found.until - self._clock()) if found else 0.0
 
-    def enter(self, sender: str) -> bool:
+    def admit(self, sender: str) -> bool:
         """Whether a message from this sender may be tried. After a pause, this is true for one message."""
-        found = self._find(sender)
+        found = self._find_refusals(sender)
         if found is None or not found.pause:
             return True
-        if self.wait(sender):
+        if self.seconds_until_ready(sender):
             return False
         found.until, found.probed = self._clock() + PROBE_SECONDS, True
         return True
 
-    def ended(self, sender: str, answer: Answer) -> None:
+    def record_response(self, sender: str, response: ProviderResponse) -> None:
         """Take note of the provider's response to a message from this sender."""
-        if isinstance(answer, ProviderAccepted):
+        if isinstance(response, ProviderAccepted):
             found = self._by_sender.pop(sender, None)
             if found and found.pause:
                 log.info("sender_accepted_again", provider=self._provider, sender=sender)
                 self._changed()
-        elif answer.sender_only:
-            self._refused(sender, answer)
+        elif response.sender_only:
+            self._record_refusal(sender, response)
 
-    def _find(self, sender: str) -> _Refusals | None:
+    def _find_refusals(self, sender: str) -> _Refusals | None:
         """The rejections of a sender. They are forgotten if it sends nothing for long after its pause."""
         found = self._by_sender.get(sender)
         if found is not None and found.pause and self._clock() > found.until + LONGEST_PAUSE:
@@ -92,10 +92,10 @@ class RejectedSenders:
             return None
         return found
 
-    def _refused(self, sender: str, refused: Refused) -> None:
+    def _record_refusal(self, sender: str, refused: Refused) -> None:
         found = self._by_sender.setdefault(sender, _Refusals())
         found.count += 1
-        found.words = refused.detail
+        found.detail = refused.detail
         # Messages that were sent before the pause do not make it longer.
         if found.count < REFUSALS_IN_A_ROW or (found.pause and not found.probed):
             return

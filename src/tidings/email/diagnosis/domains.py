@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from tidings.email.diagnosis import rules
 from tidings.email.diagnosis.records import dkim_record, dmarc_record, mail_server_record, spf_record
-from tidings.email.diagnosis.resolver import ANSWER_SECONDS, DnsRecords, DnsSilent
+from tidings.email.diagnosis.resolver import ANSWER_SECONDS, DnsRecords, DnsUnresponsive
 from tidings.email.providers.mailgun.provider import MailgunConfig
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.server import host_of
@@ -19,19 +19,19 @@ from tidings.kit.diagnosis.findings import Area, DnsRecord, Finding, Subject
 from tidings.kit.production import is_reserved
 
 
-def look_at_domains(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
+def domain_checks(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
     """The checks for all domains in these settings. Reserved example domains are never looked up."""
     records, configs = DnsRecords(settings.dns_server), settings.providers().configs
-    looks: list[DiagnosticCheck] = []
+    checks: list[DiagnosticCheck] = []
     returns: dict[str, list[str]] = {}  # the servers that send for a return path, which domains can share
     mailboxes = set()
     for domain in settings.senders().domains.values():
         if is_reserved(domain.name):
             detail = "This is an example domain, which has no DNS records"
-            looks.append(known_finding(Subject(Area.DNS, domain.name).ok(detail)))
+            checks.append(known_finding(Subject(Area.DNS, domain.name).ok(detail)))
             continue
         allowed = [config for name, config in configs.items() if domain.allows(name)]
-        looks.append(_dmarc(records, domain.name))
+        checks.append(_dmarc(records, domain.name))
         # Other providers have their own return paths and keys, and use these to verify the domain.
         relays = [host_of(config) for config in allowed if isinstance(config, SmtpConfig)]
         if relays:
@@ -39,11 +39,11 @@ def look_at_domains(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
             mailboxes.add(domain.bounce_domain)
         if relays or any(isinstance(config, MailgunConfig) for config in allowed):
             signer, relayed = domain.signer, bool(relays)
-            looks.append(_dkim(records, signer) if signer else _unsigned(records, domain, relayed=relayed))
+            checks.append(_dkim(records, signer) if signer else _unsigned(records, domain, relayed=relayed))
     for name, relays in returns.items():
         mailbox = (settings.ehlo_name or name) if name in mailboxes else None
-        looks += [_spf(records, name, relays), _mail_servers(records, name, mailbox)]
-    return looks
+        checks += [_spf(records, name, relays), _mail_servers(records, name, mailbox)]
+    return checks
 
 
 def _spf(records: DnsRecords, name: str, relays: Sequence[str]) -> DiagnosticCheck:
@@ -51,7 +51,7 @@ def _spf(records: DnsRecords, name: str, relays: Sequence[str]) -> DiagnosticChe
         texts = await records.texts(name)
         return replace(rules.judge_spf(subject, name, texts), record=spf_record(name, texts, relays))
 
-    return _look(f"SPF of {name}", judged, spf_record(name, (), relays))
+    return _dns_check(f"SPF of {name}", judged, spf_record(name, (), relays))
 
 
 def _dkim(records: DnsRecords, signer: DkimSigner) -> DiagnosticCheck:
@@ -61,35 +61,35 @@ def _dkim(records: DnsRecords, signer: DkimSigner) -> DiagnosticCheck:
         texts = await records.texts(name)
         return replace(rules.judge_dkim(subject, name, texts, key), record=dkim_record(name, texts, key))
 
-    return _look(f"DKIM at {name}", judged, dkim_record(name, (), key))
+    return _dns_check(f"DKIM at {name}", judged, dkim_record(name, (), key))
 
 
 def _dmarc(records: DnsRecords, name: str) -> DiagnosticCheck:
     async def judged(subject: Subject) -> Finding:
-        place, found = await _policies(records, name)
-        finding = rules.judge_dmarc(subject, name, place, found)
-        return replace(finding, record=dmarc_record(place or name, found))
+        policy_domain, found = await _policies(records, name)
+        finding = rules.judge_dmarc(subject, name, policy_domain, found)
+        return replace(finding, record=dmarc_record(policy_domain or name, found))
 
-    return _look(f"DMARC of {name}", judged, dmarc_record(name, ()))
+    return _dns_check(f"DMARC of {name}", judged, dmarc_record(name, ()))
 
 
 def _unsigned(records: DnsRecords, domain: SendingDomain, *, relayed: bool) -> DiagnosticCheck:
     """The check of a domain without a key. The policy only counts with a relay, because Mailgun signs."""
 
     async def judged(subject: Subject) -> Finding:
-        place, found = await _policies(records, domain.name) if relayed else (None, ())
-        return rules.judge_unsigned(subject, domain.name, place, found, domain.key_setting)
+        policy_domain, found = await _policies(records, domain.name) if relayed else (None, ())
+        return rules.judge_unsigned(subject, domain.name, policy_domain, found, domain.key_setting)
 
-    return _look(f"DKIM of {domain.name}", judged, None)
+    return _dns_check(f"DKIM of {domain.name}", judged, None)
 
 
 async def _policies(records: DnsRecords, name: str) -> tuple[str | None, Sequence[str]]:
     """The DMARC records with their domain. Without its own record, a domain uses that of its parent."""
     labels = name.split(".")
     for above in range(len(labels) - 1):
-        place = ".".join(labels[above:])
-        if found := rules.dmarc_records(await records.texts(f"_dmarc.{place}")):
-            return place, found
+        policy_domain = ".".join(labels[above:])
+        if found := rules.dmarc_records(await records.texts(f"_dmarc.{policy_domain}")):
+            return policy_domain, found
     return None, ()
 
 
@@ -101,10 +101,10 @@ def _mail_servers(records: DnsRecords, name: str, mailbox: str | None) -> Diagno
         finding = rules.judge_mail_servers(subject, hosts, bounce_mailbox=mailbox is not None)
         return replace(finding, record=mail_server_record(name, hosts, mailbox))
 
-    return _look(f"MX of {name}", judged, mail_server_record(name, (), mailbox))
+    return _dns_check(f"MX of {name}", judged, mail_server_record(name, (), mailbox))
 
 
-def _look(
+def _dns_check(
     name: str, judged: Callable[[Subject], Awaitable[Finding]], unseen: DnsRecord | None
 ) -> DiagnosticCheck:
     subject = Subject(Area.DNS, name)
@@ -113,7 +113,7 @@ def _look(
         try:
             async with asyncio.timeout(ANSWER_SECONDS):
                 return [await judged(subject)]
-        except (DnsSilent, TimeoutError) as error:
+        except (DnsUnresponsive, TimeoutError) as error:
             remedy = "Check the DNS resolver of this machine, or set another one in TIDINGS_EMAIL_DNS_SERVER"
             finding = subject.unknown(str(error) or "The DNS is not responding", remedy)
             return [replace(finding, record=unseen)]

@@ -19,7 +19,7 @@ AT_ONCE = 50
 """Small resolvers drop queries beyond a limit. That of dnsmasq is 150 by default."""
 
 
-class DnsSilent(Exception):
+class DnsUnresponsive(Exception):
     """No resolver responded, so the records are unknown."""
 
 
@@ -31,8 +31,8 @@ class DnsRecords:
     """
 
     def __init__(self, server: str | None) -> None:
-        self._place = None if server is None else _address(server)
-        self._turns = asyncio.Semaphore(AT_ONCE)
+        self._nameserver = None if server is None else _address(server)
+        self._semaphore = asyncio.Semaphore(AT_ONCE)
 
     async def texts(self, name: str) -> list[str]:
         """The TXT records of a name, each as one text; empty if the name does not exist.
@@ -40,7 +40,7 @@ class DnsRecords:
         Raises:
             DnsSilent: no response.
         """
-        answer = await self._ask(name, RdataType.TXT)
+        answer = await self._query(name, RdataType.TXT)
         return [b"".join(one.strings).decode(errors="replace") for one in answer or ()]
 
     async def mail_servers(self, name: str) -> list[str]:
@@ -49,26 +49,26 @@ class DnsRecords:
         Raises:
             DnsSilent: no response.
         """
-        answer = await self._ask(name, RdataType.MX)
+        answer = await self._query(name, RdataType.MX)
         return [one.exchange.to_text(omit_final_dot=True).strip(".") for one in answer or ()]
 
-    async def _ask(self, name: str, kind: RdataType) -> Answer | None:
+    async def _query(self, name: str, kind: RdataType) -> Answer | None:
         if is_reserved(name):  # it cannot be registered, so there is no need to ask resolvers
             return None
         try:
-            async with self._turns:
+            async with self._semaphore:
                 return await self._resolver().resolve(from_text(name), kind, search=False)
         except (NXDOMAIN, NoAnswer):
             return None
         except (DNSException, OSError) as error:
-            raise DnsSilent(f"The DNS is not responding for {name} ({type(error).__name__})") from error
+            raise DnsUnresponsive(f"The DNS is not responding for {name} ({type(error).__name__})") from error
 
     def _resolver(self) -> Resolver:
         # Create one each time, because the system's resolvers may have changed.
-        resolver = Resolver(configure=self._place is None)
+        resolver = Resolver(configure=self._nameserver is None)
         resolver.lifetime = ANSWER_SECONDS
-        if self._place is not None:
-            host, resolver.port = self._place
+        if self._nameserver is not None:
+            host, resolver.port = self._nameserver
             resolver.nameservers = [host]
         return resolver
 

@@ -27,32 +27,32 @@ class HttpEmailProvider(HttpProvider[ComposedEmail, str]):
             ValueError: another address, or a header, is not valid.
         """
 
-    def takes(self, target: str) -> bool:
+    def can_reach(self, target: str) -> bool:
         """Whether the part before the @ is ASCII.
 
         No such API documents more, and SES and Postmark accept less.
         """
         return target.rpartition("@")[0].isascii()
 
-    async def _written(self, outbound: OutboundEmail) -> ApiRequest | Refused:
+    async def _build_request(self, outbound: OutboundEmail) -> ApiRequest | Refused:
         parts, sender = parts_of(outbound), outbound.content.sender
         # The headers name each cc, also if copies are sent apart.
         shown = (sender.address, *parts.cc, *parts.replies)
-        if not all(map(self.takes, (*shown, reader_of(outbound), *copies_of(outbound).values()))):
+        if not all(map(self.can_reach, (*shown, reader_of(outbound), *copies_of(outbound).values()))):
             return self._unsuited("It does not accept non-ASCII letters before the @")
         try:
             request = await built(outbound, self._request)
         except Unaddressable as error:
-            return self._refused(ErrorOwner.RECIPIENT, str(error))
+            return self._build_refusal(ErrorOwner.RECIPIENT, str(error))
         except ValueError as error:
-            return self._refused(ErrorOwner.CONTENT, str(error))
+            return self._build_refusal(ErrorOwner.CONTENT, str(error))
         if self.max_bytes is not None and len(request.body) > self.max_bytes:
             detail = f"With its files in base64 the email has {len(request.body)} bytes, and it takes at most"
             return self._unsuited(f"{detail} {self.max_bytes}")
         return request
 
     def _unsuited(self, detail: str) -> Refused:
-        return replace(self._refused(ErrorOwner.CONTENT, detail), elsewhere=True)
+        return replace(self._build_refusal(ErrorOwner.CONTENT, detail), elsewhere=True)
 
 
 class BatchEmailProvider(HttpEmailProvider, BatchProvider[ComposedEmail, str]):

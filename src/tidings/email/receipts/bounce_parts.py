@@ -63,7 +63,7 @@ class BounceMail:
         return next(iter(fields_of(headers)), _no_fields())
 
 
-def take_apart(mail: bytes) -> BounceMail:
+def parse_bounce_mail(mail: bytes) -> BounceMail:
     """The parts of an email, whatever its line ends, and even if it is cut off."""
     parts = list(islice(_walk(mail.replace(b"\r\n", b"\n").replace(b"\r", b"\n").lstrip()), MAX_PARTS))
     texts: list[tuple[str, str]] = []

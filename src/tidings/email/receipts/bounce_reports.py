@@ -13,10 +13,10 @@ from typing import Final
 import structlog
 
 from tidings.contracts.messages import Receipt
-from tidings.delivery.receipts.webhook import words
+from tidings.delivery.receipts.webhook import join_detail
 from tidings.email.providers import verdicts
 from tidings.email.receipts import bounce_words
-from tidings.email.receipts.bounce_parts import BounceMail, Fields, fields_of, take_apart
+from tidings.email.receipts.bounce_parts import BounceMail, Fields, fields_of, parse_bounce_mail
 from tidings.email.refusals.reading import cause_of
 from tidings.email.return_path import Bounced
 from tidings.kit.ids import now
@@ -57,7 +57,9 @@ def read_bounce(mail: bytes, bounced: Bounced) -> Sequence[Receipt]:
 
 def receipts_in(mail: bytes, bounced: Bounced) -> Sequence[Receipt]:
     """Like `read_bounce`, but a bug raises."""
-    found = list(islice(_findings(_unwrapped(take_apart(mail[:PARSED_BYTES])), bounced), _MAX_RECIPIENTS))
+    found = list(
+        islice(_findings(_unwrapped(parse_bounce_mail(mail[:PARSED_BYTES])), bounced), _MAX_RECIPIENTS)
+    )
     # If a report names the address, other addresses in it belong to copies of the email.
     ours = [finding for finding in found if finding[1]]
     if not ours and not bounced.is_shared:
@@ -71,7 +73,7 @@ def _unwrapped(mail: BounceMail) -> BounceMail:
     wraps = mail.headers.get_content_maintype() == "multipart" and not mail.status_blocks
     if not wraps or "multipart/report" not in kind:
         return mail
-    inside = take_apart(mail.returned.encode("utf-8", "surrogateescape"))
+    inside = parse_bounce_mail(mail.returned.encode("utf-8", "surrogateescape"))
     return inside if inside.status_blocks else mail
 
 
@@ -166,7 +168,7 @@ def _receipt(bounced: Bounced, verdict: verdicts.MailboxVerdict, address: str | 
         address=address if verdict.blames_mailbox else None,
         copy=bounced.copy is not None,
         target=bounced.copy,
-        detail=words(detail),
+        detail=join_detail(detail),
     )
 
 

@@ -55,7 +55,7 @@ class InboxChannel(DeliveryChannel[FiledMessage, UUID]):
     def subject(self, content: FiledMessage) -> str:
         return content.message.title
 
-    def shown(
+    def preview(
         self, template: CompiledTemplate, content: FiledMessage, _outbound: OutboundInbox | None
     ) -> NotificationContent:
         return NotificationContent(

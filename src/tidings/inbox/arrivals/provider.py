@@ -8,8 +8,8 @@ import msgspec
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.inbox import KeptInbox, RenderedInbox
-from tidings.delivery.channel import BeforeBody, OutboundMessage, Proven, Provider
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.channel import BeforeBody, OutboundMessage, ProbeResult, Provider
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.inbox.arrivals.store import Arrival, ArrivalStore, Arrived
 from tidings.inbox.people import MAX_PER_NOTIFY, Person
@@ -17,9 +17,9 @@ from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 
-SHARED_WAIT, APART_WAIT = 0.5, 0.01
+SHARED_WAIT, ISOLATED_WAIT = 0.5, 0.01
 """Seconds that a batch waits for a lock, which is enough for ordinary ones, and that a single inbox waits."""
-APART_SECONDS = 60.0
+ISOLATED_SECONDS = 60.0
 """How long an inbox that was locked stays out of shared statements, unless it gets a message sooner."""
 
 
@@ -57,7 +57,7 @@ class InboxProvider(Provider[FiledMessage, UUID]):
         self._batches: Batcher[Arrival, bool] = Batcher(self._add, max_size=MAX_PER_NOTIFY)
         self._locked: dict[Person, float] = {}
 
-    async def send(self, outbound: OutboundInbox, before_body: BeforeBody) -> Answer:
+    async def send(self, outbound: OutboundInbox, before_body: BeforeBody) -> ProviderResponse:
         """Store a message. If PostgreSQL is not responding or the inbox is locked, the message is retried."""
         await before_body()
         message, filed = outbound.message, outbound.content
@@ -84,13 +84,13 @@ class InboxProvider(Provider[FiledMessage, UUID]):
         """Raise unless PostgreSQL responds."""
         await self._store.ping()
 
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Check whether messages can be stored."""
         try:
             await self._store.ping()
         except Unavailable as error:
             return Refused(self.name, ErrorOwner.OUTAGE, error.detail)
-        return Proven("PostgreSQL responds")
+        return ProbeResult("PostgreSQL responds")
 
     async def close(self) -> None:
         """Wait for messages that are being stored."""
@@ -102,13 +102,13 @@ class InboxProvider(Provider[FiledMessage, UUID]):
         shared = [one for one in arrivals if (one.user_id, one.sandbox) not in self._locked]
         arrived = await self._store.add(shared, SHARED_WAIT) if shared else []
         self._on_arrival(arrived or [])
-        apart: dict[Person, list[Arrival]] = {}
+        isolated: dict[Person, list[Arrival]] = {}
         for one in arrivals:
             if arrived is None or (one.user_id, one.sandbox) in self._locked:
-                apart.setdefault(Person(one.user_id, one.sandbox), []).append(one)
-        for person, own in apart.items():
-            if (arrived := await self._store.add(own, APART_WAIT)) is None:
-                self._locked[person] = monotonic() + APART_SECONDS
+                isolated.setdefault(Person(one.user_id, one.sandbox), []).append(one)
+        for person, own in isolated.items():
+            if (arrived := await self._store.add(own, ISOLATED_WAIT)) is None:
+                self._locked[person] = monotonic() + ISOLATED_SECONDS
             else:
                 self._locked.pop(person, None)
                 self._on_arrival(arrived)

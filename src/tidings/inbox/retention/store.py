@@ -19,7 +19,7 @@ from tidings.kit.postgres.stores import SqlStore
 BATCH_TIMEOUT: Final = 30.0
 STRAGGLERS: Final = timedelta(days=7)
 """A message to an erased user may still arrive for this long."""
-LOOK_AGAIN: Final = timedelta(hours=1)
+RECHECK_INTERVAL: Final = timedelta(hours=1)
 NEXT_EXPIRY: Final = "select min(expires_at) from items where not hidden"
 NEXT_STRAGGLERS: Final = "select min(look_again_at) from erased"
 
@@ -62,7 +62,7 @@ class RetentionStore(SqlStore):
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             ids = [one.user_id for one in erasures]
             await _delete_all(connection, ids)
-            await connection.execute(_ADD_ERASURES, ids, moment + LOOK_AGAIN, moment + STRAGGLERS)
+            await connection.execute(_ADD_ERASURES, ids, moment + RECHECK_INTERVAL, moment + STRAGGLERS)
             await connection.execute(_NOTE_RECEIVED, erasures[-1].number)
 
     async def erase_stragglers(self) -> None:
@@ -71,7 +71,7 @@ class RetentionStore(SqlStore):
         An inbox stays until its tokens have expired, because open bells ignore a lower `revision`.
         """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_LOOK_AGAIN, now(), LOOK_AGAIN, MAX_PER_NOTIFY)
+            rows = await connection.fetch(_RECHECK, now(), RECHECK_INTERVAL, MAX_PER_NOTIFY)
             ids = [row["user_id"] for row in rows]
             await _delete_all(connection, ids)
             await connection.execute("delete from inboxes where user_id = any($1::uuid[])", ids)
@@ -141,7 +141,7 @@ insert into erased (user_id, look_again_at, until) select user_id, $2, $3 from u
 on conflict do nothing
 """
 _NOTE_RECEIVED = "update erasures_read set number = greatest(number, $1)"
-_LOOK_AGAIN = """
+_RECHECK = """
 update erased set look_again_at = $1::timestamptz + $2::interval
 where user_id = any(array(
     select user_id from erased where look_again_at <= $1

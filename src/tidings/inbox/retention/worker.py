@@ -24,8 +24,8 @@ class Trimmer:
 
     def note(self, arrived: Sequence[Arrived]) -> None:
         """Remember the inboxes that may be too large."""
-        turns = (one for one in arrived if one.before // EVERY != one.after // EVERY)
-        full = [one.person for one in turns if one.after > self._most]
+        due = (one for one in arrived if one.before // EVERY != one.after // EVERY)
+        full = [one.person for one in due if one.after > self._most]
         if full:
             self._full.update(full)
             self.wakeup.wake()

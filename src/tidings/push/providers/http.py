@@ -33,7 +33,7 @@ class HttpPushProvider(HttpProvider[RenderedPush, PushToken]):
             PushTooLarge: the push does not fit.
         """
 
-    def takes(self, target: PushToken) -> bool:
+    def can_reach(self, target: PushToken) -> bool:
         return target.provider == self.kind
 
     def fits(self, outbound: OutboundPush) -> bool:
@@ -46,11 +46,11 @@ class HttpPushProvider(HttpProvider[RenderedPush, PushToken]):
 
     async def ping(self) -> None:
         """Raise unless the provider responds. This uses no credentials, and so none of their rate limit."""
-        reply = await self._exchange(ApiRequest(self._url, {}, method="GET"))
+        reply = await self._try_request(ApiRequest(self._url, {}, method="GET"))
         if isinstance(reply, Refused):
             raise ConnectionError(reply.detail)
 
-    async def _written(self, outbound: OutboundPush) -> ApiRequest | Refused:
+    async def _build_request(self, outbound: OutboundPush) -> ApiRequest | Refused:
         try:
             return self._request(outbound)
         except MalformedToken as error:

@@ -54,7 +54,7 @@ class OneSignalProvider(HttpPushProvider):
         self._app_id = config.app_id
         self._notifications = self._url / "notifications"
         self._headers = {**JSON, "Authorization": f"Key {config.api_key}"}
-        self._proof = "The key is valid for the app"
+        self._probe_detail = "The key is valid for the app"
 
     def _request(self, outbound: OutboundPush) -> ApiRequest:
         if str(uuid_of(outbound.target.token)) != outbound.target.token.lower():
@@ -62,7 +62,9 @@ class OneSignalProvider(HttpPushProvider):
         content = fitted(outbound, _content, MAX_PAYLOAD_BYTES)
         return ApiRequest(self._notifications, self._headers, _body(self._app_id, outbound, content))
 
-    def _judge(self, reply: ApiReply, outbound: OutboundPush) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, outbound: OutboundPush
+    ) -> AcceptedMessage | RejectedMessage | None:
         created = reply.decoded(_Created)
         if created is not None and _names_invalid(created.errors, outbound.target.token):
             return RejectedMessage(ErrorOwner.RECIPIENT, reply.text, dead=True)
@@ -77,7 +79,7 @@ class OneSignalProvider(HttpPushProvider):
             return RejectedMessage(ErrorOwner.RECIPIENT, f"Nothing was sent: {reply.text}")
         return AcceptedMessage(created.id)
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         """Request the newest message of the app, which needs its key.
 
         Source: https://documentation.onesignal.com/reference/view-messages
@@ -85,8 +87,8 @@ class OneSignalProvider(HttpPushProvider):
         url = self._notifications.with_query(app_id=self._app_id, limit="1")
         return ApiRequest(url, self._headers, method="GET")
 
-    def _owner_by_ping(self, reply: ApiReply) -> ErrorOwner:
-        return ErrorOwner.CREDENTIAL if _is_unknown_app(reply) else super()._owner_by_ping(reply)
+    def _ping_error_owner(self, reply: ApiReply) -> ErrorOwner:
+        return ErrorOwner.CREDENTIAL if _is_unknown_app(reply) else super()._ping_error_owner(reply)
 
 
 class _Created(msgspec.Struct):

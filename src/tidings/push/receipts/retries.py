@@ -16,14 +16,14 @@ from tidings.contracts.codes import ErrorOwner, Reason, Status
 from tidings.contracts.decoding import decode
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.push import PushTicket, TakenPush
-from tidings.delivery.outcome import DETAIL_CHARS, Answer, Failed, Refused, Retry, Sent, Suppressed
+from tidings.delivery.outcome import DETAIL_CHARS, Failed, ProviderResponse, Refused, Retry, Sent, Suppressed
 from tidings.delivery.pipeline.steps import Pipeline
 from tidings.delivery.reporting.reporter import Reporter
 from tidings.kit.ids import now
 from tidings.push.receipts.tickets import Tickets
 
 MAX_RETRIES: Final = 4
-PATIENCE: Final = timedelta(hours=6)
+RETRY_WINDOW: Final = timedelta(hours=6)
 """How long a retry may be put off, for example in an outage. The receipt must still exist at the next try."""
 
 
@@ -35,7 +35,9 @@ class ThrottledPushes:
         self._tickets = tickets
         self._reporter = reporter
 
-    async def after(self, push: TakenPush, ticket: PushTicket, receipt: Answer) -> PushTicket | Answer:
+    async def after(
+        self, push: TakenPush, ticket: PushTicket, receipt: ProviderResponse
+    ) -> PushTicket | ProviderResponse:
         """The ticket to wait for after a receipt, or the final outcome of the push.
 
         Raises:
@@ -53,7 +55,7 @@ class ThrottledPushes:
                 return msgspec.structs.replace(
                     ticket, id=following, provider=taken.provider, at=taken.at, retries=ticket.retries + 1
                 )
-            case Retry() if now() - ticket.at < PATIENCE:
+            case Retry() if now() - ticket.at < RETRY_WINDOW:
                 return ticket
             case Failed(detail=why) | Suppressed(detail=why) | Retry(detail=why):
                 return replace(receipt, detail=f"{receipt.detail} [no retry: {why}]")

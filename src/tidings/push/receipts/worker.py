@@ -20,7 +20,7 @@ from tidings.contracts.codes import Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import TICKETS_QUEUE
-from tidings.delivery.outcome import DETAIL_CHARS, Answer, Refused
+from tidings.delivery.outcome import DETAIL_CHARS, ProviderResponse, Refused
 from tidings.delivery.pipeline.provider_outcomes import REASONS
 from tidings.delivery.reporting.messages import read_message
 from tidings.delivery.worker import ChannelRuntime
@@ -69,18 +69,18 @@ class ReceiptsClient:
 
     def __init__(self, provider: ExpoProvider) -> None:
         self._provider = provider
-        self._batches: Batcher[str, Answer | None] = Batcher(self._ask, max_size=provider.most)
+        self._batches: Batcher[str, ProviderResponse | None] = Batcher(self._ask, max_size=provider.most)
 
-    async def receipts(self, tickets: Sequence[str]) -> dict[str, Answer]:
+    async def receipts(self, tickets: Sequence[str]) -> dict[str, ProviderResponse]:
         """The available receipts, by ticket.
 
         Raises:
             NoReceipts: the provider did not return any.
         """
-        answers = await asyncio.gather(*map(self._batches.submit, tickets))
-        return {ticket: answer for ticket, answer in zip(tickets, answers, strict=True) if answer}
+        responses = await asyncio.gather(*map(self._batches.submit, tickets))
+        return {ticket: response for ticket, response in zip(tickets, responses, strict=True) if response}
 
-    async def _ask(self, tickets: list[str]) -> Sequence[Answer | None]:
+    async def _ask(self, tickets: list[str]) -> Sequence[ProviderResponse | None]:
         found = await self._provider.receipts(tickets)
         if isinstance(found, Refused):
             raise NoReceipts(found)
@@ -156,7 +156,7 @@ class TicketsConsumer:
         await self._users.remove_token(user_id, device.id, reason=refused.detail[:200])
         log.info("token_removed", token_id=str(device.id), provider=refused.provider)
 
-    async def _retried(self, push: TakenPush, receipts: dict[str, Answer]) -> TakenPush:
+    async def _retried(self, push: TakenPush, receipts: dict[str, ProviderResponse]) -> TakenPush:
         """The push with the tickets of its retries. Only final outcomes stay in `receipts`."""
         tickets = []
         for ticket in push.tickets:
@@ -169,7 +169,7 @@ class TicketsConsumer:
             tickets.append(after if isinstance(after, PushTicket) else ticket)
         return msgspec.structs.replace(push, tickets=tickets)
 
-    async def _receipts(self, tickets: Sequence[PushTicket]) -> dict[str, Answer]:
+    async def _receipts(self, tickets: Sequence[PushTicket]) -> dict[str, ProviderResponse]:
         """All available receipts, by ticket. A provider that was removed from the settings has none."""
         by_provider = {
             name: [ticket.id for ticket in tickets if ticket.provider == name] for name in self._asking
@@ -207,7 +207,7 @@ def _give_up(pushes: Sequence[TakenPush]) -> None:
             log.info("receipt_missing", notification_id=str(push.notification_id), ticket=ticket.id)
 
 
-def events_of(push: TakenPush, receipts: Mapping[str, Answer]) -> list[StatusEvent]:
+def events_of(push: TakenPush, receipts: Mapping[str, ProviderResponse]) -> list[StatusEvent]:
     """The events for the receipts: one for the notification, and for each device if there are several."""
     known = [(ticket, receipts[ticket.id]) for ticket in push.tickets if ticket.id in receipts]
     events = [_event(push.notification_id, ticket, receipt) for ticket, receipt in known]
@@ -219,7 +219,7 @@ def events_of(push: TakenPush, receipts: Mapping[str, Answer]) -> list[StatusEve
     return events
 
 
-def still_open(push: TakenPush, receipts: Mapping[str, Answer]) -> TakenPush | None:
+def still_open(push: TakenPush, receipts: Mapping[str, ProviderResponse]) -> TakenPush | None:
     """The rest of a push whose receipts are still missing; None if all are known."""
     left = [ticket for ticket in push.tickets if ticket.id not in receipts]
     if not left:
@@ -228,7 +228,7 @@ def still_open(push: TakenPush, receipts: Mapping[str, Answer]) -> TakenPush | N
     return msgspec.structs.replace(push, tickets=left, bounced=push.bounced + refused)
 
 
-def _event(notification_id: UUID, ticket: PushTicket, receipt: Answer) -> StatusEvent:
+def _event(notification_id: UUID, ticket: PushTicket, receipt: ProviderResponse) -> StatusEvent:
     refused = isinstance(receipt, Refused)
     return StatusEvent(
         notification_id=notification_id,

@@ -7,8 +7,8 @@ from datetime import datetime
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import BeforeBody
-from tidings.delivery.outcome import Answer, Refused
-from tidings.delivery.providers.http import MAX_WORDS, AcceptedMessage, ApiRequest, HttpProvider
+from tidings.delivery.outcome import ProviderResponse, Refused
+from tidings.delivery.providers.http import MAX_DETAIL_CHARS, AcceptedMessage, ApiRequest, HttpProvider
 from tidings.sms.composed_sms import ComposedSms, OutboundSms
 
 
@@ -23,23 +23,23 @@ class HttpSmsProvider(HttpProvider[ComposedSms, str]):
             ValueError: the text contains characters that cannot be written.
         """
 
-    async def send(self, outbound: OutboundSms, before_body: BeforeBody) -> Answer:
+    async def send(self, outbound: OutboundSms, before_body: BeforeBody) -> ProviderResponse:
         """Send the text message. If an error quotes the phone number, it contains its plus sign.
 
         Logs mask numbers only with this sign, and many gateways leave it out.
         """
-        answer = await super().send(outbound, before_body)
-        if not isinstance(answer, Refused):
-            return answer
+        response = await super().send(outbound, before_body)
+        if not isinstance(response, Refused):
+            return response
         digits = outbound.target.removeprefix("+")
-        detail = re.sub(rf"(?<![0-9+])(?<!%2B){digits}(?![0-9])", outbound.target, answer.detail)
-        return replace(answer, detail=detail[:MAX_WORDS])
+        detail = re.sub(rf"(?<![0-9+])(?<!%2B){digits}(?![0-9])", outbound.target, response.detail)
+        return replace(response, detail=detail[:MAX_DETAIL_CHARS])
 
-    async def _written(self, outbound: OutboundSms) -> ApiRequest | Refused:
+    async def _build_request(self, outbound: OutboundSms) -> ApiRequest | Refused:
         try:
             return self._request(outbound)
         except ValueError as error:
-            return self._refused(ErrorOwner.CONTENT, str(error))
+            return self._build_refusal(ErrorOwner.CONTENT, str(error))
 
 
 def accepted(outbound: OutboundSms, ref: str | None, price: str | None = None) -> AcceptedMessage:
@@ -48,7 +48,7 @@ def accepted(outbound: OutboundSms, ref: str | None, price: str | None = None) -
     return AcceptedMessage(ref, f"{sent}, for {price}" if price else sent)
 
 
-def seconds_left(outbound: OutboundSms, at: datetime, *, least: int, most: int) -> int | None:
+def seconds_left(outbound: OutboundSms, at: datetime, *, minimum: int, maximum: int) -> int | None:
     """The time until the text message expires, within the provider's limits; None if it does not expire."""
     expires_at = outbound.message.expires_at
-    return None if expires_at is None else min(max(int((expires_at - at).total_seconds()), least), most)
+    return None if expires_at is None else min(max(int((expires_at - at).total_seconds()), minimum), maximum)

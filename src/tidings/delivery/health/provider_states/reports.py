@@ -37,7 +37,7 @@ class ProviderReport(msgspec.Struct, frozen=True, kw_only=True):
     status_page: str | None = None
 
     @property
-    def rests(self) -> bool:
+    def is_paused(self) -> bool:
         """Whether the worker has paused the provider."""
         return self.until is not None
 
@@ -49,28 +49,30 @@ class WorkerReport(HeldMessages, frozen=True, kw_only=True):
     providers: list[ProviderReport]
 
 
-def report_on(worker: str, routes: Routes[Any, Any], file: Providers) -> WorkerReport:
-    return WorkerReport(worker=worker, providers=[_report(route, file) for route in routes.by_name.values()])
+def build_worker_report(worker: str, routes: Routes[Any, Any], file: Providers) -> WorkerReport:
+    return WorkerReport(
+        worker=worker, providers=[_build_provider_report(route, file) for route in routes.by_name.values()]
+    )
 
 
-def _report(route: Route[Any, Any], file: Providers) -> ProviderReport:
-    name, wait, at = route.provider.name, route.wait(), now()
+def _build_provider_report(route: Route[Any, Any], file: Providers) -> ProviderReport:
+    name, wait, at = route.provider.name, route.seconds_until_ready(), now()
     config = file.configs[name]
-    rests = wait > 0 or route.breaker.state is not BreakerState.CLOSED
+    is_paused = wait > 0 or route.breaker.state is not BreakerState.CLOSED
     rejected = next(iter(rejected_senders(route)), None)
-    if rejected is not None and not rests:
-        route, rests, wait = rejected, True, rejected.wait()
-    lanes = places_of(name, file.lanes)
-    if not rests and (held := route.held_lane()).wait():
-        route, rests, wait = held, True, held.wait()
+    if rejected is not None and not is_paused:
+        route, is_paused, wait = rejected, True, rejected.seconds_until_ready()
+    lanes = lane_positions(name, file.lanes)
+    if not is_paused and (held := route.first_waiting_lane()).seconds_until_ready():
+        route, is_paused, wait = held, True, held.seconds_until_ready()
     higher = RANKED[: RANKED.index(route.lane)]
     return ProviderReport(
         name=name,
         kind=str(config.__struct_config__.tag),
         address=config.address,
         state=route.breaker.state,
-        reason=route.reason if rests else None,
-        detail=mask_address(route.words)[:DETAIL_CHARS] if rests else None,
+        reason=route.reason if is_paused else None,
+        detail=mask_address(route.detail)[:DETAIL_CHARS] if is_paused else None,
         since=at - timedelta(seconds=route.breaker.age()),
         until=at + timedelta(seconds=wait) if wait else None,
         reserved_for=[one.lane for one in lanes if one.lane in higher],
@@ -81,13 +83,13 @@ def _report(route: Route[Any, Any], file: Providers) -> ProviderReport:
     )
 
 
-def places_of(name: str, lanes: Mapping[Priority, Lane]) -> list[LanePlace]:
+def lane_positions(name: str, lanes: Mapping[Priority, Lane]) -> list[LanePlace]:
     """The provider's place in each lane that uses it."""
-    places = []
+    positions = []
     for lane, steps in lanes.items():
         for position, step in enumerate(steps, 1):
             if weights := sum(weight for one, weight in step if one == name):
                 share = weights / sum(weight for _, weight in step)
-                places.append(LanePlace(lane=lane, position=position, share=round(share, 3)))
+                positions.append(LanePlace(lane=lane, position=position, share=round(share, 3)))
                 break
-    return places
+    return positions

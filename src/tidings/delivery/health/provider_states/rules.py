@@ -6,7 +6,7 @@ from typing import Final
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.providers import BreakerState, BudgetLeft, ProviderState, RecentCalls
 from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport
-from tidings.delivery.routing.calls import RECENT_SECONDS, CallCounts, added_up, milliseconds
+from tidings.delivery.routing.calls import RECENT_SECONDS, CallCounts, latency_percentile, sum_counts
 
 _WORST_FIRST: Final = (
     Reason.CREDENTIAL_REFUSED,
@@ -45,7 +45,7 @@ def remedy_for(reason: Reason | None, response: str) -> str | None:
     return _REMEDIES.get(reason) if reason else None
 
 
-def merged(
+def merge_reports(
     channel: Channel, reports: Sequence[WorkerReport], budgets: Mapping[str, BudgetLeft]
 ) -> list[ProviderState]:
     """Each provider once, in the order of the providers file."""
@@ -53,20 +53,20 @@ def merged(
     for report in reports:
         for one in report.providers:
             by_name.setdefault(one.name, {})[report.worker] = one
-    calls = {name: added_up([one.calls for one in each.values()]) for name, each in by_name.items()}
-    every = sum(one.calls for one in calls.values())
+    calls = {name: sum_counts([one.calls for one in each.values()]) for name, each in by_name.items()}
+    total_calls = sum(one.calls for one in calls.values())
     return [
-        _state(channel, each, budgets.get(name), _recent(calls[name], every))
+        _merge_provider_reports(channel, each, budgets.get(name), _summarise_calls(calls[name], total_calls))
         for name, each in by_name.items()
     ]
 
 
-def _state(
+def _merge_provider_reports(
     channel: Channel, by_worker: Mapping[str, ProviderReport], budget: BudgetLeft | None, recent: RecentCalls
 ) -> ProviderState:
     reports = list(by_worker.values())
-    worst = min(reports, key=_rank)
-    alike = [one for one in reports if _rank(one) == _rank(worst)]
+    worst = min(reports, key=_severity_rank)
+    alike = [one for one in reports if _severity_rank(one) == _severity_rank(worst)]
     refusals = [one.last_refusal for one in reports if one.last_refusal]
     remedy = remedy_for(worst.reason, worst.detail or "")
     return ProviderState(
@@ -81,7 +81,7 @@ def _state(
         since=min(one.since for one in alike),
         until=max((one.until for one in alike if one.until), default=None),
         workers=len(reports),
-        resting=sorted(worker for worker, one in by_worker.items() if one.rests),
+        resting=sorted(worker for worker, one in by_worker.items() if one.is_paused),
         reserved_for=worst.reserved_for,
         lanes=worst.lanes,
         budget=budget,
@@ -91,7 +91,7 @@ def _state(
     )
 
 
-def _rank(report: ProviderReport) -> tuple[int, bool, int]:
+def _severity_rank(report: ProviderReport) -> tuple[int, bool, int]:
     """Sorts the worst state first.
 
     If the reasons are equal, a paused provider comes before one that is probed.
@@ -100,12 +100,12 @@ def _rank(report: ProviderReport) -> tuple[int, bool, int]:
     return reason, report.state is BreakerState.HALF_OPEN, len(report.reserved_for)
 
 
-def _recent(counts: CallCounts, every: int) -> RecentCalls:
+def _summarise_calls(counts: CallCounts, total_calls: int) -> RecentCalls:
     return RecentCalls(
         seconds=RECENT_SECONDS,
         calls=counts.calls,
         failures=counts.failures,
-        share=round(counts.calls / every, 3) if every else None,
-        median_latency=milliseconds(counts.latencies, 0.5),
-        p95_latency=milliseconds(counts.latencies, 0.95),
+        share=round(counts.calls / total_calls, 3) if total_calls else None,
+        median_latency=latency_percentile(counts.latencies, 0.5),
+        p95_latency=latency_percentile(counts.latencies, 0.95),
     )

@@ -16,8 +16,8 @@ from redis.asyncio import Redis
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.providers import BudgetLeft, ChannelStates
 from tidings.contracts.worker_reports import REPORT_KEPT_SECONDS, worker_reports_key
-from tidings.delivery.health.provider_states.reports import WorkerReport, report_on
-from tidings.delivery.health.provider_states.rules import merged
+from tidings.delivery.health.provider_states.reports import WorkerReport, build_worker_report
+from tidings.delivery.health.provider_states.rules import merge_reports
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.routes import Routes
 from tidings.kit.broker.port import Consumer
@@ -58,19 +58,19 @@ class ChannelProviders:
 
     async def read(self) -> ChannelStates:
         """The state from all workers; without Redis, from this one only."""
-        own = report_on(self._worker, self._routes, self._file)
+        own = build_worker_report(self._worker, self._routes, self._file)
         try:
             others = [one for one in await self._exchange.read() if one.worker != self._worker]
             gap = None
         except UNREACHABLE:
             others, gap = [], WITHOUT_REDIS
         reports = [own, *others]
-        budgets = {} if gap else await self._budgets()
+        budgets = {} if gap else await self._read_budgets()
         return ChannelStates(
             channel=self._channel,
             workers=len(reports),
             gap=gap,
-            providers=merged(self._channel, reports, budgets),
+            providers=merge_reports(self._channel, reports, budgets),
         )
 
     @asynccontextmanager
@@ -78,7 +78,7 @@ class ChannelProviders:
         """Report to the other workers for as long as the block runs: regularly, and after each change."""
         job = Job(
             "provider_states",
-            self._report,
+            self._publish_report,
             every=REPORT_SECONDS,
             pause=SHORTEST_PAUSE,
             wakeup=self._routes.wakeup,
@@ -89,10 +89,10 @@ class ChannelProviders:
         with suppress(*UNREACHABLE):
             await self._exchange.withdraw(self._worker)
 
-    async def _report(self) -> None:
+    async def _publish_report(self) -> None:
         # The end of a pause changes the state, too.
-        self._routes.wakeup.wake_in(min(REPORT_SECONDS, self._routes.next_end()))
-        report = report_on(self._worker, self._routes, self._file)
+        self._routes.wakeup.wake_in(min(REPORT_SECONDS, self._routes.next_pause_end()))
+        report = build_worker_report(self._worker, self._routes, self._file)
         if monotonic() > self._consuming_since + STARTING_SECONDS:
             lowest_ids = {priority: one.lowest_id for priority, one in self._consumers.items()}
             report = msgspec.structs.replace(report, lowest_ids=lowest_ids)
@@ -104,7 +104,7 @@ class ChannelProviders:
                 log.warning(_NOT_REPORTED, error=redis_reason(error))
             self._failed = True
 
-    async def _budgets(self) -> dict[str, BudgetLeft]:
+    async def _read_budgets(self) -> dict[str, BudgetLeft]:
         routes = self._routes.by_name
-        left = await asyncio.gather(*(route.budget.left() for route in routes.values()))
+        left = await asyncio.gather(*(route.budget.remaining() for route in routes.values()))
         return {name: one for name, one in zip(routes, left, strict=True) if one is not None}

@@ -65,7 +65,9 @@ class MailgunProvider(HttpEmailProvider):
         kind = f'multipart/form-data; boundary="{boundary}"'
         return ApiRequest(self._messages, {**self._headers, "Content-Type": kind}, b"".join(parts))
 
-    def _judge(self, reply: ApiReply, outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, outbound: OutboundEmail
+    ) -> AcceptedMessage | RejectedMessage | None:
         text = reply.field("message")
         if reply.status == HTTPStatus.OK:
             ref = reply.field("id").strip("<>")  # the form in which its events name it
@@ -78,11 +80,11 @@ class MailgunProvider(HttpEmailProvider):
             return RejectedMessage(ErrorOwner.RECIPIENT, text)
         return None
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         # A sending key cannot read anything, so this sends an incomplete request.
         return ApiRequest(self._messages, self._headers)
 
-    def _known_by_ping(self, reply: ApiReply) -> bool:
+    def _is_ping_successful(self, reply: ApiReply) -> bool:
         return reply.status == HTTPStatus.BAD_REQUEST  # the key is valid, and `to` is missing
 
 

@@ -83,7 +83,7 @@ class MailgunWebhook:
 
     async def read(self, request: webhook.WebhookRequest) -> Sequence[webhook.WebhookEvent | None]:
         """Verify the HMAC-SHA256 over timestamp and token, then read the one event."""
-        envelope = webhook.decoded(request.body, _Envelope)
+        envelope = webhook.decode_json(request.body, _Envelope)
         signed = envelope.signature
         expected = hmac.digest(self._key, f"{signed.timestamp}{signed.token}".encode(), "sha256").hex()
         if not hmac.compare_digest(signed.signature.encode(), expected.encode()):
@@ -103,7 +103,7 @@ class MailgunWebhook:
             return None
         return SubscriptionChange(
             event_id=token,
-            at=webhook.moment(event.timestamp),
+            at=webhook.time_from_unix(event.timestamp),
             provider=self._name,
             address=event.recipient,
             scope="all emails",
@@ -121,13 +121,13 @@ class MailgunWebhook:
             event_id=token,
             kind=verdict.kind,
             notification_id=mail.notification_id,
-            at=webhook.moment(event.timestamp),
+            at=webhook.time_from_unix(event.timestamp),
             provider=self._name,
             provider_ref=event.message.headers.message_id,
             address=event.recipient if verdict.blames_mailbox else None,
             copy=mail.is_copy(event.recipient),
             target=mail.copy,
-            detail=webhook.words(str(status.code or ""), status.message or status.description),
+            detail=webhook.join_detail(str(status.code or ""), status.message or status.description),
         )
 
 

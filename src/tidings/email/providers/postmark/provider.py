@@ -80,11 +80,13 @@ class PostmarkProvider(BatchEmailProvider):
     def _batch_request(self, body: bytes) -> ApiRequest:
         return ApiRequest(self._url / "email/batch", self._headers, body)
 
-    def _split(self, reply: ApiReply) -> Sequence[ApiReply]:
+    def _split_reply(self, reply: ApiReply) -> Sequence[ApiReply]:
         results = reply.decoded(list[msgspec.Raw])
         return [ApiReply(reply.status, reply.headers, bytes(result)) for result in results or ()]
 
-    def _judge(self, reply: ApiReply, outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, outbound: OutboundEmail
+    ) -> AcceptedMessage | RejectedMessage | None:
         # While Postmark may deliver late, it accepts an email with 200 and no ErrorCode. This is not
         # documented: https://github.com/anymail/django-anymail/issues/392
         code = reply.members.get("ErrorCode", 0 if reply.status == HTTPStatus.OK else None)
@@ -101,7 +103,7 @@ class PostmarkProvider(BatchEmailProvider):
         owner = _BY_CODE.get(code, ErrorOwner.CONTENT)
         return RejectedMessage(owner, text, sender=code in _ABOUT_THE_SENDER)
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         return ApiRequest(self._url / "server", self._headers, method="GET")
 
     def _message(self, outbound: OutboundEmail) -> dict[str, Any]:

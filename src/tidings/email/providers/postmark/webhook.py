@@ -14,7 +14,14 @@ import msgspec
 from msgspec import Meta
 
 from tidings.contracts.messages import Receipt, SubscriptionChange
-from tidings.delivery.receipts.webhook import Forged, WebhookEvent, WebhookRequest, decoded, past, words
+from tidings.delivery.receipts.webhook import (
+    Forged,
+    WebhookEvent,
+    WebhookRequest,
+    clamp_to_now,
+    decode_json,
+    join_detail,
+)
 from tidings.email.providers import verdicts
 from tidings.email.providers.postmark.provider import PostmarkConfig
 from tidings.email.providers.references import read_reference
@@ -79,7 +86,7 @@ class PostmarkWebhook:
             raise Forged(
                 "The user and password are not those of this webhook; set them in its URL at Postmark"
             )
-        event = decoded(request.body, _Event)
+        event = decode_json(request.body, _Event)
         is_change = event.record_type == "SubscriptionChange"
         return [self._change(event) if is_change else self._receipt(event)]
 
@@ -97,7 +104,7 @@ class PostmarkWebhook:
             return None
         return SubscriptionChange(
             event_id=f"{event.record_type}:{event.message_stream}:{event.changed_at}:{event.recipient}",
-            at=past(event.changed_at),
+            at=clamp_to_now(event.changed_at),
             provider=self._name,
             address=event.recipient,
             scope=event.message_stream,
@@ -115,13 +122,13 @@ class PostmarkWebhook:
             event_id=f"{event.record_type}:{event.message_id}:{event.id}:{address}",
             kind=verdict.kind,
             notification_id=mail.notification_id,
-            at=past(at),
+            at=clamp_to_now(at),
             provider=self._name,
             provider_ref=event.message_id or None,
             address=address if verdict.blames_mailbox else None,
             copy=mail.is_copy(address),
             target=mail.copy,
-            detail=words(event.type, event.description, event.details),
+            detail=join_detail(event.type, event.description, event.details),
         )
 
 

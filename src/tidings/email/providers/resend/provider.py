@@ -88,7 +88,7 @@ class ResendProvider(BatchEmailProvider):
         headers = {**self._headers, "Idempotency-Key": f"batch-{uuid4()}", "X-Batch-Validation": "permissive"}
         return ApiRequest(self._url / "emails/batch", headers, body)
 
-    def _split(self, reply: ApiReply) -> Sequence[ApiReply]:
+    def _split_reply(self, reply: ApiReply) -> Sequence[ApiReply]:
         results = reply.decoded(_BatchResults) or _BatchResults()
         parts = [ApiReply(reply.status, reply.headers, bytes(email)) for email in results.data or ()]
         for error in sorted(results.errors or (), key=lambda error: error.index):
@@ -98,7 +98,9 @@ class ResendProvider(BatchEmailProvider):
             parts.insert(error.index, ApiReply(HTTPStatus.UNPROCESSABLE_ENTITY, reply.headers, body))
         return parts
 
-    def _judge(self, reply: ApiReply, _outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, _outbound: OutboundEmail
+    ) -> AcceptedMessage | RejectedMessage | None:
         if reply.status == HTTPStatus.OK:
             ref = reply.field("id")
             return AcceptedMessage(ref) if ref else None
@@ -118,11 +120,11 @@ class ResendProvider(BatchEmailProvider):
             return RejectedMessage(ErrorOwner.RECIPIENT, text)
         return None
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         return ApiRequest(self._url / "domains", self._headers, method="GET")
 
-    def _known_by_ping(self, reply: ApiReply) -> bool:
-        return super()._known_by_ping(reply) or reply.field("name") == _MAY_ONLY_SEND
+    def _is_ping_successful(self, reply: ApiReply) -> bool:
+        return super()._is_ping_successful(reply) or reply.field("name") == _MAY_ONLY_SEND
 
     def _message(self, outbound: OutboundEmail) -> dict[str, Any]:
         email = EmailFields(outbound)

@@ -15,7 +15,14 @@ import msgspec
 from msgspec import Meta
 
 from tidings.contracts.messages import Receipt
-from tidings.delivery.receipts.webhook import Forged, WebhookRequest, check_age, decoded, past, words
+from tidings.delivery.receipts.webhook import (
+    Forged,
+    WebhookRequest,
+    check_age,
+    clamp_to_now,
+    decode_json,
+    join_detail,
+)
 from tidings.email.providers import verdicts
 from tidings.email.providers.references import read_reference
 from tidings.email.providers.resend.provider import ResendConfig
@@ -98,7 +105,7 @@ class ResendWebhook:
         if not any(hmac.compare_digest(one, expected) for one in shown):
             raise Forged("No signature is Resend's for this body: compare the endpoint's secret")
         check_age(timestamp, _OLDEST)
-        return [self._receipt(message_id, decoded(request.body, _Event))]
+        return [self._receipt(message_id, decode_json(request.body, _Event))]
 
     def _receipt(self, message_id: str, event: _Event) -> Receipt | None:
         mail, verdict = read_reference(_tag(event.data.tags), self._paths), _verdict(event)
@@ -114,13 +121,13 @@ class ResendWebhook:
             event_id=message_id,
             kind=verdict.kind,
             notification_id=mail.notification_id,
-            at=past(event.created_at),
+            at=clamp_to_now(event.created_at),
             provider=self._name,
             provider_ref=data.email_id,
             address=named if sure else None,
             copy=copy,
             target=mail.copy,
-            detail=words(data.bounce.reply or data.failed.reason or data.suppressed.message),
+            detail=join_detail(data.bounce.reply or data.failed.reason or data.suppressed.message),
         )
 
 

@@ -56,7 +56,9 @@ class SendGridProvider(HttpEmailProvider):
         body = msgspec.json.encode(self._message(outbound))
         return ApiRequest(self._url / "v3/mail/send", self._headers, body)
 
-    def _judge(self, reply: ApiReply, _outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, _outbound: OutboundEmail
+    ) -> AcceptedMessage | RejectedMessage | None:
         if reply.status == HTTPStatus.ACCEPTED:
             return AcceptedMessage(reply.headers.get("X-Message-Id"))
         errors = reply.objects("errors")
@@ -74,7 +76,7 @@ class SendGridProvider(HttpEmailProvider):
             return RejectedMessage(ErrorOwner.CREDENTIAL, text, sender=True)
         return RejectedMessage(ErrorOwner.CONTENT, text) if reply.status == HTTPStatus.BAD_REQUEST else None
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         # Every key may read its own permissions.
         return ApiRequest(self._url / "v3/scopes", self._headers, method="GET")
 

@@ -91,7 +91,7 @@ class SendGridWebhook:
         except (ValueError, InvalidSignature) as error:
             raise webhook.Forged("The signature is not SendGrid's for this body") from error
         webhook.check_age(timestamp)
-        events = webhook.each_of(request.body, _Event)
+        events = webhook.decode_json_array(request.body, _Event)
         return [found for event in events for found in (self._read(event) if event else [None])]
 
     def _read(self, event: _Event) -> Sequence[webhook.WebhookEvent | None]:
@@ -108,7 +108,7 @@ class SendGridWebhook:
             return None
         return SubscriptionChange(
             event_id=event.sg_event_id,
-            at=webhook.moment(event.timestamp),
+            at=webhook.time_from_unix(event.timestamp),
             provider=self._name,
             address=event.email,
             scope="all emails" if event.asm_group_id is None else f"group {event.asm_group_id}",
@@ -124,13 +124,13 @@ class SendGridWebhook:
             event_id=event.sg_event_id,
             kind=verdict.kind,
             notification_id=mail.notification_id,
-            at=webhook.moment(event.timestamp),
+            at=webhook.time_from_unix(event.timestamp),
             provider=self._name,
             provider_ref=event.sg_message_id,
             address=event.email if verdict.blames_mailbox else None,
             copy=mail.is_copy(event.email),
             target=mail.copy,
-            detail=webhook.words(event.reason or event.response),
+            detail=webhook.join_detail(event.reason or event.response),
         )
 
 

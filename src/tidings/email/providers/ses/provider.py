@@ -98,7 +98,9 @@ class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
             body["ConfigurationSetName"] = self._configuration_set
         return ApiRequest(self._send_url, JSON, msgspec.json.encode(body))
 
-    def _judge(self, reply: ApiReply, outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, outbound: OutboundEmail
+    ) -> AcceptedMessage | RejectedMessage | None:
         if reply.status == HTTPStatus.OK:
             ref = reply.field("MessageId")
             return AcceptedMessage(ref) if ref else None
@@ -117,10 +119,10 @@ class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
             owner = ErrorOwner.RECIPIENT
         return RejectedMessage(owner, text)
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         return ApiRequest(self._url / "v2/email/account", JSON, method="GET")
 
-    def _known_by_ping(self, reply: ApiReply) -> bool:
+    def _is_ping_successful(self, reply: ApiReply) -> bool:
         # The key may have no permission except for sending. But SES checks its signature first, so it is
         # valid.
-        return super()._known_by_ping(reply) or error_code(reply) == _ACCESS_DENIED
+        return super()._is_ping_successful(reply) or error_code(reply) == _ACCESS_DENIED

@@ -14,7 +14,13 @@ from msgspec import Meta
 
 from tidings.contracts.messages import Receipt, SubscriptionChange
 from tidings.delivery.receipts.sns import SnsVerifier
-from tidings.delivery.receipts.webhook import WebhookEvent, WebhookRequest, decoded, past, words
+from tidings.delivery.receipts.webhook import (
+    WebhookEvent,
+    WebhookRequest,
+    clamp_to_now,
+    decode_json,
+    join_detail,
+)
 from tidings.email.providers import verdicts
 from tidings.email.providers.references import read_reference
 from tidings.email.providers.resources import EmailResources
@@ -144,7 +150,7 @@ class SesWebhook:
         message = await self._verifier.read(request.body)
         if message.type != "Notification" or message.message.startswith(_SET_UP_NOTICE):
             return [None]
-        event = decoded(message.message, _Event)
+        event = decode_json(message.message, _Event)
         mail = read_reference(next(iter(event.mail.tags.get("notification_id", [])), None), self._paths)
         if mail is None:
             return [None]
@@ -155,7 +161,7 @@ class SesWebhook:
                 event_id=f"{message.message_id}:{number}",
                 kind=found.verdict.kind,
                 notification_id=mail.notification_id,
-                at=past(found.at),
+                at=clamp_to_now(found.at),
                 provider=self._name,
                 provider_ref=event.mail.message_id,
                 address=found.address if found.verdict.blames_mailbox else None,
@@ -174,7 +180,7 @@ class SesWebhook:
             return None  # the event does not say which recipient it is about
         return SubscriptionChange(
             event_id=event_id,
-            at=past(subscription.timestamp),
+            at=clamp_to_now(subscription.timestamp),
             provider=self._name,
             address=mail.destination[0],
             scope=subscription.contact_list,
@@ -201,13 +207,15 @@ def _findings(event: _Event) -> Iterator[_Finding]:
             yield from _complained(complaint)
         case _Event(event_type="Delivery", delivery=_Delivery() as delivery):
             for address in delivery.recipients:
-                yield _Finding(verdicts.DELIVERED, delivery.timestamp, address, words(delivery.smtp_response))
+                yield _Finding(
+                    verdicts.DELIVERED, delivery.timestamp, address, join_detail(delivery.smtp_response)
+                )
         case _Event(event_type="DeliveryDelay", delivery_delay=_Delay() as delay):
             for one in delay.delayed_recipients:
-                detail = words(delay.delay_type, one.diagnostic_code)
+                detail = join_detail(delay.delay_type, one.diagnostic_code)
                 yield _Finding(verdicts.DEFERRED, delay.timestamp, one.email_address, detail)
         case _Event(event_type="Reject", reject=_Reject() as reject):
-            detail = words("Rejected by SES:", reject.reason)
+            detail = join_detail("Rejected by SES:", reject.reason)
             yield _Finding(verdicts.BLAMELESS, event.mail.timestamp, None, detail)
 
 
@@ -220,7 +228,7 @@ def _bounced(bounce: _Bounce) -> Iterator[_Finding]:
         verdict = eased(
             _BOUNCES.get(kind, verdicts.BLAMELESS), reply, status=status, address=one.email_address
         )
-        yield _Finding(verdict, bounce.timestamp, one.email_address, words(*kind, one.diagnostic_code))
+        yield _Finding(verdict, bounce.timestamp, one.email_address, join_detail(*kind, one.diagnostic_code))
 
 
 def _complained(complaint: _Complaint) -> Iterator[_Finding]:
@@ -232,5 +240,5 @@ def _complained(complaint: _Complaint) -> Iterator[_Finding]:
     # If there are several recipients, any of them may have complained.
     sure = len(recipients) == 1
     for one in recipients:
-        detail = words(complaint.complaint_feedback_type, complaint.complaint_sub_type)
+        detail = join_detail(complaint.complaint_feedback_type, complaint.complaint_sub_type)
         yield _Finding(verdict, complaint.timestamp, one.email_address if sure else None, detail)

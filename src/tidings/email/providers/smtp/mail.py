@@ -13,7 +13,7 @@ from tidings.kit.mail.addresses import ascii_address
 LARGE_MAIL_BYTES: Final = 1024 * 1024
 """From this size on, an email occupies its connection for so long that other emails need their own."""
 
-_UNSPEAKABLE = re.compile(r"[\x00-\x20<>\x7f]")
+_FORBIDDEN = re.compile(r"[\x00-\x20<>\x7f]")
 
 
 @dataclass(slots=True)
@@ -35,9 +35,9 @@ class Envelope:
             ValueError: an address is not possible in SMTP. The message is for the timeline.
         """
         try:
-            sender = _speakable(_return_path(outbound, paths))
-            copies = {key: _speakable(ascii_address(one)) for key, one in copies_of(outbound).items()}
-            recipients = [_speakable(address) for address in addresses(outbound)]
+            sender = _check_address(_return_path(outbound, paths))
+            copies = {key: _check_address(ascii_address(one)) for key, one in copies_of(outbound).items()}
+            recipients = [_check_address(address) for address in addresses(outbound)]
         except ValueError as error:
             raise ValueError(f"An address cannot be written in SMTP (RFC 5321, RFC 5891): {error}") from error
         return cls(sender, recipients, {address: key for key, address in reversed(copies.items())})
@@ -69,8 +69,8 @@ def _return_path(outbound: OutboundEmail, paths: ReturnPath) -> str:
     )
 
 
-def _speakable(address: str) -> str:
+def _check_address(address: str) -> str:
     """The address, unless it would end a command or start another."""
-    if _UNSPEAKABLE.search(address):
+    if _FORBIDDEN.search(address):
         raise ValueError("The address holds a space, a control character, < or >")
     return address

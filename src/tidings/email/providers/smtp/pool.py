@@ -9,7 +9,7 @@ from tidings.contracts.codes import Priority
 from tidings.email.providers.smtp.errors import ReplyRefused, SmtpError
 from tidings.email.providers.smtp.login import Login
 from tidings.email.providers.smtp.replies import limits_connections
-from tidings.email.providers.smtp.scheduler import Request, SmtpScheduler
+from tidings.email.providers.smtp.scheduler import SlotRequest, SmtpScheduler
 from tidings.email.providers.smtp.server import SmtpServer
 from tidings.email.providers.smtp.session import SmtpSession
 
@@ -40,8 +40,8 @@ class SmtpPool:
         self._seconds = seconds
         self._idle: list[SmtpSession] = []
         self._closed = False
-        self._careful_until = 0.0
-        self._apart_until = 0.0
+        self._sends_ahead_from = 0.0
+        self._joins_from = 0.0
         self._open = 0
         self._opening = 0
         # Reading these numbers on request costs less than counting each change.
@@ -53,20 +53,20 @@ class SmtpPool:
     @property
     def sends_ahead(self) -> bool:
         """Whether DATA may be sent before the replies to the envelope."""
-        return monotonic() >= self._careful_until
+        return monotonic() >= self._sends_ahead_from
 
     @property
     def joins_emails(self) -> bool:
         """Whether the next email may be announced together with a body."""
-        return monotonic() >= max(self._careful_until, self._apart_until)
+        return monotonic() >= max(self._sends_ahead_from, self._joins_from)
 
-    def keep_apart(self, seconds: float) -> None:
+    def pause_joining(self, seconds: float) -> None:
         """Announce no email behind another one for this time."""
-        self._apart_until = monotonic() + seconds
+        self._joins_from = monotonic() + seconds
 
-    def be_careful(self, seconds: float) -> None:
+    def pause_sending_ahead(self, seconds: float) -> None:
         """Send nothing ahead for this time."""
-        self._careful_until = max(self._careful_until, monotonic() + seconds)
+        self._sends_ahead_from = max(self._sends_ahead_from, monotonic() + seconds)
 
     async def take(self, *, fresh: bool = False) -> SmtpSession:
         """A connection that is encrypted, logged in and ready for MAIL; with `fresh`, a new one.
@@ -85,7 +85,7 @@ class SmtpPool:
                     self.drop(session)
         return await self._connect()
 
-    def give_back(self, session: SmtpSession) -> None:
+    def release(self, session: SmtpSession) -> None:
         """Keep a connection for the next email, if it can be used again."""
         if session.usable and not self._closed:
             self._idle.append(session)
@@ -104,11 +104,11 @@ class SmtpPool:
         `reductions` is the scheduler's number from before the failed conversation.
         """
         is_limit = isinstance(error, ReplyRefused) and limits_connections(error.reply.text)
-        return is_limit and self.scheduler.lower(reductions)
+        return is_limit and self.scheduler.reduce_limit(reductions)
 
     async def check(self, *, fresh: bool = False) -> None:
         """Wait for a place, and raise SmtpError unless a connection works."""
-        request, reductions = Request(Priority.NORMAL), self.scheduler.reductions
+        request, reductions = SlotRequest(Priority.NORMAL), self.scheduler.reductions
         self.scheduler.add(request)
         try:
             await request.until_taken()
@@ -116,7 +116,7 @@ class SmtpPool:
             try:
                 await session.reset()
             finally:
-                self.give_back(session)
+                self.release(session)
         except SmtpError as error:
             self.shrinks_for(error, reductions)
             raise

@@ -6,19 +6,19 @@ from time import monotonic
 from typing import Final
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven, Provider, Turn
-from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.channel import ProbeResult, Provider, RecordAndClaim
+from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.delivery.providers.http import REJECTED_LOGIN_SECONDS
 from tidings.email.composed_email import ComposedEmail, have_large_files
 from tidings.email.mime.builder import write_emails
 from tidings.email.providers.resources import EmailResources
-from tidings.email.providers.smtp.answers import failed, words
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.errors import SmtpError
-from tidings.email.providers.smtp.line import EmailSend, Line, QueuedEmail
 from tidings.email.providers.smtp.login import login_of
 from tidings.email.providers.smtp.mail import LARGE_MAIL_BYTES, Envelope, Mail
 from tidings.email.providers.smtp.pool import SmtpPool
+from tidings.email.providers.smtp.responses import refusal_from_error, to_detail
+from tidings.email.providers.smtp.send_loop import EmailSend, QueuedEmail, SendLoop
 from tidings.email.providers.smtp.server import server_of
 
 WRITTEN_TOGETHER: Final = 16
@@ -42,7 +42,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         self._paths = resources.return_path
         self._rejected_login: SmtpError | None = None
         self._rejected_until = 0.0
-        self._lines: set[Line] = set()
+        self._send_loops: set[SendLoop] = set()
         self._pool = SmtpPool(
             name,
             replace(server_of(name, config), ehlo_name=resources.ehlo_name),
@@ -51,12 +51,12 @@ class SmtpProvider(Provider[ComposedEmail, str]):
             seconds=config.seconds,
         )
 
-    async def send_all(self, sends: Sequence[EmailSend], turn: Turn) -> None:
+    async def send_all(self, sends: Sequence[EmailSend], record_and_claim: RecordAndClaim) -> None:
         if all(send.outbound.content.file_bytes < LARGE_MAIL_BYTES for send in sends):
-            await self._send_list(sends, turn)
+            await self._send_list(sends, record_and_claim)
             return
         async with self._pool.scheduler.admitting_large(sends[0].outbound.message.priority):
-            await self._send_list(sends, turn)
+            await self._send_list(sends, record_and_claim)
 
     async def ping(self) -> None:
         """Raise SmtpError unless the server accepts our login.
@@ -68,85 +68,91 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         try:
             await self._pool.check()
         except SmtpError as error:
-            if failed(self.name, error).owner is ErrorOwner.CREDENTIAL:
+            if refusal_from_error(self.name, error).owner is ErrorOwner.CREDENTIAL:
                 self._rejected_login, self._rejected_until = error, monotonic() + REJECTED_LOGIN_SECONDS
             raise
 
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Connect and log in again: an open connection does not show that the password has changed."""
         try:
             await self._pool.check(fresh=True)
         except SmtpError as error:
-            return failed(self.name, error)
-        return Proven("The login works" if self._config.username else "The connection works. No login is set")
+            return refusal_from_error(self.name, error)
+        return ProbeResult(
+            "The login works" if self._config.username else "The connection works. No login is set"
+        )
 
     async def close(self) -> None:
         """Close the connections to the server."""
         await self._pool.close()
 
-    async def _send_list(self, sends: Sequence[EmailSend], turn: Turn) -> None:
+    async def _send_list(self, sends: Sequence[EmailSend], record_and_claim: RecordAndClaim) -> None:
         """Write the emails a little ahead of the network, and queue them behind those of other lists."""
         step = 1 if have_large_files([send.outbound for send in sends]) else WRITTEN_TOGETHER
         queued: list[QueuedEmail] = []
         try:
             for start in range(0, len(sends), step):
-                emails = await self._write(sends[start : start + step], turn)
+                emails = await self._build_emails(sends[start : start + step], record_and_claim)
                 queued += emails
                 self._pool.scheduler.add(*emails)
                 if emails and start + step < len(sends):
                     await emails[0].until_taken()
-            await _ends(queued)
+            await _wait_until_ended(queued)
         finally:
             for email in queued:
                 self._withdraw(email)
-            await _ends(queued)  # an answer that has come is still recorded
+            await _wait_until_ended(queued)  # an answer that has come is still recorded
 
-    async def _write(self, sends: Sequence[EmailSend], turn: Turn) -> list[QueuedEmail]:
+    async def _build_emails(
+        self, sends: Sequence[EmailSend], record_and_claim: RecordAndClaim
+    ) -> list[QueuedEmail]:
         """The emails that can be written. The others get their answer."""
         emails: list[QueuedEmail] = []
-        answers: list[tuple[EmailSend, Answer]] = []
+        responses: list[tuple[EmailSend, ProviderResponse]] = []
         outbounds = [send.outbound for send in sends]
         contents = await write_emails(outbounds, feedback_id=self._config.adds_feedback_id)
         for send, content in zip(sends, contents, strict=True):
             try:
-                mail = self._mail(send, content)
+                mail = self._build_mail(send, content)
             except Exception as error:  # noqa: BLE001 - a bug must not fail the other emails
                 send.fail(error)
                 continue
             if isinstance(mail, Refused):
-                answers.append((send, mail))
+                responses.append((send, mail))
             else:
-                emails.append(QueuedEmail(send, mail, turn, self._start_line))
-        if answers:
-            await turn(answers, [])
+                emails.append(QueuedEmail(send, mail, record_and_claim, self._start_send_loop))
+        if responses:
+            await record_and_claim(responses, [])
         return emails
 
-    def _mail(self, send: EmailSend, content: bytes | Exception) -> Mail | Refused:
+    def _build_mail(self, send: EmailSend, content: bytes | Exception) -> Mail | Refused:
         try:
             envelope = Envelope.of(send.outbound, self._paths)
         except ValueError as error:
-            return Refused(self.name, ErrorOwner.RECIPIENT, words(error))
+            return Refused(self.name, ErrorOwner.RECIPIENT, to_detail(error))
         if isinstance(content, ValueError):
-            return Refused(self.name, ErrorOwner.CONTENT, words(f"The email cannot be written: {content}"))
+            return Refused(
+                self.name, ErrorOwner.CONTENT, to_detail(f"The email cannot be written: {content}")
+            )
         if isinstance(content, Exception):
             raise content
         return Mail(envelope, content)
 
-    def _start_line(self, first: QueuedEmail) -> None:
-        line = Line(self._pool, first, self._config.data_seconds)
-        self._lines.add(line)  # the event loop does not keep a task alive
-        line.task.add_done_callback(lambda _: self._lines.discard(line))
+    def _start_send_loop(self, first: QueuedEmail) -> None:
+        send_loop = SendLoop(self._pool, first, self._config.data_seconds)
+        self._send_loops.add(send_loop)  # the event loop does not keep a task alive
+        send_loop.task.add_done_callback(lambda _: self._send_loops.discard(send_loop))
 
     def _withdraw(self, email: QueuedEmail) -> None:
         """End an email without an answer, unless it has one."""
-        if not (email.is_answered or email.has_ended):
+        if not (email.has_response or email.has_ended):
             email.end()
             self._pool.scheduler.withdraw(email)
-            if email.line is not None:
-                email.line.break_off()
+            if email.send_loop is not None:
+                email.send_loop.abort()
 
 
-async def _ends(emails: Sequence[QueuedEmail]) -> None:
+async def _wait_until_ended(emails: Sequence[QueuedEmail]) -> None:
     for email in reversed(emails):  # in this order, the task wakes up about once
         if not email.has_ended:
             await email.until_ended()

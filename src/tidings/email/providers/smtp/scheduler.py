@@ -13,7 +13,7 @@ from tidings.contracts.codes import Priority
 
 RAISED_AFTER_SECONDS: Final = 60.0
 """How long after a rejected connection the limit is raised by one."""
-FEWEST: Final = 3
+MIN_SLOTS: Final = 3
 PER_SECOND: Final = 500
 """More emails than one process can send in a second, because of the cost of the other steps."""
 REMEMBERED: Final = 50
@@ -21,7 +21,7 @@ LATE_SECONDS: Final = 0.25
 LATE_FACTOR: Final = 4
 
 
-class Request:
+class SlotRequest:
     """An email, or a check of the login, that asks for a place. It `is_taken` when it leaves the queue."""
 
     def __init__(self, lane: Priority) -> None:
@@ -32,14 +32,14 @@ class Request:
 
     async def until_taken(self) -> None:
         while not self.is_taken:
-            await self._change()
+            await self._next_change()
 
     def wake(self) -> None:
         """Tell the caller about a change. Few requests have one that waits, so they have no `Event`."""
         if self._changed is not None and not self._changed.done():
             self._changed.set_result(None)
 
-    def _change(self) -> asyncio.Future[None]:
+    def _next_change(self) -> asyncio.Future[None]:
         self._changed = asyncio.get_running_loop().create_future()
         return self._changed
 
@@ -59,15 +59,15 @@ class _Lane:
         self.late = 0
         self.large = 0
         self.large_left = asyncio.Event()
-        self.needed = FEWEST
-        self.patience = LATE_SECONDS
+        self.needed = MIN_SLOTS
+        self.late_after = LATE_SECONDS
         self.fastest = inf
-        self.waiting: deque[Request] = deque()
+        self.waiting: deque[SlotRequest] = deque()
         self.times: deque[float] = deque(maxlen=REMEMBERED)
 
 
 class SmtpScheduler:
-    """At most `most` places, and fewer while the server rejects connections.
+    """At most `max_slots` places, and fewer while the server rejects connections.
 
     Bulk emails can use half of the places, and bulk and normal ones together three quarters. So a critical
     email does not have to wait for one of them. If the number is too small, all share it, and critical emails
@@ -77,15 +77,15 @@ class SmtpScheduler:
     server that hangs on some emails does not delay others.
     """
 
-    def __init__(self, most: int, clock: Callable[[], float] = monotonic) -> None:
-        self._most = most
+    def __init__(self, max_slots: int, clock: Callable[[], float] = monotonic) -> None:
+        self._max_slots = max_slots
         self._clock = clock
         self._raise_at = 0.0
         self._numbers = count()
         self._lanes = {lane: _Lane() for lane in Priority}
         self._critical, self._bulk = self._lanes[Priority.CRITICAL], self._lanes[Priority.BULK]
         self.taken = 0
-        self.limit = most
+        self.limit = max_slots
         """The current number of places."""
         self.reductions = 0
 
@@ -94,37 +94,37 @@ class SmtpScheduler:
         """How many emails wait for a place."""
         return sum(len(lane.waiting) for lane in self._lanes.values())
 
-    def patience(self, lane: Priority) -> float:
+    def late_after(self, lane: Priority) -> float:
         """Seconds after which a reply is late, compared with the others."""
-        return self._lanes[lane].patience
+        return self._lanes[lane].late_after
 
     @asynccontextmanager
     async def admitting_large(self, lane: Priority) -> AsyncIterator[None]:
         """Wait until a large email may ask for a connection. Those of a priority get a third of them."""
-        own = self._lanes[lane]
-        while own.large >= max(1, self.limit // 3):
-            own.large_left.clear()
-            await own.large_left.wait()
-        own.large += 1
+        state = self._lanes[lane]
+        while state.large >= max(1, self.limit // 3):
+            state.large_left.clear()
+            await state.large_left.wait()
+        state.large += 1
         try:
             yield
         finally:
-            own.large -= 1
-            own.large_left.set()
+            state.large -= 1
+            state.large_left.set()
 
-    def add(self, *requests: Request) -> None:
+    def add(self, *requests: SlotRequest) -> None:
         """Let requests wait for a place, in the order of arrival."""
         for request in requests:
             request.number = next(self._numbers)
             self._lanes[request.lane].waiting.append(request)
-        self._let_in()
+        self._admit_waiters()
 
-    def put_back(self, request: Request) -> None:
+    def put_back(self, request: SlotRequest) -> None:
         """Put a request that has no place at the head of its queue again."""
         self._lanes[request.lane].waiting.appendleft(request)
-        self._let_in()
+        self._admit_waiters()
 
-    def withdraw(self, request: Request) -> bool:
+    def withdraw(self, request: SlotRequest) -> bool:
         """Remove a request from its queue. False if it was not waiting."""
         try:
             self._lanes[request.lane].waiting.remove(request)
@@ -132,20 +132,20 @@ class SmtpScheduler:
             return False
         return True
 
-    def successor(self, lane: Priority) -> Request | None:
+    def successor(self, lane: Priority) -> SlotRequest | None:
         """The request that would get a place of this priority if it were released. None if that is another's.
 
         `take` lets it have the place without a release.
         """
-        own = self._lanes[lane]
-        if not own.waiting:
+        state = self._lanes[lane]
+        if not state.waiting:
             return None
-        self._count(own, -1)
-        is_next = self._next() is own
-        self._count(own, 1)
-        return own.waiting[0] if is_next else None
+        self._count_slots(state, -1)
+        is_next = self._next_lane() is state
+        self._count_slots(state, 1)
+        return state.waiting[0] if is_next else None
 
-    def take(self, lane: Priority) -> Request:
+    def take(self, lane: Priority) -> SlotRequest:
         """Remove the first request from its queue."""
         request = self._lanes[lane].waiting.popleft()
         request.is_taken = True
@@ -154,29 +154,29 @@ class SmtpScheduler:
 
     def leave(self, lane: Priority) -> None:
         """Release a place."""
-        self._count(self._lanes[lane], -1)
-        self._let_in()
+        self._count_slots(self._lanes[lane], -1)
+        self._admit_waiters()
 
-    def took(self, lane: Priority, seconds: float) -> None:
+    def record_duration(self, lane: Priority, seconds: float) -> None:
         """Take note of how long an accepted email had its connection."""
-        own = self._lanes[lane]
-        forgotten = own.times[0] if len(own.times) == REMEMBERED else inf
-        own.times.append(seconds)
-        if own.fastest < seconds and own.fastest < forgotten:
+        state = self._lanes[lane]
+        forgotten = state.times[0] if len(state.times) == REMEMBERED else inf
+        state.times.append(seconds)
+        if state.fastest < seconds and state.fastest < forgotten:
             return
         # The fastest recent reply shows the server's own time. The others also waited for this process.
-        own.fastest = min(own.times)
-        own.patience = max(LATE_SECONDS, LATE_FACTOR * own.fastest)
-        before, own.needed = own.needed, FEWEST + ceil(own.fastest * PER_SECOND)
-        if own.needed > before:
-            self._let_in()
+        state.fastest = min(state.times)
+        state.late_after = max(LATE_SECONDS, LATE_FACTOR * state.fastest)
+        before, state.needed = state.needed, MIN_SLOTS + ceil(state.fastest * PER_SECOND)
+        if state.needed > before:
+            self._admit_waiters()
 
     def count_late(self, lane: Priority, change: int) -> None:
         """Take note that the reply for a place is late (1), which lets another email in, or has come (-1)."""
         self._lanes[lane].late += change
-        self._let_in()
+        self._admit_waiters()
 
-    def lower(self, reductions: int) -> bool:
+    def reduce_limit(self, reductions: int) -> bool:
         """Reduce the places, because the server rejected a connection. False if only one is left.
 
         `reductions` is their number when the email began. If there was one since then, the email failed for
@@ -191,33 +191,33 @@ class SmtpScheduler:
         self.limit -= max(1, self.limit // 4)
         return True
 
-    def _count(self, own: _Lane, places: int) -> None:
-        own.taken += places
-        self.taken += places
+    def _count_slots(self, state: _Lane, slots: int) -> None:
+        state.taken += slots
+        self.taken += slots
 
-    def _let_in(self) -> None:
-        while (own := self._next()) is not None:
-            self._count(own, 1)
-            self.take(own.waiting[0].lane).begin()
+    def _admit_waiters(self) -> None:
+        while (state := self._next_lane()) is not None:
+            self._count_slots(state, 1)
+            self.take(state.waiting[0].lane).begin()
 
-    def _next(self) -> _Lane | None:
+    def _next_lane(self) -> _Lane | None:
         """The queue whose first request can get a place now: the critical one, or the longest wait."""
-        if self.limit < self._most and self._clock() >= self._raise_at:
+        if self.limit < self._max_slots and self._clock() >= self._raise_at:
             self.limit += 1
             self._raise_at = self._clock() + RAISED_AFTER_SECONDS
         first = None
-        for own in self._lanes.values():
-            if own.waiting and self._is_free(own):
-                if own is self._critical:
-                    return own
-                if first is None or own.waiting[0].number < first.waiting[0].number:
-                    first = own
+        for state in self._lanes.values():
+            if state.waiting and self._has_free_slot(state):
+                if state is self._critical:
+                    return state
+                if first is None or state.waiting[0].number < first.waiting[0].number:
+                    first = state
         return first
 
-    def _is_free(self, own: _Lane) -> bool:
+    def _has_free_slot(self, state: _Lane) -> bool:
         return (
-            own.taken - own.late < own.needed
+            state.taken - state.late < state.needed
             and self.taken < self.limit
-            and (own is self._critical or self.taken - self._critical.taken < self.limit - self.limit // 4)
-            and (own is not self._bulk or own.taken < self.limit - self.limit // 2)
+            and (state is self._critical or self.taken - self._critical.taken < self.limit - self.limit // 4)
+            and (state is not self._bulk or state.taken < self.limit - self.limit // 2)
         )

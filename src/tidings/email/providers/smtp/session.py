@@ -19,9 +19,9 @@ EMAILS_PER_CONNECTION: Final = 1000
 USUAL_EMAILS: Final = 100
 """Some servers accept no more over one connection, and they say so in many different ways."""
 
-_GO_ON: Final = 354
-_QUESTION: Final = 334
-_GOODBYE_SECONDS: Final = 1.0
+_START_INPUT: Final = 354
+_AUTH_CHALLENGE: Final = 334
+_QUIT_SECONDS: Final = 1.0
 NO_SMTPUTF8: Final = "The server does not accept non-ASCII letters before the @ (no SMTPUTF8)"
 
 
@@ -33,10 +33,10 @@ class SmtpSession:
         self._seconds = seconds
         self._closing = False
         self._extensions: dict[str, str] = {}
-        self._most_bytes = 0
+        self._max_bytes = 0
         self._pipelines = False
         """Whether the server accepts several commands in one write (RFC 2920)."""
-        self._go_on: SmtpReply | None = None
+        self._data_reply: SmtpReply | None = None
         self._announced = 0
         """How many commands of the next email were sent with the last body."""
         self._is_clean = True
@@ -53,14 +53,14 @@ class SmtpSession:
         Raises:
             SmtpError: a step failed. The connection is closed.
         """
-        wire = await _connected(server, seconds)
+        wire = await _connect(server, seconds)
         session = cls(wire, seconds)
         try:
-            await session._answer(Stage.CONNECT)
-            await session._introduce(server)
+            await session._read_positive_reply(Stage.CONNECT)
+            await session._send_ehlo(server)
             if server.tls == "starttls":
                 await session._start_tls(server)
-                await session._introduce(server)
+                await session._send_ehlo(server)
             if login is not None:
                 await session._log_in(login)
         except BaseException:
@@ -87,7 +87,7 @@ class SmtpSession:
         This happens if an email must not be sent after all, or if the server rejects the only recipient but
         still expects a body (RFC 2920, section 3.1).
         """
-        return self._go_on is not None and self._go_on.code == _GO_ON
+        return self._data_reply is not None and self._data_reply.code == _START_INPUT
 
     @property
     def may_be_used_up(self) -> bool:
@@ -106,9 +106,9 @@ class SmtpSession:
         """The reason why this server cannot accept the email, if that is known before sending it."""
         if mail.utf8 and "smtputf8" not in self._extensions:
             return NO_SMTPUTF8
-        if 0 < self._most_bytes < len(mail.content):
+        if 0 < self._max_bytes < len(mail.content):
             return (
-                f"The email has {len(mail.content)} bytes, and the server accepts at most {self._most_bytes}"
+                f"The email has {len(mail.content)} bytes, and the server accepts at most {self._max_bytes}"
             )
         return None
 
@@ -134,7 +134,7 @@ class SmtpSession:
         """Whether all replies for the announced email, or the end of the connection, come in time."""
         return await self._wire.responds_within(seconds)
 
-    async def envelope(self, mail: Mail, *, ahead: bool) -> list[SmtpReply]:
+    async def send_envelope(self, mail: Mail, *, ahead: bool) -> list[SmtpReply]:
         """Announce an email, and return the replies for each recipient. If possible, this is a single write.
 
         `ahead` also announces the body, if there is one recipient. If the email was announced together with
@@ -145,32 +145,34 @@ class SmtpSession:
             ConversationLost: no reply.
         """
         recipients, sent = mail.envelope.recipients, self._announced
-        self._go_on, self._announced, self._is_clean = None, 0, False
+        self._data_reply, self._announced, self._is_clean = None, 0, False
         self._emails += 1
         if not self._pipelines:
-            mail_from, *rcpts = self._commands(mail, ahead=False)
-            sender = await self._command(Stage.MAIL, mail_from)
-            replies = [await self._ask(Stage.RECIPIENT, rcpt) for rcpt in rcpts]
+            mail_from, *rcpts = self._envelope_commands(mail, ahead=False)
+            sender = await self._send_checked_command(Stage.MAIL, mail_from)
+            replies = [await self._send_command(Stage.RECIPIENT, rcpt) for rcpt in rcpts]
         else:
             if not sent:
-                commands = self._commands(mail, ahead=ahead and len(recipients) == 1)
+                commands = self._envelope_commands(mail, ahead=ahead and len(recipients) == 1)
                 sent = len(commands)
                 self._write(Stage.MAIL, b"".join(commands), answers=sent)
-            sender = await self._reply(Stage.MAIL)
+            sender = await self._read_reply(Stage.MAIL)
             replies = []
             for _ in recipients:
-                replies.append(await self._reply(Stage.RECIPIENT))
+                replies.append(await self._read_reply(Stage.RECIPIENT))
         if sent > 1 + len(recipients):
-            self._go_on = await self._reply(Stage.DATA)
-            if self._go_on.positive:  # it answers something else: the previous email got two replies
-                raise ConversationLost(Stage.MAIL, f"The server's replies are out of step: {self._go_on}")
+            self._data_reply = await self._read_reply(Stage.DATA)
+            if self._data_reply.positive:  # it answers something else: the previous email got two replies
+                raise ConversationLost(
+                    Stage.MAIL, f"The server's replies are out of step: {self._data_reply}"
+                )
         if not sender.positive:  # the later replies were read anyway, to keep the order
             raise ReplyRefused(Stage.MAIL, sender)
         if not replies[0].positive:
             raise ReplyRefused(Stage.RECIPIENT, replies[0])
         return replies
 
-    async def body(self, mail: Mail, seconds: float, following: Mail | None) -> SmtpReply:
+    async def send_body(self, mail: Mail, seconds: float, following: Mail | None) -> SmtpReply:
         """Send the announced email. The same write announces the `following` one, which `can_follow`.
 
         `seconds` limits the wait for the final reply.
@@ -178,14 +180,17 @@ class SmtpSession:
         Raises:
             ReplyRefused, ConversationLost: at stage BODY, the server may have received some of the content.
         """
-        go_on, self._go_on = self._go_on or await self._ask(Stage.DATA, b"DATA\r\n"), None
-        if go_on.code != _GO_ON:
-            raise ReplyRefused(Stage.DATA, go_on)
-        commands = self._commands(following, ahead=True) if following else []
+        data_reply, self._data_reply = (
+            self._data_reply or await self._send_command(Stage.DATA, b"DATA\r\n"),
+            None,
+        )
+        if data_reply.code != _START_INPUT:
+            raise ReplyRefused(Stage.DATA, data_reply)
+        commands = self._envelope_commands(following, ahead=True) if following else []
         # If this write fails, nothing was sent.
-        self._write(Stage.DATA, *_dotted(mail.content), *commands, answers=1 + len(commands))
+        self._write(Stage.DATA, *_dot_stuff(mail.content), *commands, answers=1 + len(commands))
         self._announced, self.is_reused = len(commands), True
-        reply = await self._answer(Stage.BODY, seconds)
+        reply = await self._read_positive_reply(Stage.BODY, seconds)
         self._is_clean = True
         return reply
 
@@ -195,7 +200,7 @@ class SmtpSession:
         Raises:
             SmtpError: the server is not responding.
         """
-        await self._command(Stage.MAIL, b"RSET\r\n")
+        await self._send_checked_command(Stage.MAIL, b"RSET\r\n")
         self._is_clean = True
 
     async def quit(self) -> None:
@@ -203,7 +208,7 @@ class SmtpSession:
         if self.usable:
             with suppress(ReplyRefused, ConversationLost):
                 self._write(Stage.MAIL, b"QUIT\r\n")
-                await self._reply(Stage.MAIL, min(self._seconds, _GOODBYE_SECONDS))
+                await self._read_reply(Stage.MAIL, min(self._seconds, _QUIT_SECONDS))
                 self._wire.close()
                 return
         self._wire.abort()
@@ -212,7 +217,7 @@ class SmtpSession:
         """Close the connection immediately, without QUIT."""
         self._wire.abort()
 
-    def _commands(self, mail: Mail, *, ahead: bool) -> list[bytes]:
+    def _envelope_commands(self, mail: Mail, *, ahead: bool) -> list[bytes]:
         """MAIL, each RCPT, and with `ahead` also DATA."""
         size = f" SIZE={len(mail.content)}" if "size" in self._extensions else ""
         commands = [f"MAIL FROM:<{mail.envelope.sender}>{size}{' SMTPUTF8' * mail.utf8}\r\n".encode()]
@@ -222,23 +227,23 @@ class SmtpSession:
             commands.append(b"DATA\r\n")
         return commands
 
-    async def _introduce(self, server: SmtpServer) -> None:
+    async def _send_ehlo(self, server: SmtpServer) -> None:
         # Our own IP address is a valid name that needs no DNS (RFC 5321, section 4.1.3).
         own = self._wire.own_address
         name = server.ehlo_name or (f"[IPv6:{own}]" if ":" in own else f"[{own}]")
-        reply = await self._ask(Stage.CONNECT, f"EHLO {name}\r\n".encode())
+        reply = await self._send_command(Stage.CONNECT, f"EHLO {name}\r\n".encode())
         if not reply.positive and reply.code != CLOSING:
-            reply = await self._command(Stage.CONNECT, f"HELO {name}\r\n".encode())
+            reply = await self._send_checked_command(Stage.CONNECT, f"HELO {name}\r\n".encode())
         lines = (line.lower().partition(" ") for line in reply.lines[1:])
         self._extensions = {keyword: parameters for keyword, _, parameters in lines}
         self._pipelines = "pipelining" in self._extensions
         size = self._extensions.get("size", "")  # RFC 1870
-        self._most_bytes = int(size) if size.isascii() and size.isdigit() else 0
+        self._max_bytes = int(size) if size.isascii() and size.isdigit() else 0
 
     async def _start_tls(self, server: SmtpServer) -> None:
         if "starttls" not in self._extensions or server.context is None:
             raise OperatorNeeded(f"{server} does not offer STARTTLS, and nothing is sent unencrypted")
-        await self._command(Stage.CONNECT, b"STARTTLS\r\n")
+        await self._send_checked_command(Stage.CONNECT, b"STARTTLS\r\n")
         try:
             await self._wire.start_tls(server.context, server.host, self._seconds)
         except (OSError, TimeoutError) as error:
@@ -247,24 +252,24 @@ class SmtpSession:
     async def _log_in(self, login: Login) -> None:
         mechanism = login.choose(self._extensions.get("auth", "").split())
         opening, answers = await login.secrets(mechanism)
-        reply = await self._ask(Stage.LOGIN, f"AUTH {opening}\r\n".encode())
+        reply = await self._send_command(Stage.LOGIN, f"AUTH {opening}\r\n".encode())
         for answer in answers:
-            if reply.code == _QUESTION:
-                reply = await self._ask(Stage.LOGIN, f"{answer}\r\n".encode())
+            if reply.code == _AUTH_CHALLENGE:
+                reply = await self._send_command(Stage.LOGIN, f"{answer}\r\n".encode())
         if not reply.positive:
             login.refused()
             raise ReplyRefused(Stage.LOGIN, reply)
 
-    async def _ask(self, stage: Stage, command: bytes) -> SmtpReply:
+    async def _send_command(self, stage: Stage, command: bytes) -> SmtpReply:
         self._write(stage, command)
-        return await self._reply(stage)
+        return await self._read_reply(stage)
 
-    async def _command(self, stage: Stage, command: bytes) -> SmtpReply:
+    async def _send_checked_command(self, stage: Stage, command: bytes) -> SmtpReply:
         self._write(stage, command)
-        return await self._answer(stage)
+        return await self._read_positive_reply(stage)
 
-    async def _answer(self, stage: Stage, seconds: float | None = None) -> SmtpReply:
-        reply = await self._reply(stage, seconds)
+    async def _read_positive_reply(self, stage: Stage, seconds: float | None = None) -> SmtpReply:
+        reply = await self._read_reply(stage, seconds)
         if not reply.positive:
             raise ReplyRefused(stage, reply)
         return reply
@@ -275,7 +280,7 @@ class SmtpSession:
         except ConnectionError as error:
             raise ConversationLost(stage, str(error)) from error
 
-    async def _reply(self, stage: Stage, seconds: float | None = None) -> SmtpReply:
+    async def _read_reply(self, stage: Stage, seconds: float | None = None) -> SmtpReply:
         while (reply := self._wire.next_reply()) is None:
             try:
                 await self._wire.more(self._seconds if seconds is None else seconds)
@@ -288,7 +293,7 @@ class SmtpSession:
         return reply
 
 
-async def _connected(server: SmtpServer, seconds: float) -> Wire:
+async def _connect(server: SmtpServer, seconds: float) -> Wire:
     tls = server.context if server.tls == "implicit" else None
     try:
         async with asyncio.timeout(seconds):
@@ -311,7 +316,7 @@ def _connect_failure(server: SmtpServer, error: Exception) -> OperatorNeeded | C
     return ConversationLost(Stage.CONNECT, f"No connection to {server}: {message}{hint}")
 
 
-def _dotted(content: bytes) -> tuple[bytes, ...]:
+def _dot_stuff(content: bytes) -> tuple[bytes, ...]:
     """The content with doubled dots at the start of lines, and the final dot (RFC 5321, 4.5.2)."""
     doubled = content.replace(b"\r\n.", b"\r\n..")
     first = b"." if content.startswith(b".") else b""

@@ -79,7 +79,7 @@ class Http2Connection(asyncio.Protocol):
         deadline = asyncio.get_running_loop().time() + seconds
         try:
             async with asyncio.timeout_at(deadline):
-                await self._room(len(body))
+                await self._wait_for_capacity(len(body))
         except TimeoutError as error:
             self.retire()
             raise Unprocessed(f"the server took no further request within {seconds:g} s") from error
@@ -157,15 +157,15 @@ class Http2Connection(asyncio.Protocol):
         self._ponged()
         self.closed.set_result(None)
 
-    async def _room(self, size: int) -> None:
+    async def _wait_for_capacity(self, size: int) -> None:
         """Wait until the server accepts another request of this size."""
         while self.takes_more and (
             self._h2.open_outbound_streams >= self._h2.remote_settings.max_concurrent_streams
             or self._h2.outbound_flow_control_window < size
         ):
-            turn = asyncio.get_running_loop().create_future()
-            self._waiting.append(turn)
-            await turn
+            waiter = asyncio.get_running_loop().create_future()
+            self._waiting.append(waiter)
+            await waiter
         if not self.takes_more:
             raise Unprocessed("the connection is closing")
 
@@ -182,10 +182,10 @@ class Http2Connection(asyncio.Protocol):
 
     def _proceed(self) -> None:
         """Wake the requests that wait for a place. Close the connection if it is no longer needed."""
-        turns, self._waiting = self._waiting, deque()
-        for turn in turns:
-            if not turn.done():
-                turn.set_result(None)
+        waiters, self._waiting = self._waiting, deque()
+        for waiter in waiters:
+            if not waiter.done():
+                waiter.set_result(None)
         if not self.takes_more and not self._exchanges and not self._transport.is_closing():
             self._shut()
 

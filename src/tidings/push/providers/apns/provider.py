@@ -11,10 +11,10 @@ from msgspec import Meta
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.users import PushToken
-from tidings.delivery.channel import BeforeBody, Proven
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.channel import BeforeBody, ProbeResult
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers.http import ApiReply
-from tidings.delivery.providers.statuses import wait_of
+from tidings.delivery.providers.statuses import requested_delay
 from tidings.delivery.providers_file import ProviderConfig, Url
 from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.ids import now
@@ -60,14 +60,14 @@ class ApnsProvider(PushProvider):
         self._transport = Transport(name, url, config.seconds)
         self._environment = Environment()
 
-    def takes(self, target: PushToken) -> bool:
+    def can_reach(self, target: PushToken) -> bool:
         """Whether this is a device token from Apple."""
         return target.provider == "apns"
 
     def fits(self, outbound: OutboundPush) -> bool:
         return len(payload(outbound)) <= MAX_PAYLOAD_BYTES
 
-    async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
+    async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> ProviderResponse:
         device = outbound.target.token
         if not TOKEN.fullmatch(device):
             detail = "This cannot be a device token: it is not hexadecimal"
@@ -93,7 +93,7 @@ class ApnsProvider(PushProvider):
         """Raise unless there is a signing key: Apple has no request that sends nothing."""
         self._tokens.token()
 
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Send a push to an invalid device. If Apple rejects the device, it has accepted our key.
 
         Source:
@@ -110,7 +110,7 @@ class ApnsProvider(PushProvider):
         error_body = errors.read(reply)
         if error_body.reason not in errors.UNKNOWN_TOKEN:
             return Refused(self.name, errors.owner(reply, error_body.reason), reply.summary)
-        return Proven("The key is valid", clock_in(reply.headers))
+        return ProbeResult("The key is valid", clock_in(reply.headers))
 
     async def close(self) -> None:
         await self._transport.close()
@@ -121,7 +121,7 @@ class ApnsProvider(PushProvider):
         signed = {**sent, "authorization": f"bearer {token}"}
         return await self._transport.post(f"/3/device/{device}", body=body, headers=signed)
 
-    def _answer(self, target: PushToken, reply: ApiReply) -> Answer:
+    def _answer(self, target: PushToken, reply: ApiReply) -> ProviderResponse:
         if reply.status == HTTPStatus.OK:
             self._environment.saw(known=True)
             ref = reply.headers.get("apns-id")
@@ -137,7 +137,7 @@ class ApnsProvider(PushProvider):
             self.name,
             owner,
             reply.summary,
-            retry_after=wait_of(reply.headers, owner),
+            retry_after=requested_delay(reply.headers, owner),
             provider_wide=error_body.reason not in errors.ONE_DEVICE,
         )
 

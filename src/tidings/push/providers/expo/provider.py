@@ -13,7 +13,7 @@ from uuid import uuid4
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
 from tidings.kit.ids import now
@@ -64,61 +64,63 @@ class ExpoProvider(HttpPushProvider):
         super().__init__(name, resources.session, config.url, config.seconds, secrets=filter(None, [token]))
         self._send_url = self._url / "--/api/v2/push/send"
         self._headers = {**JSON, "Authorization": f"Bearer {token}"} if token else JSON
-        self._proof = "It knows our access token" if token else "It answers; no access token is set"
+        self._probe_detail = "It knows our access token" if token else "It answers; no access token is set"
         self._keyless = OutageLogger("expo_lacks_a_key")
 
-    async def receipts(self, tickets: Sequence[str]) -> Mapping[str, Answer] | Refused:
+    async def receipts(self, tickets: Sequence[str]) -> Mapping[str, ProviderResponse] | Refused:
         """The outcome of each push, by its ticket. Receipts that Expo does not have yet are left out.
 
         Source: https://docs.expo.dev/push-notifications/sending-notifications/#check-push-receipts-for-errors
         """
-        reply = await self._exchange(self._receipts_request(tickets))
+        reply = await self._try_request(self._receipts_request(tickets))
         if isinstance(reply, Refused):
             return reply
         if rejected := rejected_request(reply):
-            return self._rejected(reply, rejected)
+            return self._refusal_from_reply(reply, rejected)
         receipts = reply.decoded(_Receipts)
         if receipts is None:
-            return self._refused(ErrorOwner.OUTAGE, f"The response cannot be read: {reply.summary}")
+            return self._build_refusal(ErrorOwner.OUTAGE, f"The response cannot be read: {reply.summary}")
         found = {ticket: self._receipt(ticket, fields) for ticket, fields in receipts.data.items()}
-        return {ticket: answer for ticket, answer in found.items() if answer is not None}
+        return {ticket: response for ticket, response in found.items() if response is not None}
 
     def _request(self, outbound: OutboundPush) -> ApiRequest:
         if not _TOKEN.fullmatch(outbound.target.token):
             raise MalformedToken("This cannot be an Expo push token, which is as ExponentPushToken[...]")
         return ApiRequest(self._send_url, self._headers, fitted(outbound, _body, MAX_PAYLOAD_BYTES))
 
-    def _judge(self, reply: ApiReply, _outbound: OutboundPush) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, _outbound: OutboundPush
+    ) -> AcceptedMessage | RejectedMessage | None:
         if rejected := rejected_request(reply):
             return rejected
         ticket = reply.decoded(_Ticket)
         return None if ticket is None else self._meaning(ticket.data)
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         """Request the receipt of a push that does not exist: Expo checks the access token first.
 
         Source: https://docs.expo.dev/push-notifications/sending-notifications/#additional-security
         """
         return self._receipts_request([str(uuid4())])
 
-    def _known_by_ping(self, reply: ApiReply) -> bool:
+    def _is_ping_successful(self, reply: ApiReply) -> bool:
         return rejected_request(reply) is None
 
-    def _owner_by_ping(self, reply: ApiReply) -> ErrorOwner:
-        return self._rejected(reply, rejected_request(reply)).owner
+    def _ping_error_owner(self, reply: ApiReply) -> ErrorOwner:
+        return self._refusal_from_reply(reply, rejected_request(reply)).owner
 
     def _receipts_request(self, tickets: Sequence[str]) -> ApiRequest:
         url = self._url / "--/api/v2/push/getReceipts"
         return ApiRequest(url, self._headers, msgspec.json.encode({"ids": tickets}))
 
-    def _receipt(self, ticket: str, fields: object) -> Answer | None:
+    def _receipt(self, ticket: str, fields: object) -> ProviderResponse | None:
         """The outcome in a receipt; None if it is invalid, so that the others can still be used."""
         try:
             meaning = self._meaning(msgspec.convert(fields, ExpoVerdict))
         except msgspec.ValidationError:
             return None
         if isinstance(meaning, RejectedMessage):
-            refused = self._refused(meaning.owner, meaning.words)
+            refused = self._build_refusal(meaning.owner, meaning.detail)
             return replace(refused, dead=meaning.dead, provider_wide=meaning.provider_wide)
         accepted = ProviderAccepted(provider=self.name, provider_ref=ticket, detail=TAKEN, at=now())
         return None if meaning is None else accepted
@@ -130,7 +132,7 @@ class ExpoProvider(HttpPushProvider):
         rejected = rejected_push(verdict)
         if verdict.error == NO_KEY:
             # The other platform still works, so the breaker stays closed and does not report this problem.
-            self._keyless.log_failure(provider=self.name, detail=rejected.words)
+            self._keyless.log_failure(provider=self.name, detail=rejected.detail)
         return rejected
 
 

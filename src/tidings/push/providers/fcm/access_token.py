@@ -24,7 +24,7 @@ GRANT = "urn:ietf:params:oauth:grant-type:jwt-bearer"
 ASSERTION_LIFETIME = timedelta(hours=1)
 RENEW_AHEAD = timedelta(minutes=5)
 TRY_AGAIN = timedelta(seconds=10)
-LOOK_AGAIN_SECONDS = 60.0
+RECHECK_SECONDS = 60.0
 CLOCK_TOLERANCE = timedelta(seconds=30)
 
 log = structlog.get_logger(__name__)
@@ -33,13 +33,13 @@ log = structlog.get_logger(__name__)
 class CredentialProblem(Exception):
     """The key file is missing or unreadable, or Google rejects it. Only an operator can fix this.
 
-    `look_again` is the delay in seconds before another attempt, if the problem may be solved without a
+    `retry_after` is the delay in seconds before another attempt, if the problem may be solved without a
     restart.
     """
 
-    def __init__(self, words: str, look_again: float | None = None) -> None:
+    def __init__(self, words: str, retry_after: float | None = None) -> None:
         super().__init__(words)
-        self.look_again = look_again
+        self.retry_after = retry_after
 
 
 class ServiceAccountKey(msgspec.Struct, frozen=True, kw_only=True):
@@ -56,7 +56,7 @@ class ServiceAccountKey(msgspec.Struct, frozen=True, kw_only=True):
         return f"ServiceAccountKey({self.client_email})"
 
 
-class _TokenAnswer(msgspec.Struct):
+class _TokenResponse(msgspec.Struct):
     access_token: str
     expires_in: int
 
@@ -88,10 +88,10 @@ class GoogleAccessTokens:
                     f"FCM waits for its key: {self._file} cannot be read ({error.strerror}). Put the service "
                     "account's key there; it is found without a restart"
                 )
-                raise CredentialProblem(detail, LOOK_AGAIN_SECONDS) from error
+                raise CredentialProblem(detail, RECHECK_SECONDS) from error
             except (msgspec.DecodeError, UnicodeDecodeError) as error:
                 detail = f"{self._file} is not the key of a service account: {error}"
-                raise CredentialProblem(detail, LOOK_AGAIN_SECONDS) from error
+                raise CredentialProblem(detail, RECHECK_SECONDS) from error
         return self._account
 
     async def token(self) -> str:
@@ -132,7 +132,7 @@ class GoogleAccessTokens:
         self._ends_at = now() + timedelta(seconds=answer.expires_in)
         self._renew_at = self._ends_at - RENEW_AHEAD
 
-    async def _exchange(self) -> _TokenAnswer:
+    async def _exchange(self) -> _TokenResponse:
         account = self.account()
         reply = await self._ask(account)
         if reply.status in _REFUSED and self._learns_the_time(reply):
@@ -142,7 +142,7 @@ class GoogleAccessTokens:
         if reply.status != HTTPStatus.OK:
             raise aiohttp.ClientPayloadError(f"The token endpoint answers {reply.summary}")
         try:
-            return msgspec.json.decode(reply.body, type=_TokenAnswer)
+            return msgspec.json.decode(reply.body, type=_TokenResponse)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise aiohttp.ClientPayloadError(
                 f"The token endpoint's answer cannot be read: {error}"

@@ -11,7 +11,7 @@ import msgspec
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.providers.http import ApiReply, RejectedMessage
-from tidings.delivery.providers.statuses import owner_of_status, wait_of
+from tidings.delivery.providers.statuses import owner_of_status, requested_delay
 
 FCM_ERROR = "type.googleapis.com/google.firebase.fcm.v1.FcmError"
 QUOTA_SECONDS = 60.0
@@ -61,7 +61,8 @@ def rejection(reply: ApiReply) -> RejectedMessage:
         owner,
         # Google's own message is often about our access token, which is fine.
         f"{REMEDY}. {text}" if code in NO_KEY else text,
-        wait=wait_of(reply.headers, owner) or (QUOTA_SECONDS if owner is ErrorOwner.THROTTLE else None),
+        wait=requested_delay(reply.headers, owner)
+        or (QUOTA_SECONDS if owner is ErrorOwner.THROTTLE else None),
         dead=owner is ErrorOwner.RECIPIENT,
         provider_wide=code not in ONE_DEVICE,
     )

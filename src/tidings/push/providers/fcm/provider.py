@@ -11,8 +11,8 @@ import structlog
 from msgspec import Meta
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
-from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.channel import ProbeResult
+from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Url
 from tidings.kit.diagnosis.clocks import clock_in
@@ -63,7 +63,7 @@ class FcmProvider(HttpPushProvider):
         self._body = partial(send_request, android_data=config.android_data_messages)
         self._keyless = OutageLogger("fcm_lacks_a_key")
 
-    def look_for_key(self) -> None:
+    def check_key(self) -> None:
         """Log a warning if the key is missing. The service starts anyway."""
         try:
             self._tokens.account()
@@ -74,19 +74,19 @@ class FcmProvider(HttpPushProvider):
         """Raise unless Google gives us an access token."""
         await self._tokens.token()
 
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Get a new access token with the key, and let Google validate a push without delivering it.
 
         Source: https://firebase.google.com/docs/reference/fcm/rest/v1/projects.messages/send
         """
         # Do not use the cached token, which stays valid after the key was deleted.
-        request = await self._authorised(self._ping(), GoogleAccessTokens(self._file, self._session))
-        reply = request if isinstance(request, Refused) else await self._exchange(request)
+        request = await self._authorise(self._ping_request(), GoogleAccessTokens(self._file, self._session))
+        reply = request if isinstance(request, Refused) else await self._try_request(request)
         if isinstance(reply, Refused):
             return reply
         if reply.status != HTTPStatus.OK:
-            return self._rejected(reply, rejection(reply))
-        return Proven("The key is valid for the project", clock_in(reply.headers))
+            return self._refusal_from_reply(reply, rejection(reply))
+        return ProbeResult("The key is valid for the project", clock_in(reply.headers))
 
     def _request(self, outbound: OutboundPush) -> ApiRequest:
         if not TOKEN.fullmatch(outbound.target.token):
@@ -95,10 +95,10 @@ class FcmProvider(HttpPushProvider):
             )
         return ApiRequest(self._url, JSON, fitted(outbound, self._body, MAX_PAYLOAD_BYTES, payload_bytes))
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         return ApiRequest(self._url, JSON, _TRIAL)
 
-    async def _authorised(
+    async def _authorise(
         self, request: ApiRequest, tokens: GoogleAccessTokens | None = None
     ) -> ApiRequest | Refused:
         """The request with an access token, for the project that the key names."""
@@ -106,26 +106,32 @@ class FcmProvider(HttpPushProvider):
         try:
             token, project = await tokens.token(), tokens.account().project_id
         except CredentialProblem as error:
-            return Refused(self.name, ErrorOwner.CREDENTIAL, str(error), retry_after=error.look_again)
+            return Refused(self.name, ErrorOwner.CREDENTIAL, str(error), retry_after=error.retry_after)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             return Refused(self.name, ErrorOwner.OUTAGE, f"The token endpoint does not answer: {error!r}")
         url = self._url / f"v1/projects/{project}/messages:send"
         return ApiRequest(url, {**JSON, "Authorization": f"Bearer {token}"}, request.body)
 
-    async def _post(self, request: ApiRequest, outbound: OutboundPush) -> Answer:
-        answer = await super()._post(request, outbound)
-        if isinstance(answer, Refused) and answer.owner is ErrorOwner.CREDENTIAL and answer.provider_wide:
+    async def _post(self, request: ApiRequest, outbound: OutboundPush) -> ProviderResponse:
+        response = await super()._post(request, outbound)
+        if (
+            isinstance(response, Refused)
+            and response.owner is ErrorOwner.CREDENTIAL
+            and response.provider_wide
+        ):
             self._tokens.forget(request.headers["Authorization"].removeprefix("Bearer "))
-            renewed = await self._authorised(request)
+            renewed = await self._authorise(request)
             return renewed if isinstance(renewed, Refused) else await super()._post(renewed, outbound)
-        return answer
+        return response
 
-    def _judge(self, reply: ApiReply, _outbound: OutboundPush) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, _outbound: OutboundPush
+    ) -> AcceptedMessage | RejectedMessage | None:
         if reply.status == HTTPStatus.OK:
             sent = reply.decoded(_Sent)
             return None if sent is None else AcceptedMessage(sent.name)
         rejected = rejection(reply)
-        if rejected.words.startswith(REMEDY):
+        if rejected.detail.startswith(REMEDY):
             # Android still works, so the breaker stays closed and does not report this problem.
-            self._keyless.log_failure(provider=self.name, detail=rejected.words)
+            self._keyless.log_failure(provider=self.name, detail=rejected.detail)
         return rejected

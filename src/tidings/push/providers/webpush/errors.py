@@ -10,7 +10,7 @@ from http import HTTPStatus
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Refused
-from tidings.delivery.providers.statuses import owner_of_status, wait_of
+from tidings.delivery.providers.statuses import owner_of_status, requested_delay
 from tidings.kit.security.outbound import Fetched
 
 _GONE = {HTTPStatus.NOT_FOUND, HTTPStatus.GONE}
@@ -30,7 +30,7 @@ def refusal(provider: str, reply: Fetched) -> Refused:
         provider,
         owner,
         f"HTTP {reply.status} {reply.body[:300].decode(errors='replace')}".rstrip(),
-        retry_after=wait_of(reply.headers, owner),
+        retry_after=requested_delay(reply.headers, owner),
         dead=reply.status in _GONE,
         provider_wide=False,
     )

@@ -96,10 +96,10 @@ class Vapid:
             ValueError: the endpoint is not a URL with a host.
         """
         parts = urlsplit(endpoint)
-        place = f"{parts.scheme}://{parts.netloc}"
-        known = self._headers.get(place)
+        base_url = f"{parts.scheme}://{parts.netloc}"
+        known = self._headers.get(base_url)
         if known is None:
-            known = self._headers[place] = self._sign(str(URL(place).origin()))
+            known = self._headers[base_url] = self._sign(str(URL(base_url).origin()))
         return known
 
     def _sign(self, audience: str) -> str:

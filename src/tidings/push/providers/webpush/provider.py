@@ -16,8 +16,8 @@ from msgspec import Meta
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.users import PushToken
-from tidings.delivery.channel import BeforeBody, Proven
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.channel import BeforeBody, ProbeResult
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers_file import ProviderConfig, Secret
 from tidings.kit.formats.text_files import decode_text
 from tidings.kit.ids import now
@@ -87,7 +87,7 @@ class WebPushProvider(PushProvider):
         # message.
         self._receivers = lru_cache(MAX_RECEIVERS)(read_receiver)
 
-    def takes(self, target: PushToken) -> bool:
+    def can_reach(self, target: PushToken) -> bool:
         """Whether this is a browser's subscription."""
         return target.provider == "webpush"
 
@@ -95,7 +95,7 @@ class WebPushProvider(PushProvider):
         """Use the lowest limit of all browsers, because the endpoint does not show which one applies."""
         return len(self._payload(outbound)) <= MAX_BRIDGED_PLAINTEXT_BYTES
 
-    async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
+    async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> ProviderResponse:
         try:
             keys = (outbound.target.subscription or {})["keys"]
             receiver = self._receivers(keys["p256dh"], keys["auth"])
@@ -118,9 +118,9 @@ class WebPushProvider(PushProvider):
             return Refused(self.name, ErrorOwner.CONTENT, str(error), provider_wide=False)
         return reply if isinstance(reply, Refused) else self._answer(reply)
 
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Always succeed: push services have no accounts, and neither the key nor its subject expires."""
-        return Proven("The signing key is set. Push services have no accounts to check")
+        return ProbeResult("The signing key is set. Push services have no accounts to check")
 
     def _headers(self, outbound: OutboundPush) -> Mapping[str, str]:
         return {
@@ -146,7 +146,7 @@ class WebPushProvider(PushProvider):
             owner = ErrorOwner.OUTAGE if isinstance(error, NotConnected) else ErrorOwner.AMBIGUOUS
             return Refused(self.name, owner, str(error), provider_wide=False)
 
-    def _answer(self, reply: Fetched) -> Answer:
+    def _answer(self, reply: Fetched) -> ProviderResponse:
         if HTTPStatus.OK <= reply.status < HTTPStatus.MULTIPLE_CHOICES:
             ref, detail = reply.headers.get("Location"), f"HTTP {reply.status}"
             return ProviderAccepted(provider=self.name, provider_ref=ref, detail=detail, at=now())

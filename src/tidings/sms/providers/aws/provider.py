@@ -86,30 +86,32 @@ class AwsSmsProvider(AwsProvider[ComposedSms, str], HttpSmsProvider):
             "ConfigurationSetName": config.configuration_set,
             "ProtectConfigurationId": config.protect_configuration,
             "MaxPrice": None if config.max_price is None else f"{config.max_price:.5f}",
-            "TimeToLive": seconds_left(outbound, now(), least=LEAST_SECONDS, most=MAX_SECONDS),
+            "TimeToLive": seconds_left(outbound, now(), minimum=LEAST_SECONDS, maximum=MAX_SECONDS),
             "DestinationCountryParameters": _registration(outbound, config.india),
             "Context": {NOTIFICATION: str(outbound.message.notification_id)},
         }
         return self._operation("SendTextMessage", {name: value for name, value in fields.items() if value})
 
-    def _judge(self, reply: ApiReply, outbound: OutboundSms) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, outbound: OutboundSms
+    ) -> AcceptedMessage | RejectedMessage | None:
         if reply.status == HTTPStatus.OK:
             ref = reply.field("MessageId")
             return accepted(outbound, ref) if ref else None
         return rejection(reply)
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         return self._operation("DescribeAccountAttributes", {})
 
-    def _known_by_ping(self, reply: ApiReply) -> bool:
+    def _is_ping_successful(self, reply: ApiReply) -> bool:
         # The key may have no permission except for sending. But AWS checks its signature first. A disabled
         # account has a reason.
         denied = error_code(reply) == _ACCESS_DENIED and not reply.field("Reason")
-        return super()._known_by_ping(reply) or denied
+        return super()._is_ping_successful(reply) or denied
 
-    def _owner_by_ping(self, reply: ApiReply) -> ErrorOwner:
+    def _ping_error_owner(self, reply: ApiReply) -> ErrorOwner:
         # A wrong signature has the status 400, like an invalid text message.
-        return COMMON_ERRORS.get(error_code(reply)) or super()._owner_by_ping(reply)
+        return COMMON_ERRORS.get(error_code(reply)) or super()._ping_error_owner(reply)
 
     def _operation(self, operation: str, fields: dict[str, Any]) -> ApiRequest:
         target = f"PinpointSMSVoiceV2.{operation}"

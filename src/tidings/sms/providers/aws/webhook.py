@@ -11,7 +11,13 @@ import msgspec
 
 from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.delivery.receipts.sns import SnsVerifier
-from tidings.delivery.receipts.webhook import WebhookEvent, WebhookRequest, decoded, moment, words
+from tidings.delivery.receipts.webhook import (
+    WebhookEvent,
+    WebhookRequest,
+    decode_json,
+    join_detail,
+    time_from_unix,
+)
 from tidings.kit.ids import uuid_of
 from tidings.sms.answers import ReplyReader
 from tidings.sms.providers.aws.provider import NOTIFICATION, AwsSmsConfig
@@ -65,7 +71,7 @@ class AwsSmsWebhook:
         message = await self._verifier.read(request.body)
         if message.type != "Notification":
             return [None]
-        event = decoded(message.message, _Event)
+        event = decode_json(message.message, _Event)
         if not event.origination_number:
             return [self._receipt(event)]
         return self._replies.events(
@@ -84,11 +90,11 @@ class AwsSmsWebhook:
             event_id=f"{event.message_id}:{event.event_type}",
             kind=kind,
             notification_id=notification_id,
-            at=moment(event.event_timestamp / 1000),
+            at=time_from_unix(event.event_timestamp / 1000),
             provider=self._name,
             provider_ref=event.message_id,
             address=event.destination_phone_number if kind in _ABOUT_THE_NUMBER else None,
-            detail=words(event.event_type, event.message_status_description, paid),
+            detail=join_detail(event.event_type, event.message_status_description, paid),
         )
 
 

@@ -76,7 +76,7 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields
         return bool(found) and all(value in expected for value in found)
 
 
-class Place(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class ValueLocation(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The place of a value in a response: a `field` of its JSON, or the first group of a `pattern`."""
 
     field: Path | None = None

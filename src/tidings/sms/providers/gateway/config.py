@@ -8,7 +8,7 @@ from msgspec import Meta
 
 from tidings.delivery.providers_file import Secret, Url
 from tidings.sms.providers.config import SmsProviderFields
-from tidings.sms.providers.gateway.conditions import Condition, Path, Place, Value
+from tidings.sms.providers.gateway.conditions import Condition, Path, Value, ValueLocation
 from tidings.sms.providers.gateway.templates import PLACEHOLDERS, placeholders
 
 Fields = dict[str, Value]
@@ -115,8 +115,8 @@ class GatewayConfig(SmsProviderFields, frozen=True, kw_only=True, tag="http"):
     json: dict[str, Any] | None = None
     coding: Coding | None = None
     accepted: Condition
-    message_id: Place | None = None
-    price: Place | None = None
+    message_id: ValueLocation | None = None
+    price: ValueLocation | None = None
     rejected: Rejections = Rejections()
     check_url: Url | None = None
     reports: Reports | None = None

@@ -13,8 +13,8 @@ import msgspec
 from yarl import URL
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import BeforeBody, Proven
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.channel import BeforeBody, ProbeResult
+from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.kit.formats.gsm import encoded, length_of
 from tidings.kit.ids import now
@@ -64,12 +64,12 @@ class GatewayProvider(HttpSmsProvider):
         by_reference = config.reports and config.reports.message_id
         self._references = References(resources.redis, name) if by_reference and resources.redis else None
 
-    async def send(self, outbound: OutboundSms, before_body: BeforeBody) -> Answer:
+    async def send(self, outbound: OutboundSms, before_body: BeforeBody) -> ProviderResponse:
         """Send the text message, and remember the gateway's id if its reports need it."""
-        answer = await super().send(outbound, before_body)
-        if self._references and isinstance(answer, ProviderAccepted) and answer.provider_ref:
-            await self._references.note(answer.provider_ref, outbound.message.notification_id)
-        return answer
+        response = await super().send(outbound, before_body)
+        if self._references and isinstance(response, ProviderAccepted) and response.provider_ref:
+            await self._references.note(response.provider_ref, outbound.message.notification_id)
+        return response
 
     def _request(self, outbound: OutboundSms) -> ApiRequest:
         config, values = self._config, self._values(outbound)
@@ -84,7 +84,9 @@ class GatewayProvider(HttpSmsProvider):
         method = config.method or ("POST" if body else "GET")
         return ApiRequest(URL(str(exact_url(url)), encoded=True), headers, body, method)
 
-    def _judge(self, reply: ApiReply, outbound: OutboundSms) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, outbound: OutboundSms
+    ) -> AcceptedMessage | RejectedMessage | None:
         response, config = ResponseBody(reply), self._config
         text = reply.text
         for meaning, owner in _OWNERS.items():
@@ -101,26 +103,26 @@ class GatewayProvider(HttpSmsProvider):
             return RejectedMessage(ErrorOwner.AMBIGUOUS, f"This response is not `accepted`: {text}")
         return None
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         if self._config.check_url is None:
             return ApiRequest(self._url.origin(), {}, method="GET")
         return ApiRequest(exact_url(self._config.check_url), self._headers, method="GET")
 
-    def _known_by_ping(self, reply: ApiReply) -> bool:
+    def _is_ping_successful(self, reply: ApiReply) -> bool:
         # Without an address for this, any response shows that the gateway is there.
-        return self._config.check_url is None or super()._known_by_ping(reply)
+        return self._config.check_url is None or super()._is_ping_successful(reply)
 
-    async def prove(self) -> Proven | Refused:
+    async def probe(self) -> ProbeResult | Refused:
         """Call `check_url`. Without it, only the connection is tested."""
-        proven = await super().prove()
-        if isinstance(proven, Refused) or self._config.check_url is not None:
-            return proven
-        return replace(proven, detail="It responds. To test the credentials too, set `check_url`")
+        result = await super().probe()
+        if isinstance(result, Refused) or self._config.check_url is not None:
+            return result
+        return replace(result, detail="It responds. To test the credentials too, set `check_url`")
 
     def _values(self, outbound: OutboundSms) -> Mapping[str, str]:
         """The values of all placeholders."""
         config, text, notification_id = self._config, outbound.content.text, outbound.message.notification_id
-        seconds = seconds_left(outbound, now(), least=1, most=LONGEST_SECONDS) or LONGEST_SECONDS
+        seconds = seconds_left(outbound, now(), minimum=1, maximum=LONGEST_SECONDS) or LONGEST_SECONDS
         values = {
             "to": outbound.target,
             "digits": outbound.target.removeprefix("+"),

@@ -19,8 +19,8 @@ from tidings.delivery.receipts.webhook import (
     WebhookEvent,
     WebhookRequest,
     WebhookResponse,
-    moment,
-    words,
+    join_detail,
+    time_from_unix,
 )
 from tidings.kit.errors import Malformed
 from tidings.kit.ids import now, uuid_of
@@ -126,7 +126,7 @@ class GatewayWebhook:
             at=now(),
             provider=self._name,
             address=address if address and self._speaks_for(address, report, certain) else None,
-            detail=words(*(_without_text(one) for one in details if one)),
+            detail=join_detail(*(_without_text(one) for one in details if one)),
         )
 
     def _reply(
@@ -207,7 +207,7 @@ def _time_of(text: str | None, arrived: datetime) -> datetime:
         except ValueError:
             return arrived
         seconds = at.replace(tzinfo=at.tzinfo or UTC).timestamp()
-    return min(moment(seconds), arrived) if seconds > 0 else arrived
+    return min(time_from_unix(seconds), arrived) if seconds > 0 else arrived
 
 
 def _form(text: str) -> dict[str, str]:

@@ -78,13 +78,15 @@ class TwilioProvider(HttpSmsProvider):
             "MessagingServiceSid": self._config.messaging_service_sid,
             "Body": outbound.content.text,
             "StatusCallback": self._status_callback(outbound),
-            "ValidityPeriod": seconds_left(outbound, now(), least=1, most=LONGEST_SECONDS),
+            "ValidityPeriod": seconds_left(outbound, now(), minimum=1, maximum=LONGEST_SECONDS),
         }
         body = urlencode({name: value for name, value in fields.items() if value}).encode()
         headers = {**self._headers, "Content-Type": "application/x-www-form-urlencoded"}
         return ApiRequest(self._messages, headers, body)
 
-    def _judge(self, reply: ApiReply, outbound: OutboundSms) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_reply(
+        self, reply: ApiReply, outbound: OutboundSms
+    ) -> AcceptedMessage | RejectedMessage | None:
         if reply.status == HTTPStatus.CREATED:
             sid, price = reply.field("sid"), reply.field("price")
             # Usually, there is no price yet. It is negative, because it is taken from the balance.
@@ -94,7 +96,7 @@ class TwilioProvider(HttpSmsProvider):
         error = reply.field("message") or "no further details"
         return rejection(code if isinstance(code, int) else None, reply.status, error)
 
-    def _ping(self) -> ApiRequest:
+    def _ping_request(self) -> ApiRequest:
         # A standard API key has no access to the account itself, but to its messages.
         return ApiRequest(self._messages.with_query(PageSize="1"), self._headers, method="GET")
 

@@ -12,7 +12,13 @@ from urllib.parse import parse_qs, parse_qsl, urlsplit
 from uuid import UUID
 
 from tidings.contracts.messages import Receipt, ReceiptKind
-from tidings.delivery.receipts.webhook import Forged, WebhookEvent, WebhookRequest, WebhookResponse, words
+from tidings.delivery.receipts.webhook import (
+    Forged,
+    WebhookEvent,
+    WebhookRequest,
+    WebhookResponse,
+    join_detail,
+)
 from tidings.kit.formats.phone_numbers import country_of, normal_phone
 from tidings.kit.ids import now, uuid_of
 from tidings.sms.answers import ReplyReader, confirmation_of, keyword_of
@@ -95,7 +101,7 @@ class TwilioWebhook:
             provider=self._name,
             provider_ref=sid,
             address=phone if kind is not ReceiptKind.SOFT_BOUNCE else None,
-            detail=words(status, explained(code)),
+            detail=join_detail(status, explained(code)),
         )
         if code == OPTED_OUT and phone:
             # A messaging service accepts a text message before it looks at its opt-outs.

@@ -21,12 +21,12 @@ from tidings.email.refusals.causes import Affected
 from tidings.kit.ids import now
 from tidings.kit.telemetry.logs import mask_address
 
-MAX_WORDS = 900
+MAX_DETAIL_CHARS = 900
 
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f]+")
 
 
-def accepted(
+def accepted_response(
     provider: str, reply: SmtpReply, envelope: Envelope, replies: Sequence[SmtpReply], apart: Sequence[str]
 ) -> ProviderAccepted:
     """The answer for an accepted body. `replies` are those to RCPT; the detail names rejected copies.
@@ -45,17 +45,17 @@ def accepted(
         refused = [key for to, _ in rejected if (key := envelope.copies[to]) not in deferred]
     later = (*deferred, *apart)
     return ProviderAccepted(
-        provider=provider, detail=words(detail), at=now(), deferred=later, rejected=tuple(refused)
+        provider=provider, detail=to_detail(detail), at=now(), deferred=later, rejected=tuple(refused)
     )
 
 
-def failed(provider: str, error: SmtpError, recipients: Sequence[str] = ()) -> Refused:
+def refusal_from_error(provider: str, error: SmtpError, recipients: Sequence[str] = ()) -> Refused:
     """The answer for a conversation that ended early."""
     if isinstance(error, ConversationLost):
         owner = ErrorOwner.AMBIGUOUS if error.stage is Stage.BODY else ErrorOwner.OUTAGE
-        return Refused(provider, owner, words(error))
+        return Refused(provider, owner, to_detail(error))
     if not isinstance(error, ReplyRefused):
-        return Refused(provider, ErrorOwner.CREDENTIAL, words(error))
+        return Refused(provider, ErrorOwner.CREDENTIAL, to_detail(error))
     reply, stage = error.reply, error.stage
     blame = blame_for(reply.code, reply.text, stage)
     final = blame.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}
@@ -65,7 +65,7 @@ def failed(provider: str, error: SmtpError, recipients: Sequence[str] = ()) -> R
     return Refused(
         provider,
         blame.owner,
-        words(reply),
+        to_detail(reply),
         retry_after=None if final else wait_asked_for(reply.code, reply.text),
         dead=of_first and names_dead_mailbox(reply.code, reply.text, next(iter(recipients), None), stage),
         provider_wide=not one_mailbox,
@@ -75,7 +75,7 @@ def failed(provider: str, error: SmtpError, recipients: Sequence[str] = ()) -> R
     )
 
 
-def of_copy(refused: Refused) -> Refused:
+def as_copy_refusal(refused: Refused) -> Refused:
     """The rejection of a copy that is sent alone. It blames neither the user's address nor the provider.
 
     The server accepted the email itself, and each retry must use up an attempt, so that the copy ends.
@@ -91,7 +91,7 @@ def of_copy(refused: Refused) -> Refused:
     )
 
 
-def words(result: object) -> str:
+def to_detail(result: object) -> str:
     """A reply or an error as text that can be stored and reported."""
     text = str(result)
-    return (text if text.isprintable() else _CONTROLS.sub(" ", text))[:MAX_WORDS]
+    return (text if text.isprintable() else _CONTROLS.sub(" ", text))[:MAX_DETAIL_CHARS]

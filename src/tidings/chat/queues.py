@@ -13,9 +13,9 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.kit.ids import now
 from tidings.kit.redis.hash_slots import with_hash_tag
 
-NAP_SECONDS: Final = 1.0
+MAX_SLEEP_SECONDS: Final = 1.0
 """The broker cannot delay a message more precisely than this, so a shorter wait is spent in the worker."""
-LOOK_SECONDS: Final = 300.0
+RECHECK_SECONDS: Final = 300.0
 """The longest time for which a message waits for a destination that the user may have removed."""
 _LANE_SECONDS: Final = 1e10
 
@@ -121,7 +121,7 @@ keep(own.wait)
 Ending = Literal["answered", "unused", "throttled", "failed"]
 
 
-class Place(NamedTuple):
+class QueueDecision(NamedTuple):
     """A message may `go`, or asks again after `seconds`: after a `nap` in its worker, or from the broker.
 
     `ahead` counts the messages before it. `hold` is the ending of the request that holds the destination.
@@ -133,7 +133,7 @@ class Place(NamedTuple):
     hold: str = ""
 
 
-class Lines:
+class DestinationQueues:
     """Gives each destination one request at a time: the highest priority first, then the oldest message.
 
     A request that is not ended counts as open for `seconds`. `hold` is the pause after a failure, which
@@ -148,35 +148,41 @@ class Lines:
         self.seconds = seconds
         self.hold = hold
 
-    async def ask(
-        self, key: str, message: DeliveryMessage, paces: Sequence[Pace], request: str | None, patience: float
-    ) -> Place:
+    async def start_request(
+        self, key: str, message: DeliveryMessage, paces: Sequence[Pace], request: str | None, max_wait: float
+    ) -> QueueDecision:
         """Open the `request`, or put the message in line. Without a request, nothing is reserved."""
         shares = [(one.messages, share_of(one.messages, message.priority), one.seconds) for one in paces]
-        own = _about(message) | {"paces": shares, "request": request or False, "patience": patience}
-        return msgspec.json.decode(await self._run(self._ask, key, own), type=Place)
+        arguments = _message_arguments(message) | {
+            "paces": shares,
+            "request": request or False,
+            "patience": max_wait,
+        }
+        return msgspec.json.decode(await self._run_script(self._ask, key, arguments), type=QueueDecision)
 
-    async def keep(self, key: str, message: DeliveryMessage, seconds: float) -> None:
+    async def keep_position(self, key: str, message: DeliveryMessage, seconds: float) -> None:
         """Put a message back in its place, and let those behind it wait for its retry after `seconds`."""
-        await self._run(self._keep, key, _about(message) | {"wait": seconds})
+        await self._run_script(self._keep, key, _message_arguments(message) | {"wait": seconds})
 
-    async def end(self, key: str, request: str, ending: Ending, asked: float | None) -> float:
-        """End a request. Returns the seconds for which the destination is held, which it may have `asked`."""
-        own = {"request": request, "ending": ending, "asked": asked or 0, "hold": self.hold}
-        return float(await self._run(self._end, key, own))
+    async def end_request(self, key: str, request: str, ending: Ending, retry_after: float | None) -> float:
+        """End a request. Returns the seconds for which the destination is held, which it may have `retry_after`."""
+        arguments = {"request": request, "ending": ending, "asked": retry_after or 0, "hold": self.hold}
+        return float(await self._run_script(self._end, key, arguments))
 
-    async def _run(self, script: AsyncScript, key: str, own: Mapping[str, object]) -> bytes:
+    async def _run_script(self, script: AsyncScript, key: str, arguments: Mapping[str, object]) -> bytes:
         name = with_hash_tag(self._redis, key)
         keys = [f"pace:chat:{name}:{part}" for part in ("state", "sent", "line", "due", "kept")]
-        return cast("bytes", await script(keys, [msgspec.json.encode({**own, "seconds": self.seconds})]))
+        return cast(
+            "bytes", await script(keys, [msgspec.json.encode({**arguments, "seconds": self.seconds})])
+        )
 
 
-def _about(message: DeliveryMessage) -> dict[str, object]:
+def _message_arguments(message: DeliveryMessage) -> dict[str, object]:
     since = message.begins_at.timestamp()
     return {
         "id": message.notification_id,
         "order": RANKED.index(message.priority) * _LANE_SECONDS + since,
         "age": now().timestamp() - since,
-        "look": LOOK_SECONDS,
+        "look": RECHECK_SECONDS,
         "left": (message.expires_at - now()).total_seconds() if message.expires_at else False,
     }

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from tidings.delivery.channel import OutboundMessage, Provider, Send
-from tidings.delivery.outcome import Answer
+from tidings.delivery.outcome import ProviderResponse
 
 
 async def allow() -> bool:
@@ -25,7 +25,7 @@ class WatchedSend(Send[Any, Any]):
     claim: Callable[[], Awaitable[bool]] = allow
     stopped: bool = False
     claims: int = 0
-    answer: Answer | None = None
+    answer: ProviderResponse | None = None
     error: Exception | None = None
     has_ended: bool = False
     on_begin: Callable[[], object] | None = None
@@ -42,7 +42,9 @@ class WatchedSend(Send[Any, Any]):
         return self.stopped
 
 
-async def turn(answers: Sequence[tuple[WatchedSend, Answer]], following: Sequence[WatchedSend]) -> list[bool]:
+async def record_and_claim(
+    answers: Sequence[tuple[WatchedSend, ProviderResponse]], following: Sequence[WatchedSend]
+) -> list[bool]:
     """Keep the answers, and ask each following send's `claim`. A send must not come again after its end."""
     for send, answer in answers:
         assert not send.has_ended
@@ -54,9 +56,11 @@ async def turn(answers: Sequence[tuple[WatchedSend, Answer]], following: Sequenc
     return [not send.has_ended for send in following]
 
 
-async def send_list(provider: Provider[Any, Any], sends: Sequence[WatchedSend]) -> list[Answer | None]:
+async def send_list(
+    provider: Provider[Any, Any], sends: Sequence[WatchedSend]
+) -> list[ProviderResponse | None]:
     """The answer to each send; None if it was not allowed."""
-    await provider.send_all(sends, turn)
+    await provider.send_all(sends, record_and_claim)
     assert all(send.has_ended for send in sends)
     return [send.answer for send in sends]
 
@@ -65,7 +69,7 @@ async def send_one(
     provider: Provider[Any, Any],
     outbound: OutboundMessage[Any, Any],
     claim: Callable[[], Awaitable[bool]] = allow,
-) -> Answer | None:
+) -> ProviderResponse | None:
     """The answer to a list of one message. A bug is raised."""
     send = WatchedSend(outbound, claim=claim)
     await send_list(provider, [send])

@@ -1,7 +1,7 @@
 """Sends waiting emails one after the other, in one place of the scheduler.
 
 The body of an email and the envelope of the next one go out in one write (RFC 2920), so an email takes one
-round trip. One call of `turn` then records the answer and claims the next email.
+round trip. One call of `record_and_claim` then records the answer and claims the next email.
 """
 
 import asyncio
@@ -12,46 +12,50 @@ from time import monotonic
 from typing import Final
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Send, Turn
-from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.channel import RecordAndClaim, Send
+from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.email.composed_email import ComposedEmail
-from tidings.email.providers.smtp.answers import accepted, failed, of_copy
 from tidings.email.providers.smtp.errors import ConversationLost, ReplyRefused, SmtpError
 from tidings.email.providers.smtp.mail import Mail
 from tidings.email.providers.smtp.pool import SmtpPool
 from tidings.email.providers.smtp.replies import CLOSING, PERMANENT, Stage
-from tidings.email.providers.smtp.scheduler import Request
+from tidings.email.providers.smtp.responses import accepted_response, as_copy_refusal, refusal_from_error
+from tidings.email.providers.smtp.scheduler import SlotRequest
 from tidings.email.providers.smtp.session import SmtpSession
 from tidings.kit.concurrency.deadline_timer import DeadlineTimer
 
-CAREFUL_SECONDS: Final = 10.0
+UNSENT_BODY_SECONDS: Final = 10.0
 """If an announced body was not sent, for example because the email was cancelled, no body is announced early
 for this time. Each such case costs a connection."""
-DEAF_SECONDS: Final = 3600.0
+MISSING_REPLY_SECONDS: Final = 3600.0
 """The same after a missing reply, because a server may lose commands that come early."""
-APART_SECONDS: Final = 2.0
+LATE_REPLY_SECONDS: Final = 2.0
 """How long emails are announced separately after a late reply, which also costs a connection."""
-MOMENT_SECONDS: Final = 0.01
+GRACE_SECONDS: Final = 0.01
 """How long a line waits for replies that should be there already."""
 
 EmailSend = Send[ComposedEmail, str]
 
 
-class QueuedEmail(Request):
+class QueuedEmail(SlotRequest):
     """An email in the queue. It ends when its answer is recorded, it is not allowed, or its caller leaves."""
 
     def __init__(
-        self, send: EmailSend, mail: Mail, turn: Turn, start: Callable[["QueuedEmail"], None]
+        self,
+        send: EmailSend,
+        mail: Mail,
+        record_and_claim: RecordAndClaim,
+        start: Callable[["QueuedEmail"], None],
     ) -> None:
         super().__init__(send.outbound.message.priority)
         self.send = send
         self.mail = mail
-        self.turn = turn
+        self.record_and_claim = record_and_claim
         self._start = start
-        self.line: Line | None = None
+        self.send_loop: SendLoop | None = None
         """The line that is sending it."""
         self.has_ended = False
-        self.is_answered = False
+        self.has_response = False
 
     def begin(self) -> None:
         """Start a line with this email."""
@@ -63,10 +67,10 @@ class QueuedEmail(Request):
 
     async def until_ended(self) -> None:
         while not self.has_ended:
-            await self._change()
+            await self._next_change()
 
 
-class Line:
+class SendLoop:
     """One task that sends `first`, and then emails of the same priority and any list while they are next.
 
     `data_seconds` limits the wait for the reply to a body.
@@ -81,16 +85,16 @@ class Line:
         self._current: QueuedEmail | None = first
         self._following: QueuedEmail | None = None
         """The email that was announced together with the current body."""
-        self._answered: tuple[QueuedEmail, Answer] | None = None
+        self._unrecorded: tuple[QueuedEmail, ProviderResponse] | None = None
         """The answer that the next turn records."""
-        self._alarm = DeadlineTimer(self._ring)
-        self._is_timed = self._is_doubted = self._is_late = False
+        self._timer = DeadlineTimer(self._on_timeout)
+        self._is_timed = self._is_in_grace = self._is_late = False
         # The context of the first email's caller would put its ids into the log lines of all others.
         self.task = asyncio.create_task(self._run(), context=Context())
 
-    def break_off(self) -> None:
+    def abort(self) -> None:
         """Stop, because the current email's caller is gone. An answer for another email is recorded first."""
-        if self._answered is None:
+        if self._unrecorded is None:
             self.task.cancel()
 
     async def _run(self) -> None:
@@ -101,40 +105,40 @@ class Line:
                 self._current.send.fail(error)
             # If the turn itself has failed, the pipeline ends the answered send as one without an answer.
             with suppress(Exception):
-                await self._turn()
+                await self._record_and_claim()
         finally:
-            for email in (self._current, self._answered[0] if self._answered else None):
+            for email in (self._current, self._unrecorded[0] if self._unrecorded else None):
                 if email is not None:
                     email.end()
             self._stop_timer()
-            self._alarm.close()
-            self._give_back()
+            self._timer.close()
+            self._release_session()
             self._put_back_following()
             self._scheduler.leave(self._lane)
 
     async def _send_each(self) -> None:
         is_announced = False
         while (email := self._current) is not None:
-            email.line = self
+            email.send_loop = self
             email.send.begin()
-            goes_on = await self._try(email, is_announced=is_announced)
-            email.line = self._current = None
+            is_finished = await self._send_with_reconnect(email, is_announced=is_announced)
+            email.send_loop = self._current = None
             self._stop_timer()
-            if not goes_on:
+            if not is_finished:
                 self._put_back_following()
                 self._put_back(email)
                 break
             is_announced = self._following is not None
             self._current, self._following = self._following or self._take_next(), None
-        self._give_back()
-        await self._turn()
+        self._release_session()
+        await self._record_and_claim()
 
-    async def _try(self, email: QueuedEmail, *, is_announced: bool) -> bool:
+    async def _send_with_reconnect(self, email: QueuedEmail, *, is_announced: bool) -> bool:
         """Bring an email to its answer. False if it must wait, because the server limits connections."""
         fresh, reductions = False, self._scheduler.reductions
         while True:
             try:
-                answer = await self._send(email, is_announced=is_announced and not fresh, fresh=fresh)
+                response = await self._send_email(email, is_announced=is_announced and not fresh, fresh=fresh)
             except SmtpError as error:
                 session = self._session
                 if session is not None and session.may_be_used_up and _can_be_repeated(error):
@@ -148,62 +152,67 @@ class Line:
                         session.abort()
                     return False
                 if isinstance(error.__cause__, TimeoutError) and session and error.stage is not Stage.BODY:
-                    self._pool.be_careful(DEAF_SECONDS)
+                    self._pool.pause_sending_ahead(MISSING_REPLY_SECONDS)
                 if session is not None and session.is_reused and _was_closed_before(error):
                     fresh = True
                     continue
-                await self._turn()
-                answer = failed(self._pool.name, error, email.mail.envelope.recipients)
-            if answer is not None:
-                email.is_answered = True
+                await self._record_and_claim()
+                response = refusal_from_error(self._pool.name, error, email.mail.envelope.recipients)
+            if response is not None:
+                email.has_response = True
                 is_copy = email.send.outbound.only_copy is not None
-                self._answered = email, of_copy(answer) if is_copy and isinstance(answer, Refused) else answer
+                self._unrecorded = (
+                    email,
+                    as_copy_refusal(response) if is_copy and isinstance(response, Refused) else response,
+                )
             return True
 
-    async def _send(self, email: QueuedEmail, *, is_announced: bool, fresh: bool) -> Answer | None:
+    async def _send_email(
+        self, email: QueuedEmail, *, is_announced: bool, fresh: bool
+    ) -> ProviderResponse | None:
         """The conversation for one email. None if the email must not be sent."""
         mail, session, since = email.mail, self._session, None
         if is_announced and session is not None and session.is_announced:
-            if session.is_waiting and not await session.responds_within(MOMENT_SECONDS):
-                await self._turn()
+            if session.is_waiting and not await session.responds_within(GRACE_SECONDS):
+                await self._record_and_claim()
                 self._start_timer()
         else:
-            self._give_back()
-            await self._turn()  # connecting may take long
-            if email.has_ended or (email.send.is_stopped and not await self._turn(email)):
+            self._release_session()
+            await self._record_and_claim()  # connecting may take long
+            if email.has_ended or (email.send.is_stopped and not await self._record_and_claim(email)):
                 return None
             self._start_timer()
             session = self._session = await self._pool.take(fresh=fresh)
             if obstacle := session.obstacle(mail):
                 return Refused(self._pool.name, ErrorOwner.CONTENT, obstacle, elsewhere=True)
             since = monotonic()
-        replies = await session.envelope(mail, ahead=self._pool.sends_ahead)
-        if not await self._turn(email):
+        replies = await session.send_envelope(mail, ahead=self._pool.sends_ahead)
+        if not await self._record_and_claim(email):
             return None
         since = since or monotonic()
         self._start_timer()
         following = self._following = None if mail.is_large else self._take_next(session)
-        reply = await session.body(mail, self._data_seconds, following.mail if following else None)
-        self._scheduler.took(self._lane, monotonic() - since)
-        return accepted(self._pool.name, reply, mail.envelope, replies, email.send.outbound.apart)
+        reply = await session.send_body(mail, self._data_seconds, following.mail if following else None)
+        self._scheduler.record_duration(self._lane, monotonic() - since)
+        return accepted_response(self._pool.name, reply, mail.envelope, replies, email.send.outbound.apart)
 
-    async def _turn(self, email: QueuedEmail | None = None) -> bool:
+    async def _record_and_claim(self, email: QueuedEmail | None = None) -> bool:
         """Record the last answer, if there is one, and claim `email`. Returns whether it may be sent."""
-        answered = self._answered
-        answers = [(answered[0].send, answered[1])] if answered else []
+        unrecorded = self._unrecorded
+        responses = [(unrecorded[0].send, unrecorded[1])] if unrecorded else []
         following = [email.send] if email and not email.has_ended else []
         is_allowed = False
         if email is not None:
             self._stop_timer()  # more connections do not help if the ledger is slow
-            if answers or following:
-                is_allowed = any(await email.turn(answers, following)) and not email.has_ended
+            if responses or following:
+                is_allowed = any(await email.record_and_claim(responses, following)) and not email.has_ended
             if not is_allowed:
                 email.end()
-        elif answered:
-            await answered[0].turn(answers, following)
-        if answered:
-            answered[0].end()
-            self._answered = None
+        elif unrecorded:
+            await unrecorded[0].record_and_claim(responses, following)
+        if unrecorded:
+            unrecorded[0].end()
+            self._unrecorded = None
         return is_allowed
 
     def _take_next(self, session: SmtpSession | None = None) -> QueuedEmail | None:
@@ -220,22 +229,22 @@ class Line:
 
     def _start_timer(self) -> None:
         if not self._is_timed:
-            self._is_timed, self._is_doubted = True, False
+            self._is_timed, self._is_in_grace = True, False
             # A large email is certain to be late, so others get another connection immediately.
             is_large = self._current is not None and self._current.mail.is_large
-            self._alarm.set(0 if is_large else self._scheduler.patience(self._lane))
+            self._timer.set(0 if is_large else self._scheduler.late_after(self._lane))
 
-    def _ring(self) -> None:
-        if self._is_doubted:
-            self._be_late()
+    def _on_timeout(self) -> None:
+        if self._is_in_grace:
+            self._mark_late()
         else:  # if this process was paused, the reply has arrived, but is not read yet
-            self._is_doubted = True
-            self._alarm.set(MOMENT_SECONDS)
+            self._is_in_grace = True
+            self._timer.set(GRACE_SECONDS)
 
-    def _be_late(self) -> None:
+    def _mark_late(self) -> None:
         """Let other emails use another connection, also the announced one, whose body is never sent here."""
         if self._following is not None:
-            self._pool.keep_apart(APART_SECONDS)
+            self._pool.pause_joining(LATE_REPLY_SECONDS)
         self._put_back_following()
         self._is_late = True
         self._scheduler.count_late(self._lane, 1)
@@ -243,7 +252,7 @@ class Line:
     def _stop_timer(self) -> None:
         if self._is_timed:
             self._is_timed = False
-            self._alarm.clear()
+            self._timer.clear()
         if self._is_late:
             self._is_late = False
             self._scheduler.count_late(self._lane, -1)
@@ -257,12 +266,12 @@ class Line:
         if not email.has_ended:
             self._scheduler.put_back(email)
 
-    def _give_back(self) -> None:
+    def _release_session(self) -> None:
         session, self._session = self._session, None
         if session is not None:
             if session.awaits_body:
-                self._pool.be_careful(CAREFUL_SECONDS)
-            self._pool.give_back(session)
+                self._pool.pause_sending_ahead(UNSENT_BODY_SECONDS)
+            self._pool.release(session)
 
 
 def _can_be_repeated(error: SmtpError) -> bool:
