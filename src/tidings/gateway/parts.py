@@ -47,7 +47,8 @@ class Connections:
 
     def look_ups(self, name: str, url: str) -> ServiceHttp:
         """The calls to a service that requests wait for before they are accepted."""
-        sign, seconds = partial(self.tokens.sign, name), self.settings.look_up_seconds
+        sign = partial(self.tokens.sign, name)
+        seconds = self.settings.look_up_seconds
         return ServiceHttp(self.look_up_session, url, sign, seconds=seconds, at_once=LOOK_UPS_AT_ONCE)
 
     def front_ends(self, seconds: float) -> dict[str, ServiceHttp]:

@@ -31,7 +31,9 @@ class AccessParts(Parts):
 @asynccontextmanager
 async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
     """Register the first API keys, and count requests in Redis while the block runs."""
-    settings, database, tokens = connections.settings, connections.database, connections.tokens
+    settings = connections.settings
+    database = connections.database
+    tokens = connections.tokens
     credentials = await build_credentials(connections)
     responses = ResponseStore(
         database,

@@ -34,7 +34,9 @@ async def open_front(
     document: Callable[[], dict[str, Any]],
 ) -> AsyncIterator[Parts]:
     """Forward providers' webhooks while the block runs. `document` describes the gateway's own routes."""
-    settings, database, broadcasts = connections.settings, connections.database, sending.broadcasts
+    settings = connections.settings
+    database = connections.database
+    broadcasts = sending.broadcasts
     inbox = connections.services().get("inbox")
     inboxes = None if inbox is None else InboxesClient(inbox)
     counts = CountFeed(inboxes)

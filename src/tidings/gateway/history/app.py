@@ -29,9 +29,12 @@ from tidings.kit.listener import listener_job
 
 
 def build_history(connections: Connections, notifications: NotificationParts) -> Parts:
-    settings, database = connections.settings, connections.database
+    settings = connections.settings
+    database = connections.database
     tracking = TrackingStore(notifications.states, notifications.dispatcher.marks.drop)
-    events, outcomes, results = EventStore(database), OutcomeStore(database), ResultStore(database)
+    events = EventStore(database)
+    outcomes = OutcomeStore(database)
+    results = ResultStore(database)
     feed = EventFeed(events, max_streams=settings.limit_event_streams)
     providers = ProviderReader(connections.services())
     users = UsersClient(connections.services(max(READ_TIMEOUT, settings.look_up_seconds))["users"])

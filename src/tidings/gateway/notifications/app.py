@@ -35,7 +35,9 @@ class NotificationParts(Parts):
 @asynccontextmanager
 async def open_notifications(connections: Connections) -> AsyncIterator[NotificationParts]:
     """Keep the connections to callback endpoints while the block runs."""
-    settings, database, broker = connections.settings, connections.database, connections.broker
+    settings = connections.settings
+    database = connections.database
+    broker = connections.broker
     dispatcher = NotificationDispatcher(
         DispatchStore(database),
         broker,
@@ -71,7 +73,9 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
 
 def dispatch_jobs(dispatcher: NotificationDispatcher) -> list[Job]:
     """The jobs that publish notifications to the broker."""
-    marks, publish, sweep = dispatcher.marks, dispatcher.publish_due, dispatcher.sweep
+    marks = dispatcher.marks
+    publish = dispatcher.publish_due
+    sweep = dispatcher.sweep
     return [
         *(
             Job(
@@ -100,7 +104,8 @@ def dispatch_jobs(dispatcher: NotificationDispatcher) -> list[Job]:
 
 
 def _callback_jobs(callbacks: Callbacks, changes: UserChangePoller) -> list[Job]:
-    run_round, wakeup = callbacks.dispatcher.run_round, callbacks.dispatcher.wakeup
+    run_round = callbacks.dispatcher.run_round
+    wakeup = callbacks.dispatcher.wakeup
     return [
         Job("callbacks", run_round, due=NEXT_CALLBACK, wakeup=wakeup, waits="callbacks_not_dispatched"),
         Job("subscriptions", callbacks.subscriptions.refresh, every=2, waits="subscriptions_not_refreshed"),

@@ -29,8 +29,8 @@ def redacted_message(body: bytes, *, erased: bool) -> bytes:
         return b""
     if erased:
         message = msgspec.structs.replace(message, user_id=ERASED, topic=None, actor_id=None)
-    silent = msgspec.structs.replace(message, variables={}, content=None, secrets=[], address=None)
-    return msgspec.json.encode(msgspec.structs.replace(silent, metadata={}, email=None, note=None))
+    emptied = msgspec.structs.replace(message, variables={}, content=None, secrets=[], address=None)
+    return msgspec.json.encode(msgspec.structs.replace(emptied, metadata={}, email=None, note=None))
 
 
 def redacted_callback(body: bytes, *, erased: bool) -> bytes:

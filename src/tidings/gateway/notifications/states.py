@@ -77,7 +77,8 @@ class NotificationStates:
         starts again and locks both in the order of ids. With `lock_seconds`, a longer wait raises
         `LockNotAvailableError`. With 0, it leaves out notifications that are locked, or whose fallback is.
         """
-        span, waits = span_of(ids), lock_seconds != 0
+        span = span_of(ids)
+        waits = lock_seconds != 0
         while True:
             async with self.transaction(limit=BACKGROUND_TIMEOUT) as connection:
                 if lock_seconds:
@@ -149,7 +150,8 @@ async def mark_queued(
 async def lock(connection: Connection, ids: Iterable[UUID], *, only_tests: bool = False) -> Locked:
     """Lock notifications and their fallbacks; returns both. `only_tests` locks only those of test keys."""
     span = span_of(ids)
-    if fallbacks := [row["fallback_id"] for row in await connection.fetch(_FALLBACKS, *span)]:
+    fallbacks = [row["fallback_id"] for row in await connection.fetch(_FALLBACKS, *span)]
+    if fallbacks:
         span = span_of([*span.ids, *fallbacks])
     return await _lock_rows(connection, span, only_tests=only_tests)
 
@@ -209,7 +211,8 @@ async def _decide_fallbacks(
         row["id"]: decide_fallback(deciding[row["id"]], Reached(row["fallback_unless"])) for row in waiting
     }
     moment = now()
-    if needed := [one for one, verdict in verdicts.items() if isinstance(verdict, SendFallbackNow)]:
+    needed = [one for one, verdict in verdicts.items() if isinstance(verdict, SendFallbackNow)]
+    if needed:
         await connection.execute(_MAKE_DUE, *span_of(needed), moment)
     endings = [
         StatusEvent(
@@ -224,7 +227,8 @@ async def _decide_fallbacks(
 
 def _advance_columns(progress: StateTransitions, labels: Mapping[UUID, str]) -> list[list[Any]]:
     """For each changed notification: id, state, reason, provider, time of queueing, labels, next attempt."""
-    moves, events = progress.moves, progress.events
+    moves = progress.moves
+    events = progress.events
     last = {event.notification_id: event for event in moves}
     # For a push notification to several devices, only the events of single devices name a provider.
     providers = {event.notification_id: event.provider for event in [*events, *moves] if event.provider}

@@ -89,7 +89,8 @@ class NotificationStore:
             if timeout > DATABASE_TIMEOUT
             for key in _keys_of(one)
         )
-        if longest := {key: timeout for timeout, key in slow}:
+        longest = {key: timeout for timeout, key in slow}
+        if longest:
             timeouts = [max(longest.get(key, DATABASE_TIMEOUT) for key in _keys_of(one)) for one in requests]
         rank, source = current_traffic_class.get()  # without a source, the requests may have several owners
         pairs = zip(requests, timeouts, strict=True)
@@ -140,15 +141,19 @@ class NotificationStore:
             except Unavailable as error:  # the other requests are committed already
                 earlier = {(one.owner, one.key): error for one in rest}
         receipts = {key: earlier.get(key) or fresh_receipt(one) for key, one in first.items()}
-        return [
-            receipt
-            if isinstance(receipt := receipts[key := (one.owner, one.key)], Unavailable) or first[key] is one
-            else replace(receipt, fresh=False, stored=None)
-            for one in batch
-        ]
+        results: list[AcceptReceipt | Unavailable] = []
+        for one in batch:
+            key = (one.owner, one.key)
+            receipt = receipts[key]
+            if isinstance(receipt, Unavailable) or first[key] is one:
+                results.append(receipt)
+            else:
+                results.append(replace(receipt, fresh=False, stored=None))
+        return results
 
     async def _read_receipts(self, keys: list[tuple[str, str]]) -> Sequence[AcceptReceipt | None]:
-        owners, names = [owner for owner, _ in keys], [key for _, key in keys]
+        owners = [owner for owner, _ in keys]
+        names = [key for _, key in keys]
         rows = await self._database.fetch(f"{_READ_KEYS} where expires_at > $3", owners, names, now())
         found = _receipts_by_key(rows)
         return [found.get(key) for key in keys]
@@ -160,7 +165,8 @@ class NotificationStore:
         requests = _in_lock_order(ordered)
         # The first rows come first, so that each stands beside its key.
         rows = [one.first_row for one in requests] + [row for one in requests for row in one.rows[1:]]
-        keys, fingerprints = [one.key for one in requests], [one.fingerprint for one in requests]
+        keys = [one.key for one in requests]
+        fingerprints = [one.fingerprint for one in requests]
         columns = _notification_columns(rows)
         refused = set(
             await self._database.fetchval(_CLAIM_AND_INSERT, *columns, keys, fingerprints, self.lifetime)
@@ -177,30 +183,32 @@ class NotificationStore:
         new = [one for one in ordered if one.first.notification_id in fresh]
         claims = [claim for one in new for claim in one.claims]
         folded = await claim_business_keys(connection, claims) if claims else {}
-        created, duplicates, kept = [], [], {}
+        created = []
+        duplicates = []
+        kept = {}
         for one in new:
             holders = one.holders_in(folded)
             if holders and not one.is_event:
                 duplicates.append(one)
                 continue
-            created.append(stored := one.without(holders, "deduplicated"))
+            stored = one.without(holders, "deduplicated")
+            created.append(stored)
             if one.keeps_response:
                 kept[one.owner, one.key] = receipt_with_response(one, stored, holders)
         await self._insert_requests(connection, created)
         if kept:
             await connection.execute(_KEEP_RESPONSES, *_response_columns(kept))
-        return (
-            kept | await _read_earlier_receipts(connection, taken, duplicates)
-            if taken or duplicates
-            else kept
-        )
+        if taken or duplicates:
+            return kept | await _read_earlier_receipts(connection, taken, duplicates)
+        return kept
 
     async def _insert_requests(self, connection: Connection, created: Sequence[ResolvedRequest]) -> None:
         rows = [row for one in created for row in one.rows]
         step = min(ROWS_AT_ONCE, BYTES_AT_ONCE // max((len(row.body) for row in rows), default=1) + 1)
         for start in range(0, len(rows), step):
             await add_notifications(connection, rows[start : start + step])
-        if files := [pair for one in created if one.files for pair in one.attachment_files()]:
+        files = [pair for one in created if one.files for pair in one.attachment_files()]
+        if files:
             await add_files(connection, files)
         # The row of an event for no one is ended afterwards, because triggers count outcomes and delete
         # secret values when a state changes.
@@ -311,10 +319,13 @@ def _stored_messages(rows: Sequence[NewRow]) -> Iterator[str]:
     """The body of each row, with the order of its keys. The rows of an event share their variables."""
     orders: dict[tuple[int, bool], str | None] = {}
     for row in rows:
-        variables, may_be_digested = row.message.variables, bool(row.digest_key or row.fallback_of)
-        if (key := (id(variables), may_be_digested)) not in orders and not row.shared_part:
+        variables = row.message.variables
+        may_be_digested = bool(row.digest_key or row.fallback_of)
+        key = (id(variables), may_be_digested)
+        if key not in orders and not row.shared_part:
             orders[key] = key_order_of(variables, with_names=may_be_digested)
-        body, order = row.body.decode(), orders.get(key)
+        body = row.body.decode()
+        order = orders.get(key)
         yield f'{body[:-1]},"{KEY_ORDER}":{msgspec.json.encode(order).decode()}}}' if order else body
 
 

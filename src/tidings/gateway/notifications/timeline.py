@@ -28,7 +28,8 @@ async def add(
 
 async def add_reports(connection: Connection, progress: StateTransitions) -> None:
     """Store the reports of workers and providers, with a remark on each attempt that was sent twice."""
-    events, locked = progress.events, progress.locked.values()
+    events = progress.events
+    locked = progress.locked.values()
     await add(connection, events, {one.id: one.shared_part for one in locked if one.shared_part})
     sent = {one.id for one in locked if one.status in FROM_PROVIDERS}
     may_repeat = sent or len(events) > len({event.notification_id for event in events})

@@ -22,13 +22,15 @@ async def build_upkeep(
     connections: Connections, notifications: NotificationParts, ledger: CancelLedger
 ) -> Parts:
     """Create the partitions that are missing, before anything is written to them."""
-    settings, database = connections.settings, connections.database
+    settings = connections.settings
+    database = connections.database
     retention = RetentionWorker(database, settings)
     await retention.make_partitions()
     users = UsersClient(connections.services()["users"])
     history = HistoryEraser(database, notifications.states, ledger)
     # Two jobs, so that other erasures are received while a long history is erased, and take turns with it.
-    receive = partial(receive_erasures, history, users, received := Wakeup())
+    received = Wakeup()
+    receive = partial(receive_erasures, history, users, received)
     apply = partial(history.apply_next, unsettled_after=timedelta(seconds=settings.erasure_seconds))
     erasing = partial(
         Job, waits="erasures_wait", failed="erasing_failed", outages=(RemoteProblem, asyncpg.PostgresError)

@@ -41,7 +41,9 @@ class CredentialParts(Parts):
 
 async def build_credentials(connections: Connections) -> CredentialParts:
     """Register the first keys from the environment, and put the checks together."""
-    settings, database, tokens = connections.settings, connections.database, connections.tokens
+    settings = connections.settings
+    database = connections.database
+    tokens = connections.tokens
     store = KeyStore(database)
     api_keys = ApiKeyVerifier(store)
     for key in (settings.bootstrap_api_key, settings.bootstrap_test_api_key):
@@ -49,7 +51,8 @@ async def build_credentials(connections: Connections) -> CredentialParts:
             await store.add_bootstrap_key(new_id(), hash_secret(key))
     secrets = DigestSealer(settings.service_secrets)
     signing_keys = SigningKeys(SigningStore(database), settings.service_secrets)
-    session_store, lifetime = SessionStore(database), timedelta(hours=settings.session_hours)
+    session_store = SessionStore(database)
+    lifetime = timedelta(hours=settings.session_hours)
     people = PeopleStore(database)
     sessions = SessionManager(session_store, people, store, api_keys, lifetime=lifetime)
     trusted = KeyRing(signing_keys.trusted)

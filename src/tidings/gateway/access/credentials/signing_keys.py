@@ -99,9 +99,8 @@ class SigningKeys:
         key = self._cache.get(None)
         if key is None:
             stored = await self._store.find_active()
-            key = self._cache[None] = self._decrypt_if_usable(stored) or await self._replace_key(
-                stored, GATEWAY
-            )
+            key = self._decrypt_if_usable(stored) or await self._replace_key(stored, GATEWAY)
+            self._cache[None] = key
         return key
 
     async def rotate(self, actor: str) -> VerificationKey:
@@ -130,7 +129,8 @@ class SigningKeys:
             return None
 
     async def _replace_key(self, old: StoredKey | None, actor: str) -> SigningKey:
-        key, key_id = Ed25519PrivateKey.generate(), str(new_id())
+        key = Ed25519PrivateKey.generate()
+        key_id = str(new_id())
         sealed = seal(self._secrets[0], key_id, key.private_bytes_raw())
         new = StoredKey(key_id, key.public_key().public_bytes_raw(), sealed, now())
         if not await self._store.replace(old, new, actor=actor, keep=TRUSTED_AFTER):

@@ -142,7 +142,8 @@ async def _is_last_managing_key(connection: Connection, key: ApiKey) -> bool:
 
 
 def _record_from_row(row: asyncpg.Record) -> ApiKeyRecord:
-    scopes, senders = frozenset(scopes_of(row)), tuple(row["senders"])
+    scopes = frozenset(scopes_of(row))
+    senders = tuple(row["senders"])
     return ApiKeyRecord(row["id"], scopes, row["sandbox"], row["ends_at"], senders)
 
 

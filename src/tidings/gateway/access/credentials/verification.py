@@ -62,15 +62,19 @@ class ApiKeyVerifier:
     async def find_by_digest(self, digest: bytes) -> ApiKeyRecord | None:
         """The key with this secret; None if the secret is unknown or replaced, or the key has ended."""
         record = self._by_digest.get(digest)
-        if record is None and (record := await self._digests.submit(digest)):
-            self._by_digest[digest] = record
+        if record is None:
+            record = await self._digests.submit(digest)
+            if record:
+                self._by_digest[digest] = record
         return record and self._record_use_if_valid(record)
 
     async def find_by_id(self, key_id: UUID) -> ApiKeyRecord | None:
         """The key with this id; None if it is unknown, revoked or expired."""
         record = self._by_id.get(key_id)
-        if record is None and (record := await self._ids.submit(key_id)):
-            self._by_id[key_id] = record
+        if record is None:
+            record = await self._ids.submit(key_id)
+            if record:
+                self._by_id[key_id] = record
         return record and self._record_use_if_valid(record)
 
     async def find_for_token(self, digest: bytes | None, key_id: str) -> ApiKeyRecord | None:
@@ -94,7 +98,8 @@ class ApiKeyVerifier:
 
     async def store_uses(self) -> None:
         """Store when keys were last used. If the database is down, try again next time."""
-        uses, self._uses = self._uses, {}
+        uses = self._uses
+        self._uses = {}
         if not uses:
             return
         try:

@@ -49,10 +49,12 @@ class IdempotencyMiddleware:
             Conflict: the first request is still running, or its response was not stored.
             Unavailable: the database is not responding; nothing was changed.
         """
-        scope, caller = request.scope, request.scope.get("user")
+        scope = request.scope
+        caller = request.scope.get("user")
         if caller is None or not _has_key(scope) or request.route_handler.opt.get(OWN_IDEMPOTENCY):
             return None
-        key, body = read_key(request.headers["idempotency-key"]), await _read_body(request)
+        key = read_key(request.headers["idempotency-key"])
+        body = await _read_body(request)
         fingerprint = fingerprint_of_write(request.method, scope["raw_path"], scope["query_string"], body)
         found = await self._store.claim(caller.owner, key, fingerprint)
         if isinstance(found, WriteClaim):

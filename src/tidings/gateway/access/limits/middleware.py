@@ -43,7 +43,8 @@ async def count_request(limits: CallerLimits, request: Request[Principal | None,
     caller = request.scope.get("user")
     if caller is None:  # the route is open to everyone
         return
-    usage = request.scope["state"]["usage"] = RateLimitUsage(limits, caller)
+    usage = RateLimitUsage(limits, caller)
+    request.scope["state"]["usage"] = usage
     if not request.route_handler.opt.get(COUNTS_ITSELF):
         await usage.count_request()
 

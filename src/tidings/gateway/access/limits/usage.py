@@ -188,7 +188,8 @@ class RateLimitUsage:
         return [Charge(limit, self.caller.owner, 1, alone=True) for limit in limits]
 
     def _notification_charges(self, user_id: str, channels: Sequence[Channel]) -> list[Charge]:
-        owner, charges = self.caller.owner, []
+        owner = self.caller.owner
+        charges = []
         for limit in self.limits.policies.notification:
             if limit.per == "key":
                 charges.append(Charge(limit, owner, len(channels)))

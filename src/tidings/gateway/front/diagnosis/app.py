@@ -27,8 +27,11 @@ SERVICES = ("users", "templates", *Channel)
 
 def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, Check]) -> DiagnosisCollector:
     """Put together the checks of the gateway and the requests to the other services."""
-    settings, database, broker = connections.settings, connections.database, connections.broker
-    session, services = connections.session, connections.services(SERVICE_TIMEOUT)
+    settings = connections.settings
+    database = connections.database
+    broker = connections.broker
+    session = connections.session
+    services = connections.services(SERVICE_TIMEOUT)
     production = settings.environment == "production"
     queues = topology(settings.retry_delays, without=settings.absent_channels)
     own = [
@@ -45,7 +48,8 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
         # Imported here, because RabbitMQ's client takes megabytes that other installations do not need.
         from tidings.kit.diagnosis.rabbitmq import rabbitmq_check  # noqa: PLC0415 - see above
 
-        api, broker_url = settings.rabbitmq_api_url, settings.broker_url
+        api = settings.rabbitmq_api_url
+        broker_url = settings.broker_url
         own.append(rabbitmq_check(session, api, broker_url, queues))
     elif settings.broker_url.startswith("amqp"):
         detail = "Its policies, free disk and copies of queues were not checked"

@@ -151,7 +151,8 @@ def _user_service_route(
     async def forward_to_users(
         request: AuthenticatedRequest, forwarder: Forwarding, tokens: Tokens
     ) -> ASGIResponse:
-        caller, scopes = request.user, [Scope.USERS_READ, Scope.USERS_WRITE]
+        caller = request.user
+        scopes = [Scope.USERS_READ, Scope.USERS_WRITE]
         token = tokens.sign(
             "users", scopes, on_behalf_of="recipient", sandbox=caller.sandbox, senders=caller.senders
         )

@@ -58,7 +58,8 @@ class CountStream:
         """The newest event; None if there is none within that many seconds, or the stream has ended."""
         await is_set_within(self._woken, within)
         self._woken.clear()
-        event, self._newest = self._newest, None
+        event = self._newest
+        self._newest = None
         return event
 
 
@@ -94,7 +95,8 @@ class CountFeed:
     @contextmanager
     def subscribed(self, part: InboxPart, permission: Permission) -> Iterator[CountStream]:
         """A stream that gets the present counts, and each change until the block ends."""
-        owner, stream = part.owner, CountStream(part, permission)
+        owner = part.owner
+        stream = CountStream(part, permission)
         if self._stopped:
             stream.finish()
         self._streams[owner].add(stream)

@@ -104,7 +104,8 @@ async def _read_notification_pages(
     search_store: SearchStore, user_id: str, *, only_tests: bool
 ) -> AsyncIterator[list[Notification]]:
     """Pages of notifications, newest first; at least one page."""
-    wanted, before = NotificationFilter(user_id=user_id), None
+    wanted = NotificationFilter(user_id=user_id)
+    before = None
     while True:
         page = await search_store.page(
             wanted, before=before, limit=PAGE, only_tests=only_tests, reads_users=True

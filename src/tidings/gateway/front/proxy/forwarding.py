@@ -67,7 +67,7 @@ class Forwarder:
                 headers.setdefault(name, request.headers[name])
         upload = _Upload(request)
         try:
-            upload.response = response = await self.session.request(
+            response = await self.session.request(
                 request.method,
                 URL(self.urls[policy.service].rstrip("/") + policy.path, encoded=True),
                 data=upload.parts() if has_body else None,
@@ -76,6 +76,7 @@ class Forwarder:
                 timeout=policy.timeout,
                 allow_redirects=False,
             )
+            upload.response = response
             return await _relay_response(response, request.scope["path"], policy.response_headers)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             if upload.fault is not None:

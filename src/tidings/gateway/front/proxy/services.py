@@ -129,7 +129,8 @@ def _forwarding_policy(
 ) -> ForwardingPolicy:
     """The policy for a request. The service gets a token with the caller's owner and scopes."""
     caller = request.user
-    service, scopes = service_of(path) or "", sorted(caller.scopes)
+    service = service_of(path) or ""
+    scopes = sorted(caller.scopes)
     token = tokens.sign(
         service, scopes, on_behalf_of=caller.owner, sandbox=caller.sandbox, senders=caller.senders
     )

@@ -65,8 +65,10 @@ class ServicePages:
         cached = self._cache.get(service)
         if cached is None:
             part = forwarded_part(service, await self._fetch_description(service))
-            cached = self._cache[service] = ApiPage(service, part)
-            self._parts[service], self._whole = part, None
+            cached = ApiPage(service, part)
+            self._cache[service] = cached
+            self._parts[service] = part
+            self._whole = None
         return cached
 
     async def whole(self) -> ApiPage:

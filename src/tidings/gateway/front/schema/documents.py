@@ -53,7 +53,8 @@ def whole_api(own: Document, parts: Mapping[str, Document]) -> Document:
 
     Services take their types from `contracts`, so a name means the same type in all of them.
     """
-    paths, schemas = dict(own["paths"]), own["components"]["schemas"]
+    paths = dict(own["paths"])
+    schemas = own["components"]["schemas"]
     for part in parts.values():
         paths |= part["paths"]
         schemas = _referenced_schemas(part["paths"], part["components"]["schemas"]) | schemas
@@ -61,7 +62,8 @@ def whole_api(own: Document, parts: Mapping[str, Document]) -> Document:
     links = ", ".join(f"[{service}](schema/{service})" for service in ("gateway", *parts))
     description = f"Every public operation. The part of each service also has its own page: {links}."
     info = {**own["info"], "title": "Tidings", "description": description}
-    if missing := [service for service in SERVICES if service not in parts]:
+    missing = [service for service in SERVICES if service not in parts]
+    if missing:
         info[MISSING] = missing
         info["description"] += (
             "\n\nThis description is incomplete. It lacks the operations of these services, which are not "

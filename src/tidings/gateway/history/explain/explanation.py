@@ -111,7 +111,8 @@ def _explain_acceptance(
 
 
 def _explain_scheduling(facts: ExplanationFacts, event: TimelineEvent) -> ExplainedStep:
-    name, detail = Step.DIGEST if facts.is_held else Step.SCHEDULE, None
+    name = Step.DIGEST if facts.is_held else Step.SCHEDULE
+    detail = None
     if facts.fallback_of is not None:
         name = Step.FALLBACK
         detail = f"unless {facts.fallback_of} is {facts.fallback_unless} first"

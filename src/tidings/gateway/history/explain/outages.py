@@ -99,7 +99,7 @@ def outage_of(states: ChannelStates | None, priority: Priority) -> Outage | None
 def _providers_for_priority(providers: Iterable[ProviderState], priority: Priority) -> list[ProviderState]:
     """The providers of a priority's lane. Without lanes, all providers serve every priority."""
     every = list(providers)
-    return [one for one in every if any(place.lane == priority for place in one.lanes)] or every
+    return [one for one in every if any(entry.lane == priority for entry in one.lanes)] or every
 
 
 def _describe_provider_outage(provider: ProviderState) -> str:

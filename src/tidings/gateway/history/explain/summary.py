@@ -29,7 +29,8 @@ FEW_AHEAD = 20
 """This many notifications are sent almost immediately."""
 _MISSES = frozenset({Status.FAILED, Status.BOUNCED, Status.RETRYING, Status.PARKED})
 _MAX_NAMED = 3
-_MINUTE, _HOUR = 60, 3600
+_MINUTE = 60
+_HOUR = 3600
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,9 +111,11 @@ def _describe_dispatch_wait(
         what = "the broker to confirm it"
         return WaitDescription(what, f"It is on its way to the {found.channel} service.", facts.dispatch_at)
     at = f" at {format_time(found.send_at)}" if found.send_at else ""
-    what, sentence = "its scheduled time", f"It will be sent{at}"
+    what = "its scheduled time"
+    sentence = f"It will be sent{at}"
     if facts.is_held:  # an earlier event may close the digest sooner
-        what, sentence = "its digest", f"It is held for a digest, which is sent{at} at the latest"
+        what = "its digest"
+        sentence = f"It is held for a digest, which is sent{at} at the latest"
     if facts.fallback_of is None:
         return WaitDescription(what, f"{sentence}.", found.send_at)
     condition = f"{facts.fallback_of} is {facts.fallback_unless}"
@@ -154,7 +157,8 @@ def summary(found: Notification, waits: WaitDescription | None) -> str:
         return f"It was not sent, because it expired at {format_time(found.expires_at)}."
     why = _format_detail_with_reason(last.detail, last) if last else ""
     if found.reason is Reason.NO_RECIPIENTS:
-        why = f"everyone was left out ({who})" if (who := left_out(found)) else "it has no recipients"
+        who = left_out(found)
+        why = f"everyone was left out ({who})" if who else "it has no recipients"
     if found.status is Status.DEAD_LETTERED and last and last.reason is Reason.ATTEMPTS_EXHAUSTED:
         # The detail says that it failed permanently.
         return f"It is kept as a dead letter. {why}."
@@ -189,7 +193,8 @@ def unreached_targets(found: Notification) -> list[TimelineEvent]:
 
 def _describe_unreached_targets(found: Notification) -> str:
     """A sentence for each of the first addresses that it has not reached."""
-    kind, misses = CHANNELS[found.channel].address, unreached_targets(found)
+    kind = CHANNELS[found.channel].address
+    misses = unreached_targets(found)
     noun = kind.noun if kind and not kind.is_single else "copy"
     sentences = [
         f" It {'did not reach' if one.status.settled else 'has not yet reached'} the "

@@ -77,7 +77,8 @@ def _start_of_day(moment: datetime) -> datetime:
 
 def _whole_days(periods: Sequence[Span]) -> Span:
     """The time that can be read by days instead of hours. It is empty if a period begins within a UTC day."""
-    since, until = periods[0][0], periods[-1][1]
+    since = periods[0][0]
+    until = periods[-1][1]
     first = _start_of_day(since)
     if until - first < DAY or any(edge != _start_of_day(edge) for edge, _ in periods[1:]):
         return until, until

@@ -18,7 +18,8 @@ from tidings.kit.ids import first_id_at, stored_forms
 
 CLOCK_SLACK_MS: Final = 5_000
 """Maximum difference between the time in an id and `accepted_at`, which is read after it."""
-_NIL, _MAX = UUID(int=0), UUID(int=2**128 - 1)
+_NIL = UUID(int=0)
+_MAX = UUID(int=2**128 - 1)
 
 _CONDITIONS: Final = {
     "request_id": "request_id = {}",
@@ -85,7 +86,8 @@ class SearchQueryBuilder:
         # microsecond.
         first = first_id_at(wanted.since, shift_ms=-CLOCK_SLACK_MS) if wanted.since else _NIL
         end = first_id_at(wanted.until, shift_ms=CLOCK_SLACK_MS) if wanted.until else _MAX
-        self._first, self._end = self._bind_parameter(first), self._bind_parameter(min(end, before or _MAX))
+        self._first = self._bind_parameter(first)
+        self._end = self._bind_parameter(min(end, before or _MAX))
 
     @property
     def source(self) -> str:
@@ -180,7 +182,8 @@ class SearchQueryBuilder:
             f"unnest({self._bind_parameter(choices[name])}::{_KINDS.get(name, 'text')}[]) as its_{name} ({name})"
             for name in index.columns
         )
-        columns, its = ", ".join(index.columns), ", ".join(f"its_{name}.{name}" for name in index.columns)
+        columns = ", ".join(index.columns)
+        its = ", ".join(f"its_{name}.{name}" for name in index.columns)
         if index is _FRESH_BY_STATUS:  # of which the newest come first
             bounds = f"({columns}) >= ({its}) and ({columns}) <= ({its})"
             order = f"{columns}, id desc"

@@ -46,16 +46,22 @@ async def find_subjects(
     Raises:
         Unprocessable: the text has no word, or contains U+0000.
     """
-    text, wanted, limit = query.text, query.filter, query.limit
+    text = query.text
+    wanted = query.filter
+    limit = query.limit
     if "\0" in text or not text.split():
         raise invalid_field("$.text", "The text needs at least one word, and cannot contain U+0000")
     values: list[object]
     if only_tests or wanted != NotificationFilter():
         search = SearchQueryBuilder(wanted, before=before, only_tests=only_tests, limit=MAX_FILTERED)
-        most, source, values = MAX_FILTERED, _FILTERED.format(search.source), search.values
+        most = MAX_FILTERED
+        source = _FILTERED.format(search.source)
+        values = search.values
         await connection.execute(f"{search.settings}; {_NO_JIT}")
     else:
-        most, source, values = MAX_READ, _ALL, [before or _LAST]
+        most = MAX_READ
+        source = _ALL
+        values = [before or _LAST]
         await connection.execute(f"{ONLY_BY_INDEX}; {_NO_JIT}")
     statement = _FIND.format(source=source, words=f"${len(values) + 1}", most=most, limit=limit)
     words = sorted(_split_search_words(text), key=len, reverse=True)  # a long word rules out most subjects

@@ -50,9 +50,13 @@ class DraftImpactChecker(SqlStore):
 
     async def check(self, draft: Template, *, sandbox: bool) -> RejectedRequests:
         """Check the newest 10,000 notifications."""
-        before, ends_at = UUID(int=2**128 - 1), monotonic() + SECONDS
-        read = checked = rejected = 0
-        causes, sent = Counter[str](), Counter[str]()
+        before = UUID(int=2**128 - 1)
+        ends_at = monotonic() + SECONDS
+        read = 0
+        checked = 0
+        rejected = 0
+        causes = Counter[str]()
+        sent = Counter[str]()
         while read < MAX_CHECKED and monotonic() < ends_at:
             batch = await self._database.fetch(_READ, draft.id, before, BATCH, LARGE, sandbox)
             rows = [row for row in batch if row["checkable"]]

@@ -28,10 +28,17 @@ class AdaptiveLimiter:
     """
 
     def __init__(self, max_limit: int, timeout_seconds: float) -> None:
-        self._max_limit, self._timeout_ms = max_limit, 1000 * timeout_seconds
-        self.limit = self._min_limit = min(INITIAL_LIMIT, max_limit)
+        self._max_limit = max_limit
+        self._timeout_ms = 1000 * timeout_seconds
+        self.limit = min(INITIAL_LIMIT, max_limit)
+        self._min_limit = self.limit
         self._usual_ms = 0.0
-        self._started = self._sample_from = self._peak = self._timeouts = self._cautious = self._held = 0
+        self._started = 0
+        self._sample_from = 0
+        self._peak = 0
+        self._timeouts = 0
+        self._cautious = 0
+        self._held = 0
         self._sample: list[CallbackAttempt] = []
 
     def start(self, open_requests: int) -> int:
@@ -49,7 +56,8 @@ class AdaptiveLimiter:
         self._timeouts += attempt.error is not None and attempt.milliseconds > 0.9 * self._timeout_ms
         size = max(self.limit, SMALLEST_SAMPLE)
         # Timeouts end a sample early, because the endpoint would be paused before the sample is full.
-        if (overloaded := self._timeouts >= size / 10) or len(self._sample) >= size:
+        overloaded = self._timeouts >= size / 10
+        if overloaded or len(self._sample) >= size:
             self._cautious = CAUTIOUS_SAMPLES if overloaded else max(self._cautious - 1, 0)
             is_full = sum(one.status_code in BUSY for one in self._sample) >= size / 4
             self._held = HELD_SAMPLES if is_full and self._peak > INITIAL_LIMIT else max(self._held - 1, 0)
@@ -61,14 +69,18 @@ class AdaptiveLimiter:
             ):  # The usual time must not include a wait for a worker.
                 self._min_limit = min(max(wanted, 1), INITIAL_LIMIT)
             self.limit = min(max(wanted, self._min_limit), self._max_limit)
-            self._sample, self._sample_from, self._peak, self._timeouts = [], self._started, 0, 0
+            self._sample = []
+            self._sample_from = self._started
+            self._peak = 0
+            self._timeouts = 0
 
     def _scaling_factor(self) -> float:
         times = [one.milliseconds for one in self._sample if one.error is None]
         if not times:
             return 0
         # Half of the first sample may be slow, because it opens the connections.
-        present_ms, failed = max(median_low(times), 1), 1 - len(times) / len(self._sample)
+        present_ms = max(median_low(times), 1)
+        failed = 1 - len(times) / len(self._sample)
         self._usual_ms = present_ms if self._peak <= self._min_limit else min(self._usual_ms, present_ms)
         # Only more requests can show whether an endpoint that is always slow has more workers.
         longest_ms = max(self._timeout_ms / 2, self._usual_ms * (1 if self._cautious else 1.6))

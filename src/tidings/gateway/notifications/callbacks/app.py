@@ -34,7 +34,8 @@ class Callbacks:
 async def open_callbacks(settings: GatewaySettings, database: Database) -> AsyncIterator[Callbacks]:
     """Read the subscriptions, and keep the connections to endpoints while the block runs."""
     policy = policy_of(settings)
-    endpoints, deliveries = EndpointStore(database), DeliveryStore(database)
+    endpoints = EndpointStore(database)
+    deliveries = DeliveryStore(database)
     subscriptions = Subscriptions(endpoints)
     await subscriptions.refresh()
     # Each endpoint has its own limit. Slow endpoints could use up a shared one.

@@ -78,7 +78,8 @@ class CallbackDispatcher:
 
     async def close(self, seconds: float) -> None:
         """Wait so long for open requests, and leave everything else to other gateways."""
-        self._closing, until = True, monotonic() + seconds
+        self._closing = True
+        until = monotonic() + seconds
         for queue in self._queues.values():
             queue.clear_waiting()
         while self._queues:

@@ -43,7 +43,8 @@ class EndpointQueue:
         self.limiter = AdaptiveLimiter(policy.concurrency, policy.seconds)
         self._waiting: deque[tuple[DueEvent, float]] = deque()
         self._failures = lease.failures
-        self._last_started = self._last_accepted = 0
+        self._last_started = 0
+        self._last_accepted = 0
         self.posts: dict[UUID, asyncio.Task[None]] = {}
         self.outcomes: list[AttemptOutcome] = []
 
@@ -60,7 +61,8 @@ class EndpointQueue:
         """
         self._lease = lease
         self._failures = failures_after(lease.failures, self.outcomes[stored:])
-        if not (limit := self._concurrency_limit()):
+        limit = self._concurrency_limit()
+        if not limit:
             self._waiting.clear()
             return 0
         return max(0, min(2 * (limit + stored), MAX_AHEAD) - len(self._waiting))

@@ -114,7 +114,8 @@ class LeaseStore:
             key: 1 for key in wanted if wanted[key] and leases[key].failures >= self._policy.breaker_failures
         }
         for statement, counts in ((_NEWEST_UNTRIED, paused), (_OLDEST, wanted)):
-            if left := {key: count for key, count in counts.items() if count and key not in due}:
+            left = {key: count for key, count in counts.items() if count and key not in due}
+            if left:
                 for key, *event in await connection.fetch(
                     statement, list(left), list(left.values()), held, now()
                 ):
@@ -124,7 +125,8 @@ class LeaseStore:
     async def release(self, connection: Connection, endpoint_ids: Sequence[UUID]) -> None:
         """End the leases of endpoints without open requests, and pause those that keep failing."""
         if endpoint_ids:
-            failures, seconds = self._policy.breaker_failures, self._policy.cooldown.total_seconds()
+            failures = self._policy.breaker_failures
+            seconds = self._policy.cooldown.total_seconds()
             await connection.execute(
                 _RELEASE, endpoint_ids, self._gateway, failures, now(), seconds, REJECTIONS
             )
@@ -160,7 +162,8 @@ class LeaseStore:
         failed = [one.result for one in outcomes if not one.result.accepted]
         if not failed:
             return
-        moment, last = now(), failed[-1].attempt
+        moment = now()
+        last = failed[-1].attempt
         since = await connection.fetchval(_RECORD_FAILURES, endpoint_id, failures, moment, last)
         if any(one.gone for one in failed):
             await _stop_endpoint(

@@ -155,12 +155,14 @@ class CallbackRecorder:
         ids = {one.event.notification_id for one in changes}
         found = await connection.fetch(_NOTIFICATIONS, *span_of(ids), self._subscriptions.owners)
         rows = {row["id"]: row for row in found}
-        chosen = [
-            (one, row, endpoints)
-            for one in changes
-            if (row := rows.get(one.event.notification_id))
-            and (endpoints := self._subscriptions.endpoints_for(row["owner"], one.type, row["channel"]))
-        ]
+        chosen = []
+        for one in changes:
+            row = rows.get(one.event.notification_id)
+            if not row:
+                continue
+            endpoints = self._subscriptions.endpoints_for(row["owner"], one.type, row["channel"])
+            if endpoints:
+                chosen.append((one, row, endpoints))
         if not chosen:
             return
         numbers = [row["number"] for row in await connection.fetch(_NUMBERS, len(chosen))]

@@ -47,8 +47,12 @@ class CallbackSender:
 
     async def post(self, url: str, event_id: UUID, body: bytes, keys: Sequence[str]) -> PostResult:
         """Sign and post an event. Failures are returned, never raised."""
-        at, started = now(), perf_counter()
-        status = answer = error = retry_after = None
+        at = now()
+        started = perf_counter()
+        status = None
+        response_text = None
+        error = None
+        retry_after = None
         try:
             headers = signed_headers(str(event_id), at, body, keys) | _HEADERS
             fetched = await self._outbound.request(
@@ -62,11 +66,16 @@ class CallbackSender:
             log.exception("callback_not_posted")
             error = "Tidings could not post it. The gateway's log has the reason"
         else:
-            status, error = fetched.status, _error_for_status(fetched.status)
-            answer = fetched.body[: 4 * KEPT_CHARS].decode(errors="replace").replace("\0", "")[:KEPT_CHARS]
+            status = fetched.status
+            error = _error_for_status(fetched.status)
+            response_text = (
+                fetched.body[: 4 * KEPT_CHARS].decode(errors="replace").replace("\0", "")[:KEPT_CHARS]
+            )
             retry_after = _parse_retry_after(fetched, at) if error else None
         took = round((perf_counter() - started) * 1000)
-        attempt = CallbackAttempt(at=at, milliseconds=took, status_code=status, answer=answer, error=error)
+        attempt = CallbackAttempt(
+            at=at, milliseconds=took, status_code=status, answer=response_text, error=error
+        )
         return PostResult(attempt, error is None, retry_after)
 
 

@@ -186,11 +186,14 @@ def _build_patch(present: PutCallbackEndpoint, wanted: NamedCallbackEndpoint) ->
 def _patched_columns(row: asyncpg.Record, given: Mapping[str, object]) -> list[object]:
     """The columns that a patch may change, in the order of `_UPDATE`."""
     fields = [given.get(name, row[name]) for name in ("url", "events", "channels", "description")]
-    status, because = row["status"], row["status_because"]
+    status = row["status"]
+    because = row["status_because"]
     if given.get("enabled") is False:
-        status, because = EndpointStatus.DISABLED, BY_ITS_OWNER
+        status = EndpointStatus.DISABLED
+        because = BY_ITS_OWNER
     elif given.get("enabled"):
-        status, because = EndpointStatus.ACTIVE, None
+        status = EndpointStatus.ACTIVE
+        because = None
     # After a new URL, or when its owner enables it, an endpoint starts without its earlier failures.
     fresh = given.get("enabled") is True or "url" in given
     return [*fields, status, because, fresh]

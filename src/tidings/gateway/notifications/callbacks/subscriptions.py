@@ -19,7 +19,8 @@ class Subscriptions:
     def __init__(self, store: EndpointStore) -> None:
         self._store = store
         self._by_owner: dict[str, Sequence[Subscription]] = {}
-        self._begun = self._newest = 0
+        self._begun = 0
+        self._newest = 0
 
     @property
     def owners(self) -> list[str]:
@@ -43,7 +44,8 @@ class Subscriptions:
             found[one.owner].append(one)
         # Ignore a slower refresh that started earlier: it would restore outdated subscriptions.
         if number > self._newest:
-            self._newest, self._by_owner = number, dict(found)
+            self._newest = number
+            self._by_owner = dict(found)
 
     async def try_refresh(self) -> None:
         """Read all subscriptions again after a committed change.

@@ -56,9 +56,8 @@ class PublishWindow:
 
         A queue keeps its order. So a message that hangs, or that the broker has lost, keeps no place.
         """
-        if count := max(
-            (position for one, position in self.samples().items() if one not in untried), default=0
-        ):
+        count = max((position for one, position in self.samples().items() if one not in untried), default=0)
+        if count:
             del self.published[:count]
             self._taken.append((monotonic(), count))
         return count

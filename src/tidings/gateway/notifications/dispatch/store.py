@@ -19,7 +19,8 @@ from tidings.kit.ids import now
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
 from tidings.kit.postgres.stores import SqlStore
 
-OLDEST, NEWEST = 200_000, 5_000
+OLDEST = 200_000
+NEWEST = 5_000
 """A sweeper only looks at both ends of what is due, so that no backlog makes its search too slow."""
 SOURCE_OF_ROW = f"coalesce(headers ->> '{SOURCE}', channel || owner || template_id)"
 """SQL for the source of a notification. Rows of builds before 1.0 and of broadcasts have no such header."""

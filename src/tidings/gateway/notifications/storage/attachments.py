@@ -50,7 +50,8 @@ async def add_files(connection: Connection, files: Iterable[tuple[UUID, Attachme
     # One by one, because together they could be too large for one message to PostgreSQL.
     await connection.executemany(_INSERT, rows)
     if len(files) > len(first):
-        ids, users = [file.id for _, file in files], [notification_id for notification_id, _ in files]
+        ids = [file.id for _, file in files]
+        users = [notification_id for notification_id, _ in files]
         await connection.execute(_SHARE, ids, users)
 
 

@@ -56,7 +56,8 @@ class _HeldKey:
 
     def add(self, user_id: str, notification_id: UUID, address: str | None) -> None:
         """Record the notification that a user holds the key with."""
-        self.by_user[user_id], self.addresses[user_id] = notification_id, address
+        self.by_user[user_id] = notification_id
+        self.addresses[user_id] = address
 
     def holder_for(self, claim: BusinessKeyClaim) -> DedupeHolder | None:
         """The notification that replaces that of a claim; None if the claim's own is sent."""
@@ -96,7 +97,8 @@ async def claim_business_keys(
             duplicates.append((one, holder))
     if joined:
         await connection.execute(_JOIN, *zip(*joined, strict=True))
-    if whole := [(one.owner, one.request_key, *by) for one, by in duplicates if one.batch_keys is not None]:
+    whole = [(one.owner, one.request_key, *by) for one, by in duplicates if one.batch_keys is not None]
+    if whole:
         await connection.execute(_REDIRECT, *zip(*whole, strict=True))
     return {one.notification_id: holder for one, holder in duplicates}
 
@@ -105,7 +107,8 @@ async def find_holders(
     connection: Connection, claims: Sequence[BusinessKeyClaim]
 ) -> dict[UUID, DedupeHolder]:
     """What `claim_business_keys` would return for the claims of one request. Nothing is claimed."""
-    owner, name = claims[0].owner, claims[0].dedupe_key
+    owner = claims[0].owner
+    name = claims[0].dedupe_key
     rows = await connection.fetch(_READ, owner, name, now())
     key = (await _load_held_keys(connection, rows, claims)).get((owner, name))
     return {one.notification_id: holder for one in claims if key and (holder := key.holder_for(one))}

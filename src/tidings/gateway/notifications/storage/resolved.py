@@ -60,7 +60,8 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
         """The headers with the source. A broadcast needs none, because it only creates what workers take."""
         if self.broadcast_id:
             return self.headers
-        message, sender = self.message, self.message.email and self.message.email.sender
+        message = self.message
+        sender = self.message.email and self.message.email.sender
         name = f"{message.channel} {self.owner} {message.template_id} {sender}"
         return self.headers | {SOURCE: f"{crc32(name.encode()):x}"}
 
@@ -84,7 +85,8 @@ def leave_out(
     recipients: Iterable[ResolvedRecipient], reason_for: Callable[[ResolvedRecipient], LeftOutReason | None]
 ) -> tuple[list[ResolvedRecipient], list[LeftOut]]:
     """The recipients who stay, and the others with their reasons. Both keep their order."""
-    staying, left_out = [], []
+    staying = []
+    left_out = []
     for one in recipients:
         if reason := reason_for(one):
             left_out.append(LeftOut(reason=reason, user_id=one.user_id or None, index=one.index))
@@ -225,13 +227,17 @@ def receipt_with_response(
         for one in stored.recipients[:1]
         for row in one.rows
     ]
-    message, is_duplicate = wanted.first, not (stored.recipients or stored.unsent)
+    message = wanted.first
+    is_duplicate = not (stored.recipients or stored.unsent)
     if others:
-        first_id, status = others[0].id, others[0].status
+        first_id = others[0].id
+        status = others[0].status
     elif holders:
-        first_id, status = holders[message.user_id].notification_id, Status.ACCEPTED
+        first_id = holders[message.user_id].notification_id
+        status = Status.ACCEPTED
     else:
-        first_id, status = message.notification_id, Status.SUPPRESSED
+        first_id = message.notification_id
+        status = Status.SUPPRESSED
     response = Accepted(
         id=first_id,
         request_id=message.request_id,

@@ -98,7 +98,8 @@ async def _read_held(store: MonitoringStore) -> None:
 
 
 async def _read_complaints(results: ResultStore) -> None:
-    day, shares = [span_asked_for(None, None, at=now())], {}
+    day = [span_asked_for(None, None, at=now())]
+    shares = {}
     for split in (ResultSplit.SENDER, ResultSplit.MAILBOX_PROVIDER):
         wanted = ResultQuery(sandbox=False, filters={}, split=split)
         found = await results.read(day, wanted, limit=MAX_COMPLAINT_GROUPS)

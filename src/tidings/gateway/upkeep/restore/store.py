@@ -67,7 +67,8 @@ async def hold_work(database: Database) -> HeldWork:
     await database.execute(_WAIT_FOR_REQUEUE)
     await leave_out_restored_steps(database)
     async with database.connection() as connection:
-        overdue, newest = await connection.fetchval(_OVERDUE), await connection.fetchval(_NEWEST)
+        overdue = await connection.fetchval(_OVERDUE)
+        newest = await connection.fetchval(_NEWEST)
     paused = await _read_all_pages(
         ScheduleStore(database).page, status=ScheduleStatus.PAUSED, template_id=None
     )

@@ -62,7 +62,8 @@ class HistoryEraser:
     async def add(self, erasures: Sequence[Erasure]) -> None:
         """Store erasures until they are applied. Storing one twice changes nothing."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            ids, moments = [one.user_id for one in erasures], [one.erased_at for one in erasures]
+            ids = [one.user_id for one in erasures]
+            moments = [one.erased_at for one in erasures]
             await connection.execute(_ADD_ERASURES, ids, moments, now())
             await connection.execute(_NOTE_RECEIVED, erasures[-1].number)
 
@@ -117,7 +118,8 @@ class HistoryEraser:
 
 
 def _cancellation_events(ids: Sequence[UUID]) -> list[StatusEvent]:
-    at, reason = now(), Reason.USER_ERASED
+    at = now()
+    reason = Reason.USER_ERASED
     return [StatusEvent(notification_id=one, status=Status.CANCELLED, at=at, reason=reason) for one in ids]
 
 
@@ -175,7 +177,8 @@ async def _record_progress(
     connection: Connection, row: asyncpg.Record, done: tuple[int, int], again: datetime | None, *, first: bool
 ) -> None:
     """Add the cancelled and redacted notifications of a step. `first`: the erasure is now complete."""
-    cancelled, redacted = row["cancelled"] + done[0], row["redacted"] + done[1]
+    cancelled = row["cancelled"] + done[0]
+    redacted = row["redacted"] + done[1]
     applied_at = now() if first else row["applied_at"]
     await connection.execute(_NOTE, row["user_id"], cancelled, redacted, applied_at, again)
     if first:

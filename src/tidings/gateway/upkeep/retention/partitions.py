@@ -203,7 +203,8 @@ async def _check_tables_free(connection: Connection, tables: Sequence[str]) -> N
     await _lock_tables(connection, tables, mode="share update exclusive", seconds=2)
     if holders := await connection.fetch(_HOLDERS, tables):
         await asyncio.sleep(TABLE_WAIT)
-        if lasting := [one["pid"] for one in await connection.fetch(_HOLDERS, tables) if one in holders]:
+        lasting = [one["pid"] for one in await connection.fetch(_HOLDERS, tables) if one in holders]
+        if lasting:
             raise Busy(f"a long transaction, such as a backup, uses the tables: pid {lasting[0]}")
 
 

@@ -90,7 +90,8 @@ class RetentionWorker:
         """Redact everything that is old enough, and delete shared content that is no longer used."""
         steps: list[Step] = []
         if self._redact_after is not None:
-            oldest, store = now() - self._redact_after, self._redaction
+            oldest = now() - self._redact_after
+            store = self._redaction
             steps += [
                 partial(_run_batches, REDACTED.labels(what), work, oldest, size)
                 for what, work, size in (
@@ -101,7 +102,8 @@ class RetentionWorker:
                     ("broadcasts", store.redact_broadcasts, BATCH),
                 )
             ]
-        if terms := [term for term in (self._delete_after, self._redact_after) if term]:
+        terms = [term for term in (self._delete_after, self._redact_after) if term]
+        if terms:
             steps.append(self._removal_step("shared_parts", now() - min(terms)))
         await _run_all(steps)
 
@@ -133,7 +135,8 @@ class RetentionWorker:
                 await self._drop_or_prune(partition, oldest)
             except Busy as error:
                 key = partition, type(error)
-                self._failures[key] = failures = self._failures.get(key, 0) + 1
+                failures = self._failures.get(key, 0) + 1
+                self._failures[key] = failures
                 report = log.info if failures < DROP_TRIES else log.warning
                 report("partition_in_use", partition=partition.suffix, error=str(error), failures=failures)
                 # A backup or an index build ends, but requests may interrupt every try.
@@ -147,7 +150,8 @@ class RetentionWorker:
 
     async def _drop_or_prune(self, partition: Partition, oldest: datetime) -> None:
         count_kept = partial(self._partitions.count_kept, partition)
-        kept, monday = await count_kept(oldest), Week.of(oldest).monday + WEEK
+        kept = await count_kept(oldest)
+        monday = Week.of(oldest).monday + WEEK
         if not kept or (kept <= MAX_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
             count = await self._partitions.drop(partition, unchanged_since=oldest)
             DROPPED.inc()
@@ -163,7 +167,8 @@ class RetentionWorker:
         while after is not None:
             ids = await self._retention.remove_settled(partition, older_than=oldest, after=after, limit=BATCH)
             REMOVED.labels("notifications").inc(len(ids))
-            count, after = count + len(ids), ids[-1] if len(ids) == BATCH else None
+            count = count + len(ids)
+            after = ids[-1] if len(ids) == BATCH else None
         if count:
             log.info("notifications_removed", partition=partition.suffix, count=count)
 

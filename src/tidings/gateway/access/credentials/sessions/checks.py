@@ -127,6 +127,8 @@ class SessionManager:
         digest = digest_of(token)
         signed_in = self._cache.get(digest)
         # Storing a cached session again would renew its entry, and so hide its end for as long as it is used.
-        if signed_in is None and (signed_in := await self.store.find_by_digest(digest)):
-            self._cache[digest] = signed_in
+        if signed_in is None:
+            signed_in = await self.store.find_by_digest(digest)
+            if signed_in:
+                self._cache[digest] = signed_in
         return signed_in if signed_in and signed_in.ends_at > now() else None
