@@ -46,13 +46,16 @@ class Connections:
         }
 
     def look_ups(self, name: str, url: str) -> ServiceHttp:
-        """The calls to a service that requests wait for before they are accepted."""
+        """An HTTP client for the look-ups at another service that a request needs before it is accepted."""
         sign = partial(self.tokens.sign, name)
         seconds = self.settings.look_up_seconds
         return ServiceHttp(self.look_up_session, url, sign, seconds=seconds, at_once=LOOK_UPS_AT_ONCE)
 
     def front_ends(self, seconds: float) -> dict[str, ServiceHttp]:
-        """The console, intake and relays that have an address. They cannot check tokens, so they get none."""
+        """HTTP clients for the console, the SMTP intake and the outbox relays, if they have an address.
+
+        These services cannot check tokens, so they get none.
+        """
         urls = self.settings.front_end_urls
         return {
             name: ServiceHttp(self.session, url, lambda: "none", seconds=seconds)
@@ -63,6 +66,8 @@ class Connections:
 
 @dataclass(frozen=True, slots=True)
 class QueueConsumer:
+    """A queue that the gateway consumes, with its handler and how many messages it handles at a time."""
+
     queue: str
     handler: Handler
     concurrency: int

@@ -90,7 +90,10 @@ PUBLIC_API = (
 
 
 async def _before_request(request: Request[Principal | None, Any, Any]) -> Response[bytes] | None:
-    """Runs after the guards, and before the body is read."""
+    """Apply rate limits, reject unknown parameters, and claim the idempotency key or replay its response.
+
+    It runs after the guards, and before the body is read.
+    """
     await count_request(collaborator(request.scope, CallerLimits), request)
     await refuse_unknown_parameters(request)
     return await collaborator(request.scope, IdempotencyMiddleware).begin(request)

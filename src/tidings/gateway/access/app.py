@@ -22,6 +22,8 @@ from tidings.kit.security.auth import Authenticator
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AccessParts(Parts):
+    """The authenticator, rate limits and production checks that other parts of the gateway use."""
+
     authenticator: Authenticator
     limits: CallerLimits
     concerns: Mapping[str, Check]
@@ -30,7 +32,10 @@ class AccessParts(Parts):
 
 @asynccontextmanager
 async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
-    """Register the first API keys, and count requests in Redis while the block runs."""
+    """Set up authentication, rate limits, idempotency and the audit log for the duration of the block.
+
+    It also registers the bootstrap API keys.
+    """
     settings = connections.settings
     database = connections.database
     tokens = connections.tokens

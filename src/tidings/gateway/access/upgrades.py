@@ -10,7 +10,7 @@ from tidings.kit.http.monitoring import FORMAT_HEADER
 
 @dataclass(frozen=True, slots=True)
 class IntakeGate:
-    """The upgrade gate for features that also need a new intake."""
+    """Blocks a feature during an upgrade, until the SMTP intake and all other services run this release."""
 
     gate: UpgradeGate
     intake: ServiceHttp | None

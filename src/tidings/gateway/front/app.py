@@ -33,7 +33,10 @@ async def open_front(
     sending: SendingParts,
     document: Callable[[], dict[str, Any]],
 ) -> AsyncIterator[Parts]:
-    """Forward providers' webhooks while the block runs. `document` describes the gateway's own routes."""
+    """Set up forwarding, inbox streams, API pages and the diagnosis for the duration of the block.
+
+    `document` describes the gateway's own routes.
+    """
     settings = connections.settings
     database = connections.database
     broadcasts = sending.broadcasts

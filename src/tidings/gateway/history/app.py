@@ -29,6 +29,7 @@ from tidings.kit.listener import listener_job
 
 
 def build_history(connections: Connections, notifications: NotificationParts) -> Parts:
+    """Build the status consumer, event streams, search and statistics of the gateway."""
     settings = connections.settings
     database = connections.database
     tracking = TrackingStore(notifications.states, notifications.dispatcher.marks.drop)

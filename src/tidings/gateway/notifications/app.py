@@ -26,6 +26,8 @@ from tidings.kit.jobs import Job
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NotificationParts(Parts):
+    """The store, state machine, dispatcher and callbacks that other parts of the gateway use."""
+
     store: NotificationStore
     states: NotificationStates
     dispatcher: NotificationDispatcher
@@ -34,7 +36,7 @@ class NotificationParts(Parts):
 
 @asynccontextmanager
 async def open_notifications(connections: Connections) -> AsyncIterator[NotificationParts]:
-    """Keep the connections to callback endpoints while the block runs."""
+    """Set up the storage, dispatch and callbacks of notifications for the duration of the block."""
     settings = connections.settings
     database = connections.database
     broker = connections.broker

@@ -25,7 +25,7 @@ class PrimaryNotification:
     def of(
         cls, fallback_id: UUID, status: Status, reason: Reason | None, remarks: Iterable[Reason | None]
     ) -> Self:
-        """A first notification with its state and the reasons of its latest events.
+        """Build it from the notification's state and the reasons of its latest events.
 
         A displayed notification counts as displayed even if its state says that it bounced on another device.
         """
@@ -34,20 +34,20 @@ class PrimaryNotification:
 
     @property
     def is_decisive(self) -> bool:
-        """Whether its state can decide about the fallback."""
+        """Whether the notification has got far enough, or has finished, to decide about its fallback."""
         return self.reached is not None or self.status.settled
 
 
 @dataclass(frozen=True, slots=True)
 class CancelFallback:
-    """The fallback is not sent."""
+    """The decision to cancel a fallback, with the reason."""
 
     reason: Reason | None
     detail: str
 
 
 class SendFallbackNow:
-    """The fallback is sent immediately."""
+    """The decision to send a fallback immediately."""
 
 
 def decide_fallback(primary: PrimaryNotification, unless: Reached) -> CancelFallback | SendFallbackNow | None:

@@ -38,7 +38,7 @@ class LockedNotification(msgspec.Struct, frozen=True, gc=False):
 
 
 class StateTransitions:
-    """The effect of reports on locked notifications.
+    """Computes the changes of state that a batch of status reports causes in locked notifications.
 
     `events` are the reports for the timelines, without those about unknown notifications. `moves` are those
     that change a state, in the right order for each notification.
@@ -59,6 +59,7 @@ class StateTransitions:
                 self.moves.append(event)
 
     def remarks(self) -> list[StatusEvent]:
+        """The events that are not the reason for a state: deferrals, complaints, displays and clicks."""
         return [event for event in self.events if event.reason in REMARKS]
 
     def primaries(self) -> list[PrimaryNotification]:
@@ -75,7 +76,10 @@ class StateTransitions:
 
 
 def reason_of(event: StatusEvent) -> Reason | None:
-    """The reason for the new state. With a remark, it would depend on which report came first."""
+    """The reason to store with the new state; None for a remark, such as a click.
+
+    Otherwise the stored reason would depend on which report came first.
+    """
     return None if event.reason in REMARKS else event.reason
 
 
@@ -91,6 +95,7 @@ def _event_sort_key(event: StatusEvent) -> tuple[bool, int, datetime]:
 
 
 def _moves_forward(current: Status, reason: Reason | None, event: StatusEvent) -> bool:
+    """Whether an event may replace the notification's current state and reason."""
     if event.target is not None and (event.attempt or event.status is Status.BOUNCED):
         # The event is about one of several devices. The worker also reports the notification as a whole.
         return False

@@ -76,7 +76,7 @@ class RedactionStore(SqlStore):
         return len(rows)
 
     async def redact_deferred(self, *, limit: int) -> int:
-        """Redact stored notifications that have finished meanwhile; returns how many."""
+        """Redact notifications that were skipped as unfinished, and have finished since; returns how many."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             rows = await connection.fetch(_TAKE_PUT_OFF, SETTLED, limit)
             await redact(connection, [row["id"] for row in rows if row["there"]], erased=False)

@@ -41,7 +41,7 @@ def kept_until(message: DeliveryMessage, failed_at: datetime) -> datetime | None
 
 
 class SecretsStore(SqlStore):
-    """Secrets of failed notifications."""
+    """Deletes the secret values of failed notifications when they expire."""
 
     async def delete_due(self) -> None:
         """Delete all expired secrets."""
@@ -49,6 +49,7 @@ class SecretsStore(SqlStore):
             pass
 
     async def _delete_batch(self) -> int:
+        """Delete one batch of expired secrets from notifications and dead letters; returns its size."""
         async with self._database.transaction(limit=BATCH_SECONDS) as connection:
             due = await connection.fetch(_DUE, BATCH, list(Channel))
             if not due:

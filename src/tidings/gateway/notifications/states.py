@@ -5,7 +5,7 @@
 | `mark_queued` | the broker has confirmed the message |
 | `NotificationStates.advance` | workers and providers have reported events |
 | `NotificationStates.finish` | the gateway ends notifications, for example by a cancel or with a digest |
-| `NotificationStates.decide_fallbacks` | the outcome of a digest ends the fallbacks of its events, or makes them due |
+| `NotificationStates.decide_fallbacks` | a digest's outcome ends its events' fallbacks, or makes them due |
 
 `advance` and `finish` also write the timeline, decide about fallbacks and store callbacks, in the same
 transaction. So a fallback that is still `scheduled` when it is due is needed, and the sweeper sends it.
@@ -54,7 +54,7 @@ Locked = dict[UUID, LockedNotification]
 
 
 class NotificationStates:
-    """Changes states, with everything that follows from a change."""
+    """Changes the states of notifications, together with their timelines, fallbacks and callbacks."""
 
     def __init__(self, database: Database, callbacks: CallbackRecorder) -> None:
         self._database = database
@@ -95,7 +95,7 @@ class NotificationStates:
     async def advance(
         self, connection: Connection, progress: StateTransitions, labels: Mapping[UUID, str]
     ) -> None:
-        """Store reports about locked notifications. Repeating it is harmless.
+        """Apply status reports to locked notifications, and store their events. Repeating it is harmless.
 
         A notification that changes its state also gets its `labels` for the results, which saves an update.
         """
@@ -131,7 +131,10 @@ class NotificationStates:
     async def decide_fallbacks(
         self, connection: Connection, primaries: Iterable[PrimaryNotification]
     ) -> None:
-        """Decide about the fallbacks of events, from the states of their digests, inside a `transaction`."""
+        """Cancel or send the fallbacks of digested notifications, depending on the outcomes of their digests.
+
+        Call it inside a `transaction`.
+        """
         await self._callbacks.record(connection, moves=await _decide_fallbacks(connection, primaries))
 
 

@@ -50,7 +50,7 @@ DISPATCH_GRACE = timedelta(seconds=10)
 
 
 class IdempotencyKeyConflict(Exception):
-    """An idempotency key belongs to a request that says something else."""
+    """An idempotency key was already used for a different request."""
 
     def __init__(self, key: str, receipt: AcceptReceipt) -> None:
         super().__init__(key)
@@ -59,7 +59,7 @@ class IdempotencyKeyConflict(Exception):
 
 
 class NotificationStore:
-    """New notifications and their idempotency keys, which are remembered for `lifetime`."""
+    """Commits new notifications with their idempotency keys, which are remembered for `lifetime`."""
 
     def __init__(
         self, database: Database, states: NotificationStates, *, lifetime: timedelta = timedelta(hours=24)
@@ -78,10 +78,10 @@ class NotificationStore:
     def commit(self, requests: Sequence[ResolvedRequest]) -> list[asyncio.Future[AcceptReceipt]]:
         """Commit each request with its key. A used key gives its first request's receipt.
 
-        Requests that come at the same time share a transaction. Those that may take longer wait in lines of
+        Requests that come at the same time share a transaction. Those that may take longer wait in queues of
         their own, which hold up no others. A key older than `lifetime` is free again.
         """
-        # Requests with a common key wait in one line, so that the earlier one gets the key.
+        # Requests with a common key wait in one queue, so that the earlier one gets the key.
         timeouts = list(map(_commit_timeout, requests))
         slow = sorted(
             (timeout, key)
@@ -103,7 +103,7 @@ class NotificationStore:
         """Commit all requests in one transaction, or none. Each has a key of its own.
 
         Raises:
-            KeyTaken: meanwhile, another request has used one of the keys.
+            IdempotencyKeyConflict: meanwhile, another request has used one of the keys.
         """
         is_long = sum(len(one.rows) for one in requests) > ROWS_AT_ONCE
         limit = max(LARGE_TIMEOUT if is_long else ATTACHMENTS_TIMEOUT, *map(_commit_timeout, requests))
@@ -128,6 +128,7 @@ class NotificationStore:
             return request.holders_in(await find_holders(connection, request.claims))
 
     async def _commit_batch(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt | Unavailable]:
+        """Commit concurrent requests together; returns a receipt or an error for each."""
         # Two requests with one key may meet in a batch: the first is committed, the others repeat it.
         first: dict[tuple[str, str], ResolvedRequest] = {}
         for one in batch:
@@ -152,6 +153,7 @@ class NotificationStore:
         return results
 
     async def _read_receipts(self, keys: list[tuple[str, str]]) -> Sequence[AcceptReceipt | None]:
+        """Read the receipt of the earlier request for each owner and idempotency key; None if unused."""
         owners = [owner for owner, _ in keys]
         names = [key for _, key in keys]
         rows = await self._database.fetch(f"{_READ_KEYS} where expires_at > $3", owners, names, now())
@@ -159,7 +161,10 @@ class NotificationStore:
         return [found.get(key) for key in keys]
 
     async def _commit_in_one_statement(self, ordered: Sequence[ResolvedRequest]) -> Sequence[ResolvedRequest]:
-        """Commit all requests with a free key in one statement, if none needs steps; returns the rest."""
+        """Commit the requests whose idempotency keys are unused in one statement; returns the others.
+
+        If any request has files, a `dedupe_key` or a response to store, it commits none.
+        """
         if any(one.files or one.dedupe_key or one.keeps_response for one in ordered):
             return ordered
         requests = _in_lock_order(ordered)
@@ -176,7 +181,10 @@ class NotificationStore:
     async def _claim_keys_and_insert(
         self, connection: Connection, ordered: Sequence[ResolvedRequest]
     ) -> dict[tuple[str, str], AcceptReceipt]:
-        """Store requests in steps; returns the receipts that do not follow from the requests."""
+        """Claim idempotency keys and business keys, and insert the requests that are new.
+
+        It only returns the receipts of repeated requests, of duplicates, and of those with a stored response.
+        """
         claimed = await connection.fetch(_CLAIM_KEYS, *_key_columns(ordered, self.lifetime))
         fresh = {row["notification_id"] for row in claimed}
         taken = [one for one in ordered if one.first.notification_id not in fresh]
@@ -203,6 +211,7 @@ class NotificationStore:
         return kept
 
     async def _insert_requests(self, connection: Connection, created: Sequence[ResolvedRequest]) -> None:
+        """Insert the notifications and attachments of new requests."""
         rows = [row for one in created for row in one.rows]
         step = min(ROWS_AT_ONCE, BYTES_AT_ONCE // max((len(row.body) for row in rows), default=1) + 1)
         for start in range(0, len(rows), step):
@@ -254,6 +263,7 @@ async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> N
 
 
 def _keys_of(request: ResolvedRequest) -> set[str]:
+    """A request's idempotency key and, if it has one, its `dedupe_key`."""
     return {request.key, request.dedupe_key} if request.dedupe_key else {request.key}
 
 
@@ -290,6 +300,7 @@ def _receipt_from_row(row: asyncpg.Record) -> AcceptReceipt:
 
 
 def _response_columns(kept: Mapping[tuple[str, str], AcceptReceipt]) -> list[Any]:
+    """The SQL parameters that store the responses of requests, as one array for each column."""
     rows = [
         (*key, msgspec.json.encode(one.response), one.notification_id, one.deduplicated)
         for key, one in kept.items()
@@ -303,6 +314,7 @@ def _in_lock_order(requests: Sequence[ResolvedRequest]) -> list[ResolvedRequest]
 
 
 def _key_columns(requests: Sequence[ResolvedRequest], lifetime: timedelta) -> list[Any]:
+    """The SQL parameters that claim the idempotency keys of requests."""
     requests = _in_lock_order(requests)
     return [
         [one.owner for one in requests],
@@ -316,7 +328,10 @@ def _key_columns(requests: Sequence[ResolvedRequest], lifetime: timedelta) -> li
 
 
 def _stored_messages(rows: Sequence[NewRow]) -> Iterator[str]:
-    """The body of each row, with the order of its keys. The rows of an event share their variables."""
+    """The JSON to store for each row's message, with the order of its variables, which `jsonb` loses.
+
+    The rows of an event share their variables, so the order is computed once.
+    """
     orders: dict[tuple[int, bool], str | None] = {}
     for row in rows:
         variables = row.message.variables
@@ -330,6 +345,7 @@ def _stored_messages(rows: Sequence[NewRow]) -> Iterator[str]:
 
 
 def _notification_columns(rows: Sequence[NewRow]) -> list[Any]:
+    """The SQL parameters that insert notifications."""
     messages = [one.message for one in rows]
     return [
         [message.notification_id for message in messages],

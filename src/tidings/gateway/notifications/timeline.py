@@ -38,6 +38,7 @@ async def add_reports(connection: Connection, progress: StateTransitions) -> Non
 
 
 def _event_columns(events: Sequence[StatusEvent], traces: Sequence[StoredTrace]) -> list[list[Any]]:
+    """The SQL parameters that insert events, as one array for each column."""
     return [
         *(sparse(list(map(attrgetter(name), events))) for name in _PLAIN_FIELDS),
         *(_strip_nul(sparse(list(map(attrgetter(name), events)))) for name in _TEXT_FIELDS),
@@ -71,6 +72,7 @@ def _attempt_key(event: StatusEvent) -> tuple[UUID, int, str | None]:
 
 
 def _duplicate_send_parameters(events: Sequence[StatusEvent]) -> list[Any]:
+    """The SQL parameters that note in timelines that these attempts were sent twice."""
     _, first, last = span_of(event.notification_id for event in events)
     return [
         [event.notification_id for event in events],

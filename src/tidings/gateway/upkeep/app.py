@@ -21,14 +21,17 @@ from tidings.kit.jobs import Job, Wakeup
 async def build_upkeep(
     connections: Connections, notifications: NotificationParts, ledger: CancelLedger
 ) -> Parts:
-    """Create the partitions that are missing, before anything is written to them."""
+    """Build the jobs for retention and erasure, and the gauges.
+
+    It first creates missing partitions, before anything is written to them.
+    """
     settings = connections.settings
     database = connections.database
     retention = RetentionWorker(database, settings)
     await retention.make_partitions()
     users = UsersClient(connections.services()["users"])
     history = HistoryEraser(database, notifications.states, ledger)
-    # Two jobs, so that other erasures are received while a long history is erased, and take turns with it.
+    # Two jobs, so that other erasures are received while a long history is erased, and alternate with it.
     received = Wakeup()
     receive = partial(receive_erasures, history, users, received)
     apply = partial(history.apply_next, unsettled_after=timedelta(seconds=settings.erasure_seconds))

@@ -57,7 +57,7 @@ async def test_exceeded_limits(
     assert int(refused.headers["Retry-After"]) >= standing["t"]
 
 
-async def test_responses_contain_the_rest_of_limits(open_caller: OpenCaller, new_body: NewBody) -> None:
+async def test_responses_contain_remaining_quotas(open_caller: OpenCaller, new_body: NewBody) -> None:
     """Every request counts, even if it is unreadable, and every response has the headers."""
     async with open_caller(limit_requests_per_second=100, limit_burst_seconds=60) as caller:
         answers = [

@@ -72,7 +72,7 @@ class AuditLogReader:
     async def _read_page_if_available(
         self, service: LoggingService, wanted: AuditFilter, *, cursor: str | None, limit: int
     ) -> AuditEntries:
-        """The page of one log for a partial list of all logs."""
+        """Read a page of a service's audit log. If another service is down, an empty page names it."""
         try:
             return await self._read_page(service, wanted, cursor=cursor, limit=limit)
         except Unavailable:
@@ -83,6 +83,7 @@ class AuditLogReader:
     async def _read_page(
         self, service: LoggingService, wanted: AuditFilter, *, cursor: str | None, limit: int
     ) -> AuditEntries:
+        """Read a page of one service's audit log."""
         before = position_of(cursor)
         if service == "gateway":
             return await self._own.page(wanted, before=before, limit=limit)

@@ -35,12 +35,14 @@ from tidings.kit.security.openid import OpenIdProvider
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CredentialParts(Parts):
+    """The authenticator, and the health check that warns about bootstrap API keys in use."""
+
     authenticator: Authenticator
     check_bootstrap_keys: Check
 
 
 async def build_credentials(connections: Connections) -> CredentialParts:
-    """Register the first keys from the environment, and put the checks together."""
+    """Register the bootstrap API keys from the environment, and build the verifiers of all credentials."""
     settings = connections.settings
     database = connections.database
     tokens = connections.tokens

@@ -103,7 +103,7 @@ class ApiKeyManager:
         self._api_keys.clear_cache()
 
     async def read(self, key_id: UUID, caller: Principal) -> ApiKey:
-        """A key, even if it was revoked or has expired.
+        """Read an API key that the caller may see, even if it was revoked or has expired.
 
         Raises:
             NotFound: there is no such key, or the caller has a test key and this is a live one.
@@ -122,7 +122,7 @@ class ApiKeyManager:
         raise Forbidden("Your credential does not belong to an API key", code="api_key_required")
 
     async def find(self, key_id: UUID) -> ApiKey:
-        """A key, even if it was revoked or has expired.
+        """Read an API key of any mode, even if it was revoked or has expired.
 
         Raises:
             NotFound: there is no such key.
@@ -130,6 +130,7 @@ class ApiKeyManager:
         return API_KEY.found(await self._store.key(key_id), key_id)
 
     async def _check_senders(self, senders: Sequence[str]) -> None:
+        """Raise `Unprocessable` if one of the senders does not exist."""
         for number, sender in enumerate(senders):
             with requiring_service("users", to="look up the senders", retry_after=1):
                 known = sender == DEFAULT_SENDER or await self._users.sender(sender) is not None
@@ -138,6 +139,7 @@ class ApiKeyManager:
                 raise invalid_field(f"$.senders[{number}]", message, code="unknown_sender")
 
     async def _check_category(self, category_id: str, senders: Sequence[str]) -> None:
+        """Raise unless the category exists, and a key limited to `senders` can use its sender."""
         with requiring_service("users", to="look up the category", retry_after=1):
             category = await self._users.category(category_id)
         if category is None:
@@ -173,6 +175,7 @@ def check_grantable_scopes(caller: Principal, scopes: Iterable[str]) -> None:
 def _check_no_escalation(
     caller: Principal, scopes: Iterable[str], ends_at: datetime | None, senders: Sequence[str], *, test: bool
 ) -> None:
+    """Raise `Forbidden` if a key would exceed the caller's scopes, senders, lifetime or mode."""
     check_grantable_scopes(caller, scopes)
     if caller.senders and not (senders and set(senders) <= set(caller.senders)):
         raise Forbidden(
@@ -190,6 +193,7 @@ def _check_no_escalation(
 
 
 def _resolve_scopes(wanted: NewApiKey, caller: Principal) -> list[str]:
+    """The scopes of a new key: those that the request lists, or those of its role."""
     if wanted.role is not None and wanted.scopes is None:
         # A caller who lacks one of these scopes can still grant the role, without that scope.
         return sorted(ROLE_SCOPES[wanted.role] - {one for one in ONLY_FOR_NEW_KEYS if not caller.may(one)})

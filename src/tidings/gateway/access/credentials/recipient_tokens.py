@@ -39,7 +39,7 @@ _PLACEHOLDER_CLAIM: Final = "placeholder"
 
 
 class RecipientClaimsBuilder:
-    """Finds the user for whom a token is issued."""
+    """Looks up the user for whom an inbox token is issued, and builds the token's JWT claims."""
 
     def __init__(self, users: UsersClient) -> None:
         self._users = users
@@ -73,7 +73,10 @@ class RecipientClaimsBuilder:
     async def _find_recipient(
         self, given: TokenRecipient, caller: Principal
     ) -> tuple[TokenRecipient, FoundRecipient]:
-        """The user, and `given` with an own id moved from `user_id` to `external_id`."""
+        """Find or create the user of a token.
+
+        Also returns `given`, corrected if its `user_id` turns out to be an `external_id`.
+        """
         names = (given.external_id, given.email, given.phone, given.user_id)
         if sum(one is not None for one in names) != 1:
             message = "Give exactly one of `external_id`, `email`, `phone` and `user_id`"
@@ -130,7 +133,7 @@ class RecipientTokenVerifier:
     users: UsersClient
 
     async def check(self, header: str | None) -> Principal:
-        """The person with the token in an `Authorization` header.
+        """Verify the recipient token in an `Authorization` header, and return its user.
 
         Raises:
             Unauthenticated: there is no token, or it is not valid, not one of a recipient, or has expired, or
@@ -173,7 +176,7 @@ class RecipientTokenVerifier:
         return partial(self._is_key_valid, self._unseal_key_digest(claims), claims)
 
     async def _resolve_user_id(self, claims: Mapping[str, Any]) -> UUID:
-        """The user of a token. The token of a placeholder follows its `external_id`."""
+        """The id of a token's user. For a placeholder user, look up the `external_id` again."""
         user_id = None
         if _PLACEHOLDER_CLAIM in claims:
             wanted = WantedRecipient(

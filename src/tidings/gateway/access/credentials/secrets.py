@@ -22,7 +22,7 @@ PURPOSE = "tidings secrets behind access tokens"
 
 @dataclass(frozen=True, slots=True)
 class HashedSecret:
-    """The stored parts of a secret."""
+    """The stored form of an API key's secret: its visible prefix, its digest, and whether it is for tests."""
 
     prefix: str
     digest: bytes
@@ -44,9 +44,9 @@ def digest_of(key: str) -> bytes:
 
 
 class DigestSealer:
-    """Seals the digest of a secret for an access token, whose payload others can read.
+    """Encrypts the digest of an API key for use in an access token, whose payload others can read.
 
-    With the bare digest, they could guess a first key that a person has made up.
+    With the bare digest, they could guess a bootstrap key that a person has made up.
     """
 
     def __init__(self, secrets: Sequence[str]) -> None:

@@ -129,6 +129,7 @@ class SigningKeys:
             return None
 
     async def _replace_key(self, old: StoredKey | None, actor: str) -> SigningKey:
+        """Generate a signing key and retire `old`. If another gateway was faster, return its key."""
         key = Ed25519PrivateKey.generate()
         key_id = str(new_id())
         sealed = seal(self._secrets[0], key_id, key.private_bytes_raw())

@@ -23,7 +23,10 @@ API_KEY = Resource("API key", code="unknown_api_key")
 
 @dataclass(frozen=True, slots=True)
 class ApiKeyRecord:
-    """The owner and the expiry of a key. For a replaced secret, the expiry is the end of its overlap."""
+    """A valid API key as authentication needs it: id, permissions and expiry.
+
+    For a rotated secret, the expiry is the end of its overlap with the new one.
+    """
 
     id: UUID
     scopes: frozenset[str]
@@ -135,6 +138,7 @@ class KeyStore(SqlStore):
 
 
 async def _is_last_managing_key(connection: Connection, key: ApiKey) -> bool:
+    """Whether this is the only valid live key that can create API keys."""
     if key.revoked_at is not None or key.mode == "test" or not _MANAGING & set(key.scopes):
         return False
     others = await connection.fetchval(_OTHER_MANAGERS, key.id, list(_MANAGING), _MANAGING_ROLES, now())

@@ -46,7 +46,7 @@ class ApiKeyVerifier:
         return await self.find_caller(digest_of(credential), "api_key")
 
     async def find_caller(self, digest: bytes, kind: Literal["api_key", "session"]) -> Principal | None:
-        """The caller who shows the key with this secret, or a session of it."""
+        """The principal for the API key with this digest; None if the key is not valid."""
         key = await self.find_by_digest(digest)
         if key is None:
             return None
@@ -109,6 +109,7 @@ class ApiKeyVerifier:
             self._uses = uses | self._uses
 
     def _record_use_if_valid(self, record: ApiKeyRecord) -> ApiKeyRecord | None:
+        """Remember when the key was used, and return it; None if it has expired."""
         moment = now()
         if record.ends_at is not None and record.ends_at <= moment:
             return None

@@ -1,4 +1,4 @@
-"""Access rules besides scopes: a test key only reaches data that test keys have created."""
+"""Access rules besides scopes: a test key only sees data that test keys have created."""
 
 from tidings.contracts.notifications import Notification
 from tidings.kit.security.auth import ALL_SCOPES, Principal

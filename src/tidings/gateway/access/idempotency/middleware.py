@@ -82,6 +82,7 @@ class IdempotencyMiddleware:
     def _replay_response(
         self, caller: Principal, key: str, fingerprint: bytes, earlier: EarlierResponse
     ) -> Response[bytes]:
+        """The stored response for a repeated request. Raises the errors that `begin` lists."""
         if earlier.fingerprint != fingerprint:
             hours = self._store.lifetime.total_seconds() / 3600
             raise Unprocessable(
@@ -117,6 +118,7 @@ class IdempotencyMiddleware:
         return response.as_replay()
 
     def _storing_send(self, scope: Scope, send: Send) -> Send:
+        """Wrap the ASGI `send`, so that the response to a claimed key is stored before it is sent."""
         buffer: ResponseBuffer | None = None
         passing = False
 
@@ -137,6 +139,7 @@ class IdempotencyMiddleware:
         return store_then_send
 
     async def _store_or_release(self, claim: WriteClaim, buffer: ResponseBuffer, caller: Principal) -> None:
+        """Store a successful response under its idempotency key. After an error response, release the key."""
         try:
             if buffer.start["status"] < HTTPStatus.BAD_REQUEST:
                 sealed = self._seal.seal(claim.owner, claim.key, buffer.to_stored(caller))
@@ -163,7 +166,7 @@ def store_responses(app: ASGIApp) -> ASGIApp:
 
 
 def _has_key(scope: Scope) -> bool:
-    """Whether a request is a write with a key. Other requests pass without any further cost."""
+    """Whether a request is a write with an `Idempotency-Key`. Other requests pass without further cost."""
     if scope["type"] != ScopeType.HTTP or scope["method"] not in WRITES:
         return False
     for name, _ in scope["headers"]:  # noqa: SIM110 - any() takes three times as long, for every write

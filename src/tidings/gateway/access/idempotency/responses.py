@@ -46,7 +46,7 @@ class StoredResponse(msgspec.Struct, frozen=True, array_like=True):
 
 @dataclass(slots=True)
 class ResponseBuffer:
-    """A response that is being sent."""
+    """Collects the parts of an ASGI response, so that it can be stored before it is sent."""
 
     start: HTTPResponseStartEvent
     parts: list[HTTPResponseBodyEvent] = field(default_factory=list)

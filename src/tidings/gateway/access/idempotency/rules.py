@@ -10,7 +10,7 @@ from tidings.kit.security.auth import Principal
 
 
 class FirstCaller(msgspec.Struct, frozen=True, array_like=True):
-    """The credential of the request that was carried out, without the credential itself."""
+    """The kind, scopes and expiry of the credential that first used an idempotency key."""
 
     kind: str
     scopes: frozenset[str]
@@ -46,6 +46,7 @@ def fingerprint_of_write(method: str, path: bytes, query: bytes, body: bytes) ->
 
 
 def _canonical_body(body: bytes) -> tuple[bool, bytes]:
+    """Whether the body is JSON, and the body in a form that ignores white space and the order of fields."""
     try:
         return True, msgspec.json.encode(decode_json(body), order="deterministic")
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):

@@ -17,7 +17,7 @@ DROP_TIMEOUT = 10.0
 
 @dataclass(frozen=True, slots=True)
 class WriteClaim:
-    """Permission to run a request, whose response must then be stored."""
+    """A request's exclusive claim to an idempotency key. It lets the request run and store its response."""
 
     owner: str
     key: str

@@ -45,7 +45,10 @@ class Charge(msgspec.Struct, frozen=True):
 
 
 class RateLimitStatus(msgspec.Struct, frozen=True):
-    """The remainder of a limit. It grows after `seconds`; after a rejection, enough for that charge."""
+    """A rate limit's remaining quota, and the seconds until more is available.
+
+    After a rejection, `seconds` is the time until the rejected charge would fit.
+    """
 
     limit: Limit
     left: int
@@ -101,6 +104,7 @@ class RateLimitCounters:
             await asyncio.wait(self._background_tasks)
 
     async def _count_batch(self, batch: list[Sequence[Charge]]) -> Sequence[LimitVerdict | None]:
+        """Count the charges of several requests in one Redis call. If Redis fails, each verdict is None."""
         if not self._breaker.admits():
             UNCHECKED.inc(len(batch))
             return [None] * len(batch)
@@ -120,7 +124,7 @@ class RateLimitCounters:
         return [_decode_verdict(charges, result) for charges, result in zip(batch, results, strict=True)]
 
     async def _await_with_timeout(self, call: Awaitable[bytes]) -> bytes:
-        """Wait for half of the patience, because a request may also have to wait for an earlier call.
+        """Await a Redis call for half of the timeout, because a request may also wait for an earlier call.
 
         Raises:
             TimeoutError: no response in time.

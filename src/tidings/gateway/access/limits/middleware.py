@@ -1,4 +1,4 @@
-"""Applies limits to all authenticated requests, and adds headers with the rest of each limit."""
+"""Applies rate limits to all authenticated requests, and adds headers with the remaining quotas."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -50,13 +50,13 @@ async def count_request(limits: CallerLimits, request: Request[Principal | None,
 
 
 def usage_of(connection: ASGIConnection[Any, Any, Any, Any]) -> RateLimitUsage:
-    """The charges of the current request."""
+    """The object that charges the current request to its caller's rate limits."""
     usage: RateLimitUsage = connection.scope["state"]["usage"]
     return usage
 
 
 def add_rate_limit_headers(app: ASGIApp) -> ASGIApp:
-    """Middleware that adds the rest of each counted limit to the response headers."""
+    """Middleware that adds the remaining quota of each counted limit to the response headers."""
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
         async def send_with_limits(message: Message) -> None:

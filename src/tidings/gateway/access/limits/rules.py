@@ -28,7 +28,7 @@ class Limit:
 
     @cached_property
     def counter(self) -> str:
-        """The start of its counters' names. It contains the window, so a changed one starts a new count."""
+        """The prefix of the limit's Redis keys. It contains the window, so a new one starts a new count."""
         return f"{self.name}:{self.window}:"
 
     @cached_property

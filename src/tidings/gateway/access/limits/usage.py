@@ -127,7 +127,7 @@ class RateLimitUsage:
     async def count_per_user(
         self, user_ids: Sequence[str], channels: Sequence[Channel], amount: int
     ) -> dict[str, LimitVerdict]:
-        """Charge the limits of each user separately. Other requests get a turn after each round trip."""
+        """Charge the limits of each user separately. Other requests can run between the round trips."""
         verdicts: dict[str, LimitVerdict] = {}
         for start in range(0, len(user_ids), COUNT_BATCH_SIZE):
             counts = {
@@ -181,6 +181,7 @@ class RateLimitUsage:
         return verdict
 
     def _request_charges(self) -> list[Charge]:
+        """The rate limit charges for the request itself; empty if it was counted before."""
         if self.request_counted:
             return []
         policies = self.limits.policies
@@ -188,6 +189,7 @@ class RateLimitUsage:
         return [Charge(limit, self.caller.owner, 1, alone=True) for limit in limits]
 
     def _notification_charges(self, user_id: str, channels: Sequence[Channel]) -> list[Charge]:
+        """The charges for one user's notifications, to the limits of both the API key and the user."""
         owner = self.caller.owner
         charges = []
         for limit in self.limits.policies.notification:
@@ -198,17 +200,22 @@ class RateLimitUsage:
         return charges
 
     def _key_charges(self, count: int) -> list[Charge]:
+        """The charges for `count` notifications to the API key's limits."""
         limits = self.limits.policies.notification
         return [Charge(limit, self.caller.owner, count) for limit in limits if limit.per == "key"]
 
     def _user_charges(self, user_id: str, channels: Sequence[Channel], amount: int) -> list[Charge]:
+        """The charges to one user's limits, with `amount` on each channel."""
         charges = self._notification_charges(user_id, channels)
         return [Charge(one.limit, one.key, amount) for one in charges if one.limit.per != "key"]
 
 
 @dataclass(slots=True)
 class CountedEvent:
-    """The notifications of an event that were counted `for_key` and `for_users`, and who is `limited`."""
+    """The rate limit charges of a request with several recipients, kept so that they can be refunded.
+
+    `for_key`: the API key was charged. `for_users` were charged too. `limited` users are over their limit.
+    """
 
     usage: RateLimitUsage
     channels: Sequence[Channel]
@@ -223,14 +230,14 @@ class CountedEvent:
 
 
 class RunningCount(msgspec.Struct, frozen=True):
-    """A request and its notifications that are being counted."""
+    """A rate limit check for a request and its notifications, whose Redis call is still pending."""
 
     usage: RateLimitUsage
     notifications: Sequence[Charge]
     verdict: Future[LimitVerdict | None] | None
 
     async def finish(self) -> "CountedNotifications":
-        """The counted notifications.
+        """Wait for the result of the rate limit check, and return the charges.
 
         Raises:
             TooManyRequests: a limit is used up.
@@ -240,7 +247,7 @@ class RunningCount(msgspec.Struct, frozen=True):
 
 
 class CountedNotifications(msgspec.Struct, frozen=True):
-    """Notifications that were counted."""
+    """The rate limit charges for a request's notifications, kept so that they can be refunded."""
 
     counters: RateLimitCounters | None
     charges: Sequence[Charge]

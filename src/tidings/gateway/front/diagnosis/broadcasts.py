@@ -14,7 +14,7 @@ NEWEST: Final = 20
 
 
 def broadcasts_check(database: Database) -> DiagnosticCheck:
-    """The check for broadcasts that were not paused by request."""
+    """The diagnostic check that warns about broadcasts which Tidings has paused automatically."""
 
     async def examine() -> Iterable[Finding]:
         return [_paused_finding(*row) for row in await database.fetch(_PAUSED, BY_REQUEST, NEWEST)]

@@ -41,13 +41,17 @@ async def send_probe() -> Stream:
 
 
 async def _probe_chunks() -> AsyncGenerator[bytes, None]:
+    """Yield two chunks with a pause between them. A buffering proxy delivers both together."""
     yield _FIRST
     await asyncio.sleep(PAUSE_SECONDS)
     yield _LAST
 
 
 def stream_buffering_check(session: aiohttp.ClientSession, public_url: str) -> DiagnosticCheck:
-    """The check of the proxies at `public_url`. Reserved example domains are never called."""
+    """The diagnostic check that warns if a proxy at `public_url` buffers server-sent events.
+
+    Reserved example domains are never called.
+    """
 
     async def examine() -> Iterable[Finding]:
         if is_reserved(urlsplit(public_url).hostname or ""):

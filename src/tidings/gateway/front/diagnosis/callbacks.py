@@ -13,7 +13,10 @@ _REMEDY: Final = "If you expect them, set TIDINGS_OUTBOX_API_KEY to the key that
 
 
 def outbox_callbacks_check(database: Database) -> DiagnosticCheck:
-    """The check only warns for a day after the set-up, because the endpoint may be another application's."""
+    """The diagnostic check that warns if only other API keys than an outbox's have callback endpoints.
+
+    The check only warns for a day after the set-up, because the endpoint may be another application's.
+    """
 
     async def examine() -> Iterable[Finding]:
         return [

@@ -181,6 +181,7 @@ def _unresponsive_finding(subject: Subject, variable: str, reports: Iterable[Pro
 
 
 def _missing_reports_finding(*, configured: bool) -> Finding:
+    """The finding that only one process of each service was checked, because Redis cannot be used."""
     subject = Subject(Area.SERVICES, "processes")
     message = "The doctor saw only one process of each service"
     if configured:
@@ -200,7 +201,7 @@ FINDINGS = Gauge(
 
 
 class FindingsGauge:
-    """Shows the last diagnosis. A gateway that is not scraped runs no checks.
+    """Exports the last diagnosis as a Prometheus gauge. A gateway that is not scraped runs no checks.
 
     A diagnosis takes longer than a scrape can wait. So a scrape shows the last one, and asks for the next.
     """
@@ -211,6 +212,7 @@ class FindingsGauge:
         self.reading = GaugeRefresher(self._update_gauge, FINDINGS.clear)
 
     async def diagnose(self) -> None:
+        """Refresh the diagnosis that the next scrape shows."""
         await self._diagnoses.newest()
 
     async def _update_gauge(self) -> None:

@@ -34,6 +34,7 @@ def lost_messages_check(store: OverdueStore, inspector: QueueInspector) -> Diagn
 
 
 async def _compare_with_queues(store: OverdueStore, inspector: QueueInspector) -> Finding:
+    """Report whether notifications wait for messages that are in no queue."""
     overdue: Counter[str] = Counter()
     later: Counter[str] = Counter()
     doubt = None

@@ -19,7 +19,7 @@ from tidings.kit.mail.addresses import ascii_domain
 
 
 def digest_templates_check(users: ServiceHttp, templates: TemplatesClient) -> DiagnosticCheck:
-    """The check for all categories with a digest."""
+    """The diagnostic check that each category's digest template exists and can render a digest."""
 
     async def examine() -> Iterable[Finding]:
         try:
@@ -53,7 +53,7 @@ def _digest_template_finding(
 
 
 def sender_domains_check(users: ServiceHttp, email: ServiceHttp) -> DiagnosticCheck:
-    """The check for all senders in the user service."""
+    """The diagnostic check that the email service can send from the domain of each sender."""
 
     async def examine() -> Iterable[Finding]:
         try:

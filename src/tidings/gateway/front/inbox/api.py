@@ -163,6 +163,7 @@ def _user_service_route(
 
 
 def _preferences_query(request: AuthenticatedRequest) -> str:
+    """The query string that tells the user service that the recipient made a change of preferences."""
     # As in the preference centre, only these changes can end an opt-out.
     return "?by=recipient" if request.method == "PATCH" else ""
 

@@ -28,7 +28,7 @@ Permission = Callable[[], Awaitable[bool]]
 
 
 class CountStream:
-    """The newest counts for one reader. Older ones are worthless, so a slow reader never gets them."""
+    """Holds the newest inbox counts for one open stream. A slow reader skips older ones."""
 
     __slots__ = ("_newest", "_permission", "_woken", "ended", "part")
 
@@ -40,7 +40,7 @@ class CountStream:
         self.ended = False
 
     def offer(self, event: bytes) -> None:
-        """Replace the event that waits."""
+        """Set the next event to send, replacing one that the reader has not taken yet."""
         self._newest = event
         self._woken.set()
 
@@ -64,7 +64,7 @@ class CountStream:
 
 
 class CountFeed:
-    """All open streams of this gateway."""
+    """Pushes changed inbox counts to all open streams of this gateway."""
 
     def __init__(self, inboxes: InboxesClient | None) -> None:
         self._inboxes = inboxes
@@ -151,6 +151,7 @@ class CountFeed:
         return [stream for streams in self._streams.values() for stream in streams]
 
     def _mark_due(self, owners: Iterable[InboxOwner]) -> None:
+        """Schedule new counts for the open streams of these users."""
         here = [one.part for owner in owners for one in self._streams.get(owner, ()) if not one.ended]
         if here:
             self._due.update(here)

@@ -17,7 +17,7 @@ _STORES: Final = re.compile(r"(POST|PUT) /v1/templates(/[^/]+(/(draft|publish|ro
 
 
 class TemplateCategories:
-    """Looks up the categories of templates.
+    """Adds a warning to the response if a template is saved with an unknown category.
 
     `users` must not be the client that checks notifications: it would remember a category as unknown that is
     added right after its template.

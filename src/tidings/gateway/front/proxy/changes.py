@@ -83,6 +83,7 @@ class ForwardedChangeValidator:
                 await self._refuse_used_category(changed_id)
 
     async def _check_domain(self, domain: str) -> None:
+        """Raise unless the email service can send from a sender's domain."""
         if self._email is None:
             message = (
                 "The gateway does not know the address of the email service. Set TIDINGS_GATEWAY_EMAIL_URL"
@@ -99,7 +100,10 @@ class ForwardedChangeValidator:
             raise invalid_field("$.address", message, code="unknown_domain")
 
     async def _check_digest(self, body: bytes) -> None:
-        """The template may be created later. If it cannot be read now, the doctor checks it."""
+        """Reject a category whose digest template cannot render a digest.
+
+        The template may be created later. If it cannot be read now, the doctor checks it.
+        """
         try:
             digest = msgspec.json.decode(body, type=NewCategory).digest
             template = await self._templates.newest(digest.template_id, fresh=True) if digest else None
@@ -109,7 +113,10 @@ class ForwardedChangeValidator:
             raise invalid_field("$.digest.template_id", f"{fault}. {REMEDY}")
 
     async def _refuse_used_sender(self, sender_id: str) -> None:
-        """If only categories use the sender, the user service rejects the request."""
+        """Reject the deletion of a sender to which API keys are limited.
+
+        If only categories use the sender, the user service rejects the request.
+        """
         names = await self._api_keys.list_keys_with_sender(sender_id)
         if not names:
             return
@@ -131,6 +138,7 @@ class ForwardedChangeValidator:
         return [category.id for category in found.categories if category.sender == sender_id]
 
     async def _refuse_used_category(self, category_id: str) -> None:
+        """Reject the deletion of a category that API keys use for emails over SMTP."""
         names = await self._api_keys.list_keys_with_category(category_id)
         if names:
             message = (

@@ -36,12 +36,17 @@ _Fields = dict[str, msgspec.Raw]
 
 
 class _User(msgspec.Struct):
+    """The only field of an exported user that the gateway reads."""
+
     id: UUID
 
 
 @dataclass(frozen=True, slots=True)
 class UserExports:
-    """Completes exports. `inboxes` is None if this installation runs no inbox service."""
+    """Adds notifications, schedules, broadcasts and the inbox to the export of a user's data.
+
+    `inboxes` is None if this installation runs no inbox service.
+    """
 
     database: Database
     inboxes: InboxesClient | None

@@ -51,7 +51,7 @@ class Forwarder:
     urls: Mapping[str, str]
 
     async def forward(self, request: Request[Any, Any, Any], policy: ForwardingPolicy) -> ASGIResponse:
-        """The service's own response, even if it is an error.
+        """Forward a request, and return the service's own response, even if it is an error.
 
         Raises:
             Unavailable: the service does not respond, or has no address.
@@ -108,6 +108,7 @@ class _Upload:
         """The caller's mistake that ended the upload. The service is not to blame then."""
 
     async def parts(self) -> AsyncIterator[bytes]:
+        """Yield the chunks of the request body, and record if the caller's mistake ends the upload."""
         try:
             async for part in self._request.stream():
                 yield part

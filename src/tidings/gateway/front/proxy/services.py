@@ -39,11 +39,11 @@ FORWARDED = {
     "users": ("users", "audiences", "categories", "senders", "suppressions", "replies", "topics"),
     "templates": ("templates", "partials"),
 }
-"""First parts of the paths under `/v1` that each service answers."""
+"""First parts of the paths under `/v1` that each service handles."""
 _IMPORT = re.compile(r"/v1/(users|suppressions)/import(/dry-run)?/?")
 """Only imports end with their caller. After other writes, the gateway may have its own part to do."""
 INBOX = "inbox"
-"""The service that answers below `/users/{id}/inbox`, and below `/inbox` for people in your application."""
+"""The service that handles below `/users/{id}/inbox`, and below `/inbox` for people in your application."""
 _INBOX_OF_USER = re.compile(r"/v1/users/(?!external/inbox/?$)([^/]+)(/inbox(?:/.*)?)")
 """In `/v1/users/external/inbox`, the last part is an `external_id`."""
 _NEW_FOR_OWN_IDS = re.compile(r"/v1/users/(?:external/[^/]+|([^/]+)(?:/export|/contact|/tokens.*)?)/?")
@@ -51,7 +51,7 @@ _NEW_FOR_OWN_IDS = re.compile(r"/v1/users/(?:external/[^/]+|([^/]+)(?:/export|/c
 
 
 async def _is_external_id_unsupported(path: str, status: int, user_ids: UserIdResolver) -> bool:
-    """Whether an error only means that an earlier user service knows no own ids in this path."""
+    """Whether an error only means that an older user service accepts no `external_id` in this path."""
     asked = _NEW_FOR_OWN_IDS.fullmatch(path)
     if asked is None or asked[1] is None:
         return asked is not None and status == HTTPStatus.METHOD_NOT_ALLOWED
@@ -68,7 +68,7 @@ async def _resolve_inbox_path(path: str, user_ids: UserIdResolver) -> str:
 
 
 def service_of(path: str) -> str | None:
-    """The service that answers a path below `/v1`, which `path` leaves out."""
+    """The service that handles a path below `/v1`, which `path` leaves out."""
     first = path.removeprefix("/").partition("/")[0]
     if first == INBOX or _INBOX_OF_USER.fullmatch(f"/v1{path}"):
         return INBOX

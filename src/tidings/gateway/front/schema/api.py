@@ -45,7 +45,7 @@ class ApiPage:
 
 
 class ServicePages:
-    """Reads the descriptions from the services, and caches them for five minutes."""
+    """Reads the OpenAPI descriptions of the services, and caches them for five minutes."""
 
     def __init__(self, services: Mapping[str, ServiceHttp], own: Callable[[], Document]) -> None:
         self._services = services

@@ -81,6 +81,7 @@ def describe_forwarded_path(service: str, item: Mapping[str, Any]) -> dict[str, 
 def _extend_operation(
     operation: Mapping[str, Any], errors: Mapping[int, ResponseSpec], *parameters: Mapping[str, Any]
 ) -> dict[str, Any]:
+    """An OpenAPI operation with further error responses and parameters."""
     responses = dict(operation["responses"])
     for status, spec in errors.items():
         responses[str(status)] = _merge_error_response(responses.get(str(status)), spec)

@@ -74,6 +74,7 @@ def whole_api(own: Document, parts: Mapping[str, Document]) -> Document:
 
 
 def _with_recipient_scheme(components: Document) -> Document:
+    """OpenAPI components with the security scheme for the tokens of recipients."""
     text = "The token of one user, from `POST /v1/tokens/inbox`"
     scheme = {"type": "http", "description": text, "scheme": "bearer"}
     return {**components, "securitySchemes": {**components["securitySchemes"], RECIPIENT: scheme}}

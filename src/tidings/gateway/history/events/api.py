@@ -145,12 +145,12 @@ async def follow_notifications(
 
 
 async def _resolve_user_filter(name: str, user_ids: UserIdResolver) -> str:
-    """The `id` that steps contain. An unknown id matches no step."""
+    """Resolve the `user_id` of a stream's filter to the `id` in events. An unknown id matches no event."""
     return await user_ids.find_for_filter(name) or normalize_id(name)
 
 
 def _build_permission_check(request: AuthenticatedRequest) -> Permission:
-    """Looks whether the credential that a request shows still allows reading."""
+    """A function that checks whether the request's credential still allows reading notifications."""
     authenticator: Authenticator = request.app.state.authenticator
     header = request.headers.get("authorization")
 

@@ -74,13 +74,13 @@ class StreamSubscription:
 
 PAGE: Final = 500
 POLL_SECONDS: Final = 5.0
-"""How often to look for events without a notification from PostgreSQL."""
+"""How often to poll for events without a notification from PostgreSQL."""
 UNCERTAIN_SECONDS: Final = 0.02
-"""When to look again for events whose order was uncertain: about as long as a transaction takes."""
+"""When to poll again for events whose order was uncertain: about as long as a transaction takes."""
 
 
 class StreamSlot:
-    """One open stream in its owner's count. Leaving twice counts once."""
+    """One of the streams that an API key may have open. Releasing it twice counts once."""
 
     def __init__(self, open_streams: Counter[str], owner: str) -> None:
         self._open = open_streams
@@ -116,15 +116,15 @@ class EventFeed:
         return bool(self._streams)
 
     def take_slot(self, owner: str) -> StreamSlot:
-        """Count a stream of `owner` until it leaves its slot.
+        """Count a new stream against the limit of `owner`, until its slot is released.
 
         Raises:
             TooManyRequests: the owner has reached the limit of open streams in this process.
         """
         if self._open[owner] >= self._max_streams:
             raise TooManyRequests(
-                f"This API key already has {self._max_streams} event streams open. Close one, or share one between "
-                "several readers",
+                f"This API key already has {self._max_streams} event streams open. Close one, or share "
+                "one between several readers",
                 code="too_many_streams",
                 limit="event_streams",
                 retry_after=10,

@@ -138,7 +138,7 @@ async def follow_all(
 async def serve_stream(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> AsyncGenerator[bytes, None]:
     """The response body of a stream.
 
-    Its place is released at the end, and a database error ends it with an event.
+    Its slot is released at the end, and a database error ends it with an event.
     """
     try:
         async with aclosing(chunks):

@@ -10,7 +10,7 @@ from tidings.contracts.tracing import NO_CATEGORY
 from tidings.gateway.history.explain.summary import is_skipped, left_out, unreached_targets
 
 _REPLAY: Final = "then replay its dead letter"
-_AUTOMATIC_RETRY: Final = "Nothing for now. Tidings retries automatically"
+_AUTO_RETRY: Final = "Nothing for now. Tidings retries automatically"
 _ALL_LEFT_OUT: Final = (
     "Nothing, unless you expected other recipients. The response to the request names who was left out."
 )
@@ -51,9 +51,9 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
     Reason.CONTENT_REFUSED: f"Change the content that the provider rejects, {_REPLAY}.",
     Reason.CREDENTIAL_REFUSED: "Correct the provider's credentials or the providers file. `tidings doctor` "
     "checks both.",
-    Reason.PROVIDER_THROTTLED: f"{_AUTOMATIC_RETRY}. If it goes on, send more slowly or ask for a higher limit.",
-    Reason.PROVIDER_UNAVAILABLE: f"{_AUTOMATIC_RETRY}. `tidings doctor` checks whether the provider responds.",
-    Reason.SERVICE_UNAVAILABLE: f"{_AUTOMATIC_RETRY}. `tidings doctor` says which service is down.",
+    Reason.PROVIDER_THROTTLED: f"{_AUTO_RETRY}. If it goes on, send more slowly or ask for a higher limit.",
+    Reason.PROVIDER_UNAVAILABLE: f"{_AUTO_RETRY}. `tidings doctor` checks whether the provider responds.",
+    Reason.SERVICE_UNAVAILABLE: f"{_AUTO_RETRY}. `tidings doctor` says which service is down.",
     Reason.OUTCOME_UNKNOWN: "Ask the recipient whether it arrived before you send it again.",
     Reason.ATTEMPTS_EXHAUSTED: f"Solve the problem that the provider reports, {_REPLAY}.",
     Reason.DELIVERY_LIMIT: f"Check the log of the channel's service, {_REPLAY}.",
@@ -101,7 +101,7 @@ def _partial_delivery_advice(found: Notification, miss: TimelineEvent) -> str:
     """The advice if only some of the user's addresses were reached. There is no dead letter then."""
     own = _channel_advice(found, miss.reason, miss.target)
     if not miss.status.settled:
-        return own or f"{_AUTOMATIC_RETRY}."
+        return own or f"{_AUTO_RETRY}."
     if miss.provider is None and CHANNELS[found.channel].single_kind:
         return "If the reader of the copy needs the email, send them a notification of their own."
     remedy = own or "Solve the problem that the provider reports."
@@ -116,7 +116,7 @@ def _default_advice(found: Notification, reason: Reason | None) -> str | None:
         return f"The category `{name}` does not exist, so opt-outs apply. Correct its name, or add it."
     reason = Reason.EXPIRED if found.status is Status.EXPIRED else reason
     if reason is Reason.OUTCOME_UNKNOWN and not found.settled:
-        return f"{_AUTOMATIC_RETRY}."
+        return f"{_AUTO_RETRY}."
     if reason in {Reason.COUNTRY_LIMIT, Reason.NUMBER_LIMIT} and not found.settled:
         return "Nothing for now. It is sent when the limit against fraud allows it."
     usual = _BY_REASON.get(reason) if reason else None

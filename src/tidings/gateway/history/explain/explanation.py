@@ -57,7 +57,7 @@ def with_digest(event: Explanation, digest: Explanation) -> Explanation:
 
 
 def step_of(decision: Decision, *, at: datetime | None = None, attempt: int = 0) -> ExplainedStep:
-    """A worker's decision. An unknown verdict from a newer worker is shown as unknown."""
+    """Convert a worker's decision into a step. An unknown verdict of a newer worker is shown as unknown."""
     verdict = Verdict(decision.verdict) if decision.verdict in _VERDICTS else Verdict.UNKNOWN
     return ExplainedStep(step=decision.step, verdict=verdict, detail=decision.detail, at=at, attempt=attempt)
 

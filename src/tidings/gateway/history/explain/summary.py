@@ -131,7 +131,8 @@ def _describe_queue_position(conditions: WaitingConditions) -> str:
     sentence = f" {least} {ahead:,} other notifications on this channel are ahead of it"
     if not conditions.per_second:
         return f"{sentence}."
-    return f"{sentence}, which takes about {_format_duration(ahead / conditions.per_second)} at the present speed."
+    duration = _format_duration(ahead / conditions.per_second)
+    return f"{sentence}, which takes about {duration} at the present speed."
 
 
 def _format_duration(seconds: float) -> str:
@@ -152,7 +153,8 @@ def summary(found: Notification, waits: WaitDescription | None) -> str:
     if last is not None and found.status in _TAKEN:
         on = f", on attempt {last.attempt}" if last.attempt > 1 else ""
         taken = _TAKEN[found.status].format(last.provider or "the provider")
-        return f"{taken} at {format_time(last.at)}{on}.{_describe_reaction(found)}{_describe_unreached_targets(found)}"
+        sentence = f"{taken} at {format_time(last.at)}{on}."
+        return f"{sentence}{_describe_reaction(found)}{_describe_unreached_targets(found)}"
     if found.status is Status.EXPIRED and found.expires_at is not None:
         return f"It was not sent, because it expired at {format_time(found.expires_at)}."
     why = _format_detail_with_reason(last.detail, last) if last else ""

@@ -1,4 +1,4 @@
-"""Reads the state of providers from each channel's service. Any worker answers for all workers."""
+"""Reads the state of providers from each channel's service. Any worker responds for all workers."""
 
 import asyncio
 from collections.abc import Mapping

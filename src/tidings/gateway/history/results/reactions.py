@@ -23,7 +23,7 @@ _REPORTED: Final[Mapping[Reason | None, int]] = {
 
 
 def labels_to_store(events: Sequence[StatusEvent], moves: Sequence[StatusEvent]) -> dict[UUID, str]:
-    """The labels of each notification's send, or else those of its newest state.
+    """The labels by which results group each notification: from its send, or else from its newest state.
 
     A send has the last word even if it changes no state, because its receipt may have overtaken it.
     """

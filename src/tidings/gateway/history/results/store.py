@@ -129,16 +129,19 @@ _SHOWN: Final = tuple(name for name in _COLUMNS if name not in {"skipped", "sent
 
 
 def _format_columns(pattern: str, names: Sequence[str] = _COLUMNS) -> str:
+    """Format each column name with `pattern`, as a comma-separated list for SQL."""
     return ", ".join(pattern.format(name) for name in names)
 
 
 def _reaction_denominator_sql(reaction: Reaction) -> str:
+    """SQL that counts the sent notifications whose channel can report this reaction, such as a click."""
     channels = _format_columns("'{}'", [name for name, one in CHANNELS.items() if reaction in one.reactions])
     return f"sum(sent - returned) filter (where channel in ({channels})) as could_be_{reaction}"
 
 
 _FIELDS = _format_columns("{}", list(ResultSplit))
 _ROW = f"hour, {_FIELDS}, {_format_columns('{}')}"
+_INTEGER_SUMS = _format_columns("sum({0})::integer as {0}")
 _SUMS = _format_columns("sum({0}) as {0}")
 # Changes in the form of `results`. The labels are in the order of `ResultLabels`.
 _AS_RESULTS = f"""
@@ -153,7 +156,7 @@ _TOTAL = "sum(waiting + skipped - digested + sent + refused + failed)"
 # One statement reads both tables, so that changes that are being added are counted once.
 _READ = f"""
 with changes as (select * from result_changes), summed as materialized (
-    select {{period}} as period, {{name}}::text as name, channel, {_format_columns("sum({0})::integer as {0}")} from (
+    select {{period}} as period, {{name}}::text as name, channel, {_INTEGER_SUMS} from (
         select {_ROW} from results where level = '{{level}} hour' and hour < $5 and {{where}}
         union all
         select {_ROW} from results

@@ -37,14 +37,17 @@ Version = tuple[str, int | None]
 
 
 class ExpectedSubjects:
-    """Adds `expected_subject` to notifications."""
+    """Predicts the subjects of notifications that no worker has rendered yet, for lists."""
 
     def __init__(self, database: Database, templates: TemplatesClient) -> None:
         self._database = database
         self._templates = templates
 
     async def added_to(self, notifications: Sequence[Notification]) -> list[Notification]:
-        """The same notifications. Without the template service, only those with own content get a subject."""
+        """Return the notifications with `expected_subject` filled in.
+
+        Without the template service, only those with their own content get a subject.
+        """
         lacking = [
             one.id
             for one in notifications

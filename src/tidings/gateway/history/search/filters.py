@@ -18,7 +18,7 @@ from tidings.kit.formats.datetimes import storable_time
 def validate_time_range(
     since: datetime | None, until: datetime | None
 ) -> tuple[datetime | None, datetime | None]:
-    """Convert both times to UTC.
+    """Check the bounds of a time filter, and convert both to UTC.
 
     Raises:
         Unprocessable: one has no UTC offset, or the first is not before the second.

@@ -91,7 +91,7 @@ class SearchQueryBuilder:
 
     @property
     def source(self) -> str:
-        """The source to select the page from, newest first.
+        """The SQL subquery from which the page is selected, newest first.
 
         It contains at least all matching notifications of the page.
         """
@@ -179,7 +179,8 @@ class SearchQueryBuilder:
             "broadcast_id": [wanted.broadcast_id],
         }
         choosing = " cross join ".join(
-            f"unnest({self._bind_parameter(choices[name])}::{_KINDS.get(name, 'text')}[]) as its_{name} ({name})"
+            f"unnest({self._bind_parameter(choices[name])}::{_KINDS.get(name, 'text')}[])"
+            f" as its_{name} ({name})"
             for name in index.columns
         )
         columns = ", ".join(index.columns)

@@ -76,7 +76,7 @@ class SearchStore(SqlStore):
     async def by_subject(
         self, search: SubjectSearch, *, only_tests: bool, reads_users: bool = False
     ) -> SubjectMatches:
-        """The matches in the next part of the history.
+        """Search the next part of the history for notifications whose subjects contain all words.
 
         Raises:
             Malformed: `bad_cursor`.

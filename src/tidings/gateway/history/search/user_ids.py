@@ -44,7 +44,7 @@ class UserIdResolver:
         return None if user_id is None else str(user_id)
 
     async def find_for_filter(self, name: str) -> str | None:
-        """As `find`, but a filter by our id works without the user service.
+        """Resolve a filter's user to their `id`. If the name is that `id`, the user service is not needed.
 
         Raises:
             Unavailable: as `find`, if the name cannot be our id.
@@ -59,7 +59,9 @@ class UserIdResolver:
             raise
 
     async def in_filter(self, wanted: Filter) -> Filter:
-        """The filter with our id. An unknown id stays, because erased users still have notifications.
+        """Replace an `external_id` in a filter with the user's `id`.
+
+        An unknown id stays, because erased users still have notifications.
 
         Raises:
             Unavailable: as `find_for_filter`.

@@ -49,7 +49,7 @@ class DraftImpactChecker(SqlStore):
     """Checks the variables of stored notifications against the draft of their template."""
 
     async def check(self, draft: Template, *, sandbox: bool) -> RejectedRequests:
-        """Check the newest 10,000 notifications."""
+        """Count how many of the template's newest 10,000 notifications the draft would reject, and why."""
         before = UUID(int=2**128 - 1)
         ends_at = monotonic() + SECONDS
         read = 0

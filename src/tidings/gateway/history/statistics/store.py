@@ -70,7 +70,10 @@ class OutcomeStore(SqlStore):
 
 
 async def add_up_in_steps(database: Database, table: str, statement: str, *, lock: str) -> None:
-    """Empty a table of changes with a statement that takes up to `$1` rows and returns their number."""
+    """Roll a table of pending changes up into the totals, in batches, unless another gateway is doing it.
+
+    The `statement` takes up to `$1` rows and returns their number.
+    """
     taken = BATCH if await database.fetchval(_ANY_CHANGES.format(table), limit=BACKGROUND_TIMEOUT) else 0
     while taken == BATCH:
         async with database.transaction(limit=BACKGROUND_TIMEOUT) as connection:

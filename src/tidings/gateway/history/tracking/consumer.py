@@ -44,7 +44,7 @@ log = structlog.get_logger(__name__)
 class StatusReportHandler:
     """Handles the messages in the status queue. Many reports share one transaction.
 
-    Events of locked notifications wait in a second line, so that they delay no others.
+    Events of locked notifications wait in a second queue, so that they delay no others.
     """
 
     def __init__(self, store: TrackingStore) -> None:

@@ -21,7 +21,7 @@ class TimedSend(msgspec.Struct, frozen=True):
 
 
 class TrackingStore:
-    """Events of notifications, and the states that follow from them.
+    """Stores status events in timelines, and updates the states of their notifications.
 
     `on_marked` gets the notifications that a commit has marked as queued, so that they need no other mark.
     """

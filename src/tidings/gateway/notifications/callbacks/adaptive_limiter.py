@@ -20,7 +20,9 @@ HELD_SAMPLES: Final = 30
 
 
 class AdaptiveLimiter:
-    """Seeks the `limit` at which responses take twice their usual time, up to `max_limit`.
+    """Adapts the number of concurrent requests to a callback endpoint to its response times.
+
+    It seeks the `limit` at which responses take twice their usual time, up to `max_limit`.
 
     Requests beyond an endpoint's workers wait there, so its response time grows with their number. The limit
     therefore settles near twice the number of its workers. It stops rising when responses take half of the
@@ -42,13 +44,16 @@ class AdaptiveLimiter:
         self._sample: list[CallbackAttempt] = []
 
     def start(self, open_requests: int) -> int:
-        """Note a request, with which so many are open; returns its number."""
+        """Record the start of a request; returns its sequence number. `open_requests` includes it."""
         self._peak = max(self._peak, open_requests)
         self._started += 1
         return self._started
 
     def finish(self, number: int, attempt: CallbackAttempt) -> None:
-        """Note a result. Requests from before the last change say nothing about the present limit."""
+        """Record a request's result, and adjust the limit once the sample is complete.
+
+        Requests from before the last adjustment are ignored: they say nothing about the present limit.
+        """
         if number <= self._sample_from:
             return
         self._sample.append(attempt)
@@ -75,6 +80,7 @@ class AdaptiveLimiter:
             self._timeouts = 0
 
     def _scaling_factor(self) -> float:
+        """The factor by which the concurrency can change, given the sample's response times and failures."""
         times = [one.milliseconds for one in self._sample if one.error is None]
         if not times:
             return 0

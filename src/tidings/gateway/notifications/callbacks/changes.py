@@ -25,7 +25,10 @@ update callback_deliveries set body = $2, log = (
 
 
 class UserChangePoller:
-    """Several gateways can do this at the same time, because applying a change twice changes nothing."""
+    """Polls the user service for replies and removed destinations, and stores their callbacks.
+
+    Several gateways can do this at the same time, because applying a change twice changes nothing.
+    """
 
     def __init__(self, database: Database, recorder: CallbackRecorder, feed: ChangeFeed) -> None:
         self._database = database

@@ -185,6 +185,7 @@ async def recover_callback_endpoint(
 
 
 def _check_active(endpoint: CallbackEndpoint) -> None:
+    """Raise `Conflict` if the endpoint is disabled or suspended."""
     if endpoint.status is not EndpointStatus.ACTIVE:
         raise Conflict(
             f"The endpoint is {endpoint.status}. Call POST /v1/callback-endpoints/{endpoint.id}/resume first",

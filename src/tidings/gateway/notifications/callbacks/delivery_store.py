@@ -21,7 +21,7 @@ KEPT = timedelta(days=30)
 
 
 class DeliveryStore(SqlStore):
-    """Events on their way to endpoints."""
+    """Lists, resends and deletes the deliveries of callback events."""
 
     async def page(
         self, endpoint_id: UUID, *, status: DeliveryStatus | None, before: UUID | None, limit: int

@@ -1,4 +1,4 @@
-"""Moves callbacks between PostgreSQL and the lines of their endpoints, in rounds of one transaction."""
+"""Moves callbacks between PostgreSQL and the queues of their endpoints, in rounds of one transaction."""
 
 import asyncio
 from time import monotonic
@@ -77,7 +77,7 @@ class CallbackDispatcher:
             await asyncio.sleep(LINGER_SECONDS)
 
     async def close(self, seconds: float) -> None:
-        """Wait so long for open requests, and leave everything else to other gateways."""
+        """Stop posting, and wait up to `seconds` for open requests. Other gateways post the rest."""
         self._closing = True
         until = monotonic() + seconds
         for queue in self._queues.values():

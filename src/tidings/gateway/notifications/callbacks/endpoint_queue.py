@@ -1,4 +1,4 @@
-"""The events of one endpoint in the gateway that has leased it: read ahead, being posted, or answered."""
+"""The in-memory queue of a leased endpoint: prefetched events, open requests and their outcomes."""
 
 import asyncio
 from collections import deque
@@ -31,7 +31,10 @@ log = structlog.get_logger(__name__)
 
 
 class EndpointQueue:
-    """Posts events to one endpoint at its pace, and calls `wake` when there are `outcomes` to store."""
+    """Posts queued events to one callback endpoint, within its adaptive concurrency limit.
+
+    It calls `wake` when there are `outcomes` to store.
+    """
 
     def __init__(
         self, lease: Lease, sender: CallbackSender, policy: CallbackPolicy, wake: Callable[[], None]
@@ -50,14 +53,14 @@ class EndpointQueue:
 
     @property
     def held_ids(self) -> list[UUID]:
-        """The deliveries that must not be read again."""
+        """The deliveries that are queued, in flight or not yet recorded. They must not be read again."""
         waiting = (event.id for event, _ in self._waiting)
         return [*waiting, *self.posts, *(one.delivery_id for one in self.outcomes)]
 
     def renew(self, lease: Lease, stored: int) -> int:
-        """Take the endpoint's state, which includes the first `stored` outcomes.
+        """Apply a renewed lease, whose failure count already includes the first `stored` outcomes.
 
-        Returns how many events to read, so that the line stays busy until the next round.
+        Returns how many events to read, so that the queue stays busy until the next round.
         """
         self._lease = lease
         self._failures = failures_after(lease.failures, self.outcomes[stored:])
@@ -89,6 +92,7 @@ class EndpointQueue:
         return 0 if self._last_started else 1
 
     def _start_posts(self) -> None:
+        """Start requests for queued events, up to the concurrency limit. Stale events are read again."""
         if self._waiting and self._waiting[0][1] < monotonic():
             self._waiting.clear()
             self._wake()

@@ -66,7 +66,7 @@ def failures_after(failures: int, outcomes: Iterable[AttemptOutcome]) -> int:
     """An endpoint's failures in a row, after further outcomes in the order of their arrival.
 
     Timeouts arrive together even if successes lay between their requests, so overtaken ones do not count. Nor
-    does a retry begin a row: the endpoint has accepted others since, so the event is the cause. A rejected
+    does a retry begin a run: the endpoint has accepted others since, so the event is the cause. A rejected
     retry never counts, or a few events could make the pauses of a healthy endpoint long.
     """
     for one in outcomes:
@@ -77,7 +77,10 @@ def failures_after(failures: int, outcomes: Iterable[AttemptOutcome]) -> int:
 
 
 class LeaseStore:
-    """The leases of one gateway. Methods with a `connection` run inside a `transaction`."""
+    """SQL with which a gateway leases callback endpoints, reads their due events and stores the results.
+
+    Methods with a `connection` run inside a `transaction`.
+    """
 
     def __init__(self, database: Database, policy: CallbackPolicy) -> None:
         self._database = database
@@ -86,7 +89,7 @@ class LeaseStore:
 
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[Connection]:
-        """The transaction of a round."""
+        """Open the transaction for one iteration of the callback dispatcher."""
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_BEGIN_ROUND)
             yield connection
@@ -132,7 +135,10 @@ class LeaseStore:
             )
 
     async def settle(self, connection: Connection, outcomes: Mapping[UUID, Sequence[AttemptOutcome]]) -> None:
-        """Store results, and lock and update the endpoints, also those without any. Repeating is harmless."""
+        """Store the outcomes of callback attempts, and update each endpoint's failure count.
+
+        Endpoints without outcomes are locked too. Repeating it is harmless.
+        """
         if not outcomes:
             return
         # Rows are locked in the same order everywhere, so that two transactions cannot deadlock.
@@ -158,7 +164,7 @@ class LeaseStore:
     async def _record_failures(
         self, connection: Connection, endpoint_id: UUID, failures: int, outcomes: Sequence[AttemptOutcome]
     ) -> None:
-        """Update an endpoint after attempts: it has `failures` in a row, is gone, or is suspended."""
+        """Store an endpoint's consecutive `failures`, and stop it if it is gone or has long failed."""
         failed = [one.result for one in outcomes if not one.result.accepted]
         if not failed:
             return
@@ -227,7 +233,7 @@ select e.id, d.* from unnest($1::uuid[], $2::int[]) as e (id, wanted) cross join
 _OLDEST = _DUE.format("order by due_at")
 _NEWEST_UNTRIED = _DUE.format("and attempts = 0 order by due_at desc")
 # Only further events can tell a run of rejected events from an endpoint that rejects all. So the pause after
-# a rejection grows with the row: 0.01 s after 10 failures, 1 s after 100. `least` ignores a null.
+# a rejection grows with the run: 0.01 s after 10 failures, 1 s after 100. `least` ignores a null.
 _RELEASE = """
 update callback_endpoints
 set leased_by = null, leased_until = null, rest_until = case when failures >= $3 then

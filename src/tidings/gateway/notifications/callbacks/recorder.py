@@ -54,6 +54,8 @@ class PendingCallback(NamedTuple):
 
 
 class _CallbackEvent(NamedTuple):
+    """A status event with the type of its callback. A remark, such as a click, changes no state."""
+
     type: EventType
     event: StatusEvent
     is_remark: bool
@@ -152,6 +154,7 @@ class CallbackRecorder:
         self._written = True
 
     async def _record_events(self, connection: Connection, changes: Sequence[_CallbackEvent]) -> None:
+        """Store a pending callback for each event and each endpoint that subscribes to it."""
         ids = {one.event.notification_id for one in changes}
         found = await connection.fetch(_NOTIFICATIONS, *span_of(ids), self._subscriptions.owners)
         rows = {row["id"]: row for row in found}
@@ -193,8 +196,9 @@ def endpoint_body(event: EventType, news: EndpointNews) -> bytes:
 
 
 def _notification_body(change: _CallbackEvent, row: asyncpg.Record, number: int) -> bytes:
-    """The body of a callback. Remarks contain the notification's current state instead of their own.
+    """Encode the body of a callback about a notification.
 
+    Remarks, such as clicks, contain the notification's current state instead of their own.
     They are numbered last, so the callback with the greatest number always contains the current state.
     """
     event = change.event

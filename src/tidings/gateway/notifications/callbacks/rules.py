@@ -23,8 +23,8 @@ class CallbackPolicy:
     """Limits and delays of callbacks.
 
     `retry_delays` are the seconds after the first, second, … failure of an event. After `breaker_failures`
-    failed attempts in a row, an endpoint is paused for up to `cooldown`, and then tried with one event at a time.
-    After `suspend_after` without a success, it is suspended.
+    failed attempts in a row, an endpoint is paused for up to `cooldown`, and then tried with one event at a
+    time. After `suspend_after` without a success, it is suspended.
     """
 
     hosts: frozenset[str]

@@ -46,7 +46,7 @@ class Subscription:
 
 
 class EndpointStore(SqlStore):
-    """Endpoints by owner. If `owner` is None, methods include the endpoints of all owners."""
+    """SQL for callback endpoints. If `owner` is None, methods include the endpoints of all owners."""
 
     async def add(
         self,
@@ -93,6 +93,7 @@ class EndpointStore(SqlStore):
     async def _read_put_response(
         self, owner: str, endpoint_id: UUID, secret: str | None = None
     ) -> PutCallbackEndpoint:
+        """Read an endpoint as the response to a PUT, with the `secret` if one was generated."""
         found = ENDPOINT.found(await self.find(endpoint_id, owner), endpoint_id)
         return PutCallbackEndpoint(**msgspec.structs.asdict(found), secret=secret)
 

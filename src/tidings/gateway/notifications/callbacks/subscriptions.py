@@ -14,7 +14,10 @@ log = structlog.get_logger(__name__)
 
 
 class Subscriptions:
-    """All endpoints. Changes through this gateway apply immediately, others within 2 s."""
+    """Caches which events each callback endpoint subscribes to.
+
+    Changes through this gateway apply immediately, others within 2 s.
+    """
 
     def __init__(self, store: EndpointStore) -> None:
         self._store = store

@@ -34,27 +34,31 @@ SourceBatch = dict[UUID, Dispatch | None]
 
 @dataclass(slots=True)
 class PublishWindow:
-    """The published notifications of a source, until workers are known to have taken them."""
+    """A sliding window that limits how many notifications of one source wait at the broker."""
 
     min_size: int
     published: list[UUID] = field(default_factory=list)
     _taken: deque[tuple[float, int]] = field(default_factory=deque)
 
     def free_slots(self) -> int:
+        """How many more notifications the source can publish now."""
         while self._taken and self._taken[0][0] < monotonic() - RESERVE_SECONDS:
             self._taken.popleft()
         return max(0, self.min_size + sum(count for _, count in self._taken) - len(self.published))
 
     def samples(self) -> dict[UUID, int]:
-        """Some notifications with their places. The first lie close together, so that slow progress shows."""
+        """Pick published notifications whose states show how far the workers are, with their positions.
+
+        The first samples lie close together, so that slow progress shows.
+        """
         length = len(self.published)
         positions = (min(root * root, length) for root in range(1, isqrt(length) + 2))
         return {self.published[position - 1]: position for position in positions if position}
 
     def advance(self, untried: Container[UUID]) -> int:
-        """Forget everything up to the last sample that is not `untried`; returns how many that were.
+        """Slide the window past the last sample that a worker has tried; returns the number of freed slots.
 
-        A queue keeps its order. So a message that hangs, or that the broker has lost, keeps no place.
+        A queue keeps its order. So a message that hangs, or that the broker has lost, keeps no slot.
         """
         count = max((position for one, position in self.samples().items() if one not in untried), default=0)
         if count:
@@ -63,13 +67,16 @@ class PublishWindow:
         return count
 
     def widen(self) -> None:
-        """Make room for one more window, for a moment."""
+        """Briefly allow `min_size` more notifications, as if workers had taken all published ones."""
         self._taken = deque([(monotonic(), len(self.published))])
 
 
 @dataclass(slots=True)
 class _SourceQueue:
-    """A source's notifications, in order. A sweeper has `swept` the first. Messages have `size` bytes."""
+    """The unpublished notifications of one source (API key, template and sender), in order.
+
+    The first `swept` of them come from a sweep of the table. The messages in memory have `size` bytes.
+    """
 
     window: PublishWindow | None
     waiting: OrderedDict[UUID, Dispatch | None] = field(default_factory=OrderedDict)
@@ -78,7 +85,10 @@ class _SourceQueue:
 
 
 class QueueBacklog:
-    """The notifications that are due for one queue. With a `window_size` of 0, there are no windows."""
+    """Holds the notifications that are due for one broker queue, and releases them fairly by source.
+
+    With a `window_size` of 0, a source can have any number of them at the broker.
+    """
 
     def __init__(self, window_size: int) -> None:
         self._window_size = window_size
@@ -109,18 +119,18 @@ class QueueBacklog:
         queue.swept += len(ids)
 
     def swept_sources(self) -> list[str]:
-        """The sources that still have notifications from the last search."""
+        """The sources whose queues still contain notifications from an earlier sweep of the table."""
         return [source for source, queue in self._queues.items() if source and queue.swept]
 
     def full_windows(self) -> list[PublishWindow]:
-        """The windows that lack room for their lines, and could advance."""
+        """The windows that have too few free slots for their queued notifications, and could advance."""
         wanted = [(queue.window, len(queue.waiting)) for queue in self._queues.values()]
         return [
             window for window, count in wanted if window and window.published and window.free_slots() < count
         ]
 
     def take(self, limit: int) -> dict[str | None, SourceBatch]:
-        """Remove about `limit` notifications, in equal shares of the sources whose windows have room."""
+        """Dequeue about `limit` notifications, evenly from the sources whose windows have free slots."""
         slots = {
             source: queue.window.free_slots() if queue.window else limit
             for source, queue in self._queues.items()
@@ -139,16 +149,19 @@ class QueueBacklog:
         return taken
 
     def note_published(self, published: Iterable[Dispatch]) -> None:
+        """Count published notifications against the windows of their sources."""
         for source, same in groupby(published, attrgetter("source")):
             if window := self._window_for(source):
                 window.published += (one.notification_id for one in same)
 
     def _queue_for(self, source: str | None) -> _SourceQueue:
+        """Get or create the queue of a source."""
         return self._queues.get(source) or self._queues.setdefault(
             source, _SourceQueue(self._window_for(source))
         )
 
     def _window_for(self, source: str | None) -> PublishWindow | None:
+        """Get or create the publish window of a source; None if it is not limited."""
         if source is None or not self._window_size:
             return None
         queue = self._queues.get(source)

@@ -1,4 +1,4 @@
-"""Publishes notifications from the table to the broker, as soon as their windows have room (`backlog.py`).
+"""Publishes notifications from the table to the broker, as fast as their windows allow (`backlog.py`).
 
 A row keeps its `dispatch_at` until the broker has confirmed the message. If a process dies before that, the
 sweeper of any gateway finds the row. Sweepers also find scheduled notifications when they are due. Each queue
@@ -66,7 +66,7 @@ class NotificationDispatcher:
         self.backlogs = {queue: QueueBacklog(window_size) for queue in WORK_QUEUES}
 
     def enqueue(self, dispatch: Dispatch) -> None:
-        """Publish a notification that was just committed, when its turn comes."""
+        """Queue a notification that was just committed for publishing to the broker."""
         self.backlogs[dispatch.queue].add(dispatch)
 
     async def publish_due(self, queue: str) -> bool:
@@ -92,7 +92,7 @@ class NotificationDispatcher:
         return False
 
     async def _advance_windows(self, queue: str) -> bool:
-        """Make room for as much as the workers have taken; returns whether a window has moved."""
+        """Free the window slots of messages that workers have taken; returns whether a window has moved."""
         windows = self.backlogs[queue].full_windows()
         if not windows or monotonic() < self._next_poll.get(queue, 0):
             return False
@@ -130,7 +130,10 @@ class NotificationDispatcher:
         return more
 
     async def _publish_batches(self, queue: str, batches: Collection[SourceBatch]) -> int:
-        """Publish from memory, which empties those shares, and then from the table; returns how many."""
+        """Publish the batches of several sources to a queue; returns the number of notifications.
+
+        Batches whose messages are in memory go first, and are emptied. The others are leased from the table.
+        """
         latest = now() + TO_PUBLISH
         fresh = [batch for batch in batches if all(one and one.due_at > latest for one in batch.values())]
         count = sum(map(len, fresh))
@@ -151,6 +154,7 @@ class NotificationDispatcher:
         return count
 
     async def _publish_burst(self, queue: str, burst: Sequence[Dispatch], *, path: str) -> None:
+        """Publish messages in one call to the broker, and have their notifications marked as `queued`."""
         if not burst:
             return
         at = now()  # before workers can get the message, so that none of their steps is earlier

@@ -42,7 +42,9 @@ class QueueInspector:
         self._cache_url = cache_url
 
     async def inspect(self, expected: ExpectedMessages) -> EmptyQueue | Inconclusive:
-        """Check the places in the order in which a message passes them.
+        """Check whether overdue messages can still be in a queue, at a worker or in an unread report.
+
+        The checks run in the order in which a message passes these stages.
 
         Raises:
             BrokerUnavailable: the broker is not responding.
@@ -82,6 +84,7 @@ class LossRecovery:
         self._last_check: dict[str, EmptyQueue] = {}
 
     async def check_queues(self) -> None:
+        """Inspect each queue with overdue notifications, and requeue those that are missing a second time."""
         earlier = self._last_check
         self._last_check = {}
         for expected in await self._store.count_by_queue():
@@ -93,6 +96,7 @@ class LossRecovery:
                     await self._requeue_confirmed(first, found)
 
     async def _requeue_confirmed(self, first: EmptyQueue, second: EmptyQueue) -> None:
+        """Requeue the notifications that are lost according to both inspections of a queue."""
         confirmed = replace(
             first,
             held_from=min(first.held_from, second.held_from),

@@ -35,7 +35,7 @@ log = structlog.get_logger(__name__)
 
 
 class QueuedStatusWriter:
-    """The marks that are not written yet."""
+    """Sets published notifications to `queued`, in delayed batches."""
 
     def __init__(self, store: DispatchStore) -> None:
         self._store = store
@@ -43,7 +43,7 @@ class QueuedStatusWriter:
         self.wakeup = Wakeup()
 
     def add(self, published: Sequence[Dispatch], *, at: datetime) -> None:
-        """Mark notifications that the broker got `at` this time or soon after."""
+        """Schedule the status update of notifications that the broker got `at` this time or soon after."""
         self._waiting.update(dict.fromkeys((one.notification_id for one in published), (at, monotonic())))
         latest = now() + TIME_TO_WAIT
         for one in published:
@@ -52,12 +52,12 @@ class QueuedStatusWriter:
         self.wakeup.wake_in(POLL_SECONDS)
 
     def drop(self, marked: Iterable[UUID]) -> None:
-        """Forget the marks of notifications that a report has marked."""
+        """Discard the pending updates of notifications, for example because a worker has reported them."""
         for notification_id in marked:
             self._waiting.pop(notification_id, None)
 
     async def write_due(self) -> None:
-        """Write the marks that have waited long enough. A locked notification delays only its own mark."""
+        """Write the updates that have waited long enough. A locked notification delays only its own."""
         wait = LONG_WAIT_SECONDS if len(self._waiting) > MANY else WAIT_SECONDS
         for locked, at in (await self._write_until(monotonic() - wait, waits=False)).items():
             self._make_due(locked, at)
@@ -65,13 +65,16 @@ class QueuedStatusWriter:
             self.wakeup.wake_in(POLL_SECONDS)
 
     async def write_all(self) -> None:
+        """Write all pending updates, and wait for locked rows."""
         await self._write_until(float("inf"), waits=True)
 
     def _make_due(self, notification_id: UUID, at: datetime) -> None:
+        """Move a notification's update to the front, so that the next write includes it."""
         self._waiting[notification_id] = (at, float("-inf"))
         self._waiting.move_to_end(notification_id, last=False)
 
     async def _write_until(self, moment: float, *, waits: bool) -> dict[UUID, datetime]:
+        """Write the updates that were added up to `moment`; returns those whose rows were locked."""
         locked: dict[UUID, datetime] = {}
         while due := {one: self._waiting[one][0] for one in self._due_ids(moment)}:
             try:
@@ -86,6 +89,6 @@ class QueuedStatusWriter:
         return locked
 
     def _due_ids(self, moment: float) -> Sequence[UUID]:
-        """The marks that are older than this time. They come first."""
+        """The next batch of notifications whose updates were added up to `moment`."""
         older = takewhile(lambda one: self._waiting[one][1] <= moment, self._waiting)
         return list(islice(older, BATCH_SIZE))

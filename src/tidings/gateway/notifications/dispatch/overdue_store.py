@@ -33,7 +33,7 @@ where {WITH_BROKER} and {_DUE_AT} > now() - interval '{MAX_AGE}' order by {_DUE_
 
 @dataclass(frozen=True, slots=True)
 class ExpectedMessages:
-    """The notifications of one queue that are `overdue` at the `cutoff`, and those that are due `later`."""
+    """Counts the messages that one broker queue should hold: `overdue` at the `cutoff`, or due `later`."""
 
     channel: Channel
     priority: Priority
@@ -85,6 +85,7 @@ class OverdueStore(SqlStore):
 
 
 def _lost_parameters(empty: EmptyQueue) -> tuple[object, ...]:
+    """The SQL parameters that select the lost notifications of an empty queue."""
     expected = empty.expected
     oldest = now() - MAX_AGE
     return expected.cutoff, expected.channel, expected.priority, empty.held_from, empty.has_delayed, oldest

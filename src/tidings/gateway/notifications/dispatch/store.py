@@ -69,7 +69,7 @@ class Dispatch(msgspec.Struct, frozen=True):
 
 
 class DispatchStore(SqlStore):
-    """Committed notifications on their way to the broker."""
+    """SQL that finds and leases notifications to publish, and marks the published ones as `queued`."""
 
     async def mark_queued(
         self, ids: Sequence[UUID], *, at: Sequence[datetime], waits: bool = True
@@ -89,7 +89,10 @@ class DispatchStore(SqlStore):
         )
 
     async def lease(self, ids: Sequence[UUID], lease: timedelta) -> list[Dispatch]:
-        """Those of the notifications that still wait, in order. No sweeper finds them for `lease`."""
+        """Lease those of the notifications that are still unpublished, and return their messages in order.
+
+        No sweeper finds them for the duration of `lease`.
+        """
         until = now() + lease
         rows = await self._database.fetch(
             _LEASE, *span_of(ids), now(), now() + DISPATCH_GRACE, until, limit=BACKGROUND_TIMEOUT

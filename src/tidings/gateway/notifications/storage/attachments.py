@@ -79,7 +79,7 @@ async def copy_files(connection: Connection, copies: Sequence[tuple[UUID, UUID, 
 
 
 class AttachmentStore(SqlStore):
-    """Attachments to read."""
+    """Reads stored attachments from PostgreSQL."""
 
     async def read_size(self, attachment_id: UUID) -> int | None:
         """The bytes of a file; None if the file does not exist."""

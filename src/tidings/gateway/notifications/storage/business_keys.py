@@ -60,7 +60,7 @@ class _HeldKey:
         self.addresses[user_id] = address
 
     def holder_for(self, claim: BusinessKeyClaim) -> DedupeHolder | None:
-        """The notification that replaces that of a claim; None if the claim's own is sent."""
+        """The earlier notification of which this claim is a duplicate; None if it is not a duplicate."""
         if claim.user_id in self.by_user:
             named = {one.lower() for one in (claim.address, self.addresses[claim.user_id]) if one}
             return DedupeHolder(self.by_user[claim.user_id], other_recipient=len(named) > 1)
@@ -106,7 +106,7 @@ async def claim_business_keys(
 async def find_holders(
     connection: Connection, claims: Sequence[BusinessKeyClaim]
 ) -> dict[UUID, DedupeHolder]:
-    """What `claim_business_keys` would return for the claims of one request. Nothing is claimed."""
+    """Find the earlier notifications that a request would duplicate, without claiming its `dedupe_key`."""
     owner = claims[0].owner
     name = claims[0].dedupe_key
     rows = await connection.fetch(_READ, owner, name, now())

@@ -57,7 +57,10 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
     digest_key: bytes | None = None
 
     def all_headers(self) -> dict[str, str]:
-        """The headers with the source. A broadcast needs none, because it only creates what workers take."""
+        """The broker headers, including the source by which the dispatcher limits queued messages.
+
+        A broadcast needs no source, because it only creates as much as workers take.
+        """
         if self.broadcast_id:
             return self.headers
         message = self.message
@@ -163,7 +166,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
         return ", ".join(parts) or None
 
     def holders_in(self, found: Mapping[UUID, DedupeHolder]) -> dict[str, DedupeHolder]:
-        """The earlier notifications with the business key, by recipient."""
+        """Map each duplicate recipient to the earlier notification that has the same `dedupe_key`."""
         return {
             one.user_id: found[one.notification_id] for one in self.claims if one.notification_id in found
         }
@@ -176,7 +179,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class AcceptReceipt(msgspec.Struct, frozen=True):
-    """The notification that an idempotency key belongs to: a new one, or that of an earlier request.
+    """The result of committing a request: its new notification, or the earlier one for its idempotency key.
 
     `fresh`: no earlier request had the key. `deduplicated`: the notification belongs to another request,
     which had the business key, and `other_recipient`: that request was for another user or address.
@@ -201,7 +204,7 @@ class AcceptReceipt(msgspec.Struct, frozen=True):
 
 
 def fresh_receipt(one: ResolvedRequest) -> AcceptReceipt:
-    """The receipt of a request that was committed as it is."""
+    """The result of a request that was committed for the first time, with all its recipients."""
     row = one.first_row
     message = row.message
     return AcceptReceipt(
@@ -217,7 +220,10 @@ def fresh_receipt(one: ResolvedRequest) -> AcceptReceipt:
 def receipt_with_response(
     wanted: ResolvedRequest, stored: ResolvedRequest, holders: Mapping[str, DedupeHolder]
 ) -> AcceptReceipt:
-    """The receipt with the response. If all recipients were duplicates, it names an earlier notification."""
+    """The result of a commit, with the API response to store for repeated requests.
+
+    If all recipients were duplicates, it names an earlier notification.
+    """
     others = [
         AcceptedBeside(
             id=row.message.notification_id,

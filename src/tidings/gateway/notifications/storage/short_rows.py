@@ -42,8 +42,9 @@ class StoredTrace(msgspec.Struct, frozen=True):
 async def short_rows(
     connection: Connection, common: DeliveryMessage, rows: Sequence[NewRow]
 ) -> Sequence[NewRow]:
-    """Store what `rows` share, and return them as they are to be stored in the same transaction.
+    """Store the message that a broadcast's `rows` share once, and return the rows without it.
 
+    Store them in the same transaction.
     Their messages may differ from `common` in the ids of notification and user, and in the variable `person`.
     """
     if len(rows) <= 1:

@@ -91,6 +91,7 @@ def gauge_readings(
 
 
 async def _read_held(store: MonitoringStore) -> None:
+    """Update the gauge for the age of the oldest parked or retrying notifications."""
     found = await store.held()
     OLDEST_HELD.clear()
     for one in found:
@@ -98,6 +99,7 @@ async def _read_held(store: MonitoringStore) -> None:
 
 
 async def _read_complaints(results: ResultStore) -> None:
+    """Update the gauge for the last day's spam complaint ratio, by sender and mailbox provider."""
     day = [span_asked_for(None, None, at=now())]
     shares = {}
     for split in (ResultSplit.SENDER, ResultSplit.MAILBOX_PROVIDER):

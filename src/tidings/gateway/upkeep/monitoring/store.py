@@ -26,7 +26,7 @@ class Wait:
 
 @dataclass(frozen=True, slots=True)
 class HeldWait(Wait):
-    """The same for notifications that are on hold or being retried, with the reason."""
+    """The seconds since the oldest parked or retrying notification was due, with its state and reason."""
 
     status: str
     reason: str

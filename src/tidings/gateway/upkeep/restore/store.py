@@ -36,7 +36,7 @@ _Work = TypeVar("_Work", Broadcast, Schedule)
 
 @dataclass(frozen=True, slots=True)
 class HeldWork:
-    """The work that waits for an operator's decision.
+    """The broadcasts and schedules that stay paused after a restore, until an operator decides.
 
     `broadcasts` include those that were paused before the backup, because they may have been resumed since.
     `overdue` counts single scheduled notifications whose time has passed; these cannot be paused.

@@ -30,6 +30,7 @@ async def forget_actor(connection: Connection, user_id: UUID, ids: Sequence[UUID
 
 
 async def _with_digests(connection: Connection, ids: Sequence[UUID]) -> list[UUID]:
+    """The ids of notifications, together with those of their digests and the digests' replays."""
     return list({*ids, *(row["id"] for row in await connection.fetch(_DIGESTS, *span_of(ids)))})
 
 

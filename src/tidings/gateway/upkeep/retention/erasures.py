@@ -111,7 +111,10 @@ class HistoryEraser:
         return True
 
     async def _block_sends(self, connection: Connection, names: Sequence[str]) -> list[UUID]:
-        """Bar the next notifications that a worker may have, unless it has begun to send them."""
+        """Cancel a batch of the user's published notifications in the ledger, so that no worker sends them.
+
+        Returns their ids, without those that a worker has begun to send.
+        """
         ids = [row["id"] for row in await connection.fetch(_TAKEN, names, SETTLED, BATCH)]
         await self._ledger.stop_retries(ids)
         return [one for one, is_barred in (await self._ledger.bar(ids)).items() if is_barred]
@@ -135,12 +138,14 @@ class _ErasureBatch:
 
     @property
     def is_last(self) -> bool:
+        """Whether this batch contains all remaining rows of the user."""
         return all(len(ids) < BATCH for ids in vars(self).values())
 
 
 async def _select_batch(
     connection: Connection, user_id: UUID, names: Sequence[str], barred: list[UUID]
 ) -> _ErasureBatch:
+    """Select the next notifications and dead letters of an erased user, without locking them."""
     scheduled = await connection.fetch(_SCHEDULED, names, list(Channel), [Status.SCHEDULED], BATCH)
     settled = await connection.fetch(_SETTLED_ONES, names, list(Channel), SETTLED, BATCH)
     letters = await connection.fetch(_LETTER_IDS, names, BATCH)
@@ -167,6 +172,7 @@ async def _lock_batch(connection: Connection, batch: _ErasureBatch) -> tuple[lis
 
 
 def _next_check_at(erased_at: datetime, unsettled_after: timedelta | None) -> datetime | None:
+    """When to check again for data of an erased user; None if no more can arrive."""
     moment = now()
     if unsettled_after is not None:
         return moment + unsettled_after
@@ -249,7 +255,7 @@ _REPLAY_JOBS = """
 update replay_jobs set filter = jsonb_set(filter, '{user_id}', to_jsonb($2::text))
 where filter ->> 'user_id' = any($1::text[])
 """
-# Until a broadcast has ended, it needs these ids as places in its audience.
+# Until a broadcast has ended, it needs these ids as cursors in its audience.
 _BROADCASTS = """
 update broadcasts set listed_after = null, listed_up_to = null
 where id = any(array(

@@ -34,7 +34,7 @@ class Busy(Exception):
 
 
 class Interrupted(Busy):
-    """Requests were in the way at the last step, so the try has delayed them and wasted its work."""
+    """Concurrent requests made the last step of a partition change fail, after it had delayed them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,6 +180,7 @@ async def _list_partitions(connection: Connection) -> list[Partition]:
 async def _find_ids_to_keep(
     connection: Connection, partition: Partition, unchanged_since: datetime
 ) -> list[UUID]:
+    """The notifications that must survive the drop of a partition: unfinished or recently changed ones."""
     # Plain index scans mark the entries of dead rows, so a second search is quick even without a vacuum.
     await connection.execute("set local enable_seqscan = off; set local enable_bitmapscan = off")
     rows = await connection.fetch(_KEPT.format(table=f"notifications_{partition.suffix}"), unchanged_since)
@@ -247,7 +248,8 @@ async def _attach_partition(
 
 
 _LOCK = "select pg_advisory_xact_lock(hashtext(current_schema || '.partitions'))"
-# The second lock is that of kit/postgres/indexes.py: an index stays unfinished if a partition goes during its build.
+# The second lock is that of kit/postgres/indexes.py: an index stays unfinished if a partition goes during
+# its build.
 _TRY_LOCK = """
 select pg_try_advisory_xact_lock(hashtext(current_schema || '.partitions'))
     and pg_try_advisory_xact_lock(hashtext('tidings-indexes-' || current_schema))

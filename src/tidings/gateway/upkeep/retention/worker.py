@@ -149,6 +149,7 @@ class RetentionWorker:
             await self._remove_rows(partition, oldest)
 
     async def _drop_or_prune(self, partition: Partition, oldest: datetime) -> None:
+        """Drop an expired partition if that is worthwhile. Otherwise delete its old rows, or wait."""
         count_kept = partial(self._partitions.count_kept, partition)
         kept = await count_kept(oldest)
         monday = Week.of(oldest).monday + WEEK
@@ -162,6 +163,7 @@ class RetentionWorker:
             await self._remove_rows(partition, oldest)
 
     async def _remove_rows(self, partition: Partition, oldest: datetime) -> None:
+        """Delete a partition's old, finished notifications in batches."""
         after: UUID | None = _NIL
         count = 0
         while after is not None:
@@ -173,6 +175,7 @@ class RetentionWorker:
             log.info("notifications_removed", partition=partition.suffix, count=count)
 
     def _removal_step(self, table: str, oldest: datetime, size: int = BATCH) -> Step:
+        """A step that deletes a table's rows from before `oldest`, in batches of `size`."""
         remove = partial(self._retention.remove, table)
         return partial(_run_batches, REMOVED.labels(table), remove, oldest, size)
 

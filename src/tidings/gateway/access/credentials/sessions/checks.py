@@ -27,9 +27,9 @@ SESSION = Resource("session", code="unknown_session")
 
 @dataclass(eq=False, repr=False)
 class SessionManager:
-    """Sessions of people.
+    """Starts, verifies and ends console sessions.
 
-    Each is cached for 10 s, so another gateway may accept it that long after its end.
+    A session is cached for 10 s, so another gateway may accept it that long after its end.
     """
 
     store: SessionStore
