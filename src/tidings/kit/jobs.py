@@ -72,7 +72,8 @@ class Wakeup:
         loop = asyncio.get_running_loop()
         if (at := loop.time() + seconds) < self._at:
             self._stop_timer()
-            self._at, self._timer = at, loop.call_at(at, self.wake)
+            self._at = at
+            self._timer = loop.call_at(at, self.wake)
 
     async def wait(self) -> None:
         await self._woken.wait()
@@ -86,7 +87,8 @@ class Wakeup:
     def _stop_timer(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._at, self._timer = math.inf, None
+        self._at = math.inf
+        self._timer = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -300,7 +302,8 @@ class Jobs:
                 is_outage = isinstance(error, Unavailable)
                 report = log.warning if is_outage else log.exception
                 report("look_failed", error=str(error))
-                due, seconds = self._timed, RETRY_SECONDS
+                due = self._timed
+                seconds = RETRY_SECONDS
             for job in due:
                 job.wakeup.wake()
             self._poll_again.wake_in(seconds)

@@ -53,7 +53,8 @@ class Batcher(Generic[I, O]):
         self._loop: asyncio.AbstractEventLoop | None = None
         self._isolated: dict[TrafficClass, Batcher[I, O]] = {}
         self._isolated_until = 0.0
-        self._missing, self._has_enough_items = 0, asyncio.Event()
+        self._missing = 0
+        self._has_enough_items = asyncio.Event()
 
     async def submit(self, item: I) -> O:
         """Add an item to the next batch and wait for its result."""

@@ -17,10 +17,12 @@ class DeadlineTimer:
         self._loop = asyncio.get_running_loop()
         self._on_deadline = on_deadline
         self._timer: asyncio.TimerHandle | None = None
-        self._due = self._timer_due = inf
+        self._due = inf
+        self._timer_due = inf
 
     def set(self, seconds: float) -> None:
-        self._due = due = monotonic() + seconds
+        due = monotonic() + seconds
+        self._due = due
         if due < self._timer_due:
             if self._timer is not None:
                 self._timer.cancel()
@@ -34,10 +36,13 @@ class DeadlineTimer:
         """Clear the alarm, and take its timer out of the event loop."""
         if self._timer is not None:
             self._timer.cancel()
-        self._timer, self._due, self._timer_due = None, inf, inf
+        self._timer = None
+        self._due = inf
+        self._timer_due = inf
 
     def _fire_or_reschedule(self) -> None:
-        due, is_due = self._due, self._due <= self._timer_due
+        due = self._due
+        is_due = self._due <= self._timer_due
         self.close()
         if is_due:
             self._on_deadline()

@@ -36,7 +36,8 @@ class _ThreadedDnsLoop(uvloop.Loop):
         """Callers with the same question share a lookup, so a host that hangs needs only one thread."""
         query = host, port, frozenset(hints.items())
         if (lookup := self._lookups.get(query)) is None:
-            self._lookups[query] = lookup = Future()
+            lookup = Future()
+            self._lookups[query] = lookup
             lookup.set_running_or_notify_cancel()  # one caller's time limit must not cancel it for the others
             try:
                 Thread(target=self._resolve_host, args=[query], daemon=True).start()  # it delays no shutdown

@@ -34,7 +34,8 @@ class ExpiringCache(dict[Key, Value]):
         self[key] = value
         if not self._has_timer:
             timer = Timer(self._seconds, self._expire)
-            timer.daemon = self._has_timer = True
+            timer.daemon = True
+            self._has_timer = True
             timer.start()
         return value
 

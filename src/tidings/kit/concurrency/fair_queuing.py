@@ -81,7 +81,8 @@ class FairSemaphore:
     """Lets a number of tasks into an `async with` block. The others wait in a `FairQueue`."""
 
     def __init__(self, slots: int) -> None:
-        self._slots = self._free = slots
+        self._slots = slots
+        self._free = slots
         self._waiting: FairQueue[asyncio.Future[None]] = FairQueue()
         self._tasks = Counter[TrafficClass]()
 
@@ -95,7 +96,8 @@ class FairSemaphore:
         if self._free:
             self._free -= 1
             return
-        self._waiting.add(waiter := asyncio.Future[None]())
+        waiter = asyncio.Future[None]()
+        self._waiting.add(waiter)
         try:
             await waiter
         except asyncio.CancelledError:

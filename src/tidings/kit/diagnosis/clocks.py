@@ -24,7 +24,8 @@ def clock_in(headers: Mapping[str, str]) -> datetime | None:
 
 def compare_clock(whose: str, theirs: datetime, asked_at: datetime) -> Finding:
     """Compare another clock with ours. It was read between `asked_at` and now."""
-    subject, ours = Subject(Area.CLOCKS, whose), now()
+    subject = Subject(Area.CLOCKS, whose)
+    ours = now()
     seconds = max((asked_at - theirs).total_seconds(), (theirs - ours).total_seconds(), 0.0)
     if seconds < NOTICED:
         return subject.ok("It shows the same time as this machine")

@@ -29,7 +29,8 @@ def database_checks(
     database: Database, url: str, *, schema: str, production: bool
 ) -> Sequence[DiagnosticCheck]:
     """Checks of the server, through the service's own connections, and of the migrations."""
-    tables, server = Subject(Area.DATABASE, f"schema {schema}"), Subject(Area.DATABASE, "postgresql")
+    tables = Subject(Area.DATABASE, f"schema {schema}")
+    server = Subject(Area.DATABASE, "postgresql")
 
     async def check_migrations() -> Iterable[Finding]:
         try:

@@ -48,7 +48,8 @@ def queues_check(broker: Broker, topology: BrokerTopology) -> DiagnosticCheck:
 
 
 def _check_queue_counts(name: str, service: str, counts: QueueCounts) -> Finding | None:
-    subject, waiting = Subject(Area.BROKER, name), counts.waiting
+    subject = Subject(Area.BROKER, name)
+    waiting = counts.waiting
     if waiting and counts.consumers == 0:
         return subject.error(
             f"The queue has no consumers. Waiting messages: {waiting:,}",

@@ -77,16 +77,17 @@ def _describe_redis_failure(error: Exception) -> str:
 
 def _check_memory(info: Mapping[str, Any], at: str) -> Finding:
     subject = Subject(Area.CACHE, f"redis memory{at}")
-    policy, max_memory, used = (
-        str(info.get("maxmemory_policy")),
-        info.get("maxmemory", 0),
-        info.get("used_memory", 0),
-    )
+    policy = str(info.get("maxmemory_policy"))
+    max_memory = info.get("maxmemory", 0)
+    used = info.get("used_memory", 0)
     if max_memory and policy != "noeviction":
         message = f"maxmemory-policy is {policy}. When Redis is full, it deletes keys, and {_TWICE}"
         return subject.error(message, "Set `maxmemory-policy noeviction`, and give Redis enough memory")
     if max_memory and used >= _FULL * max_memory:
-        message = f"It uses {used / max_memory:.0%} of its {max_memory / 2**20:,.0f} MiB. When it is full, it rejects writes"
+        message = (
+            f"It uses {used / max_memory:.0%} of its {max_memory / 2**20:,.0f} MiB. "
+            "When it is full, it rejects writes"
+        )
         return subject.warning(message, "Raise `maxmemory`")
     return subject.ok("It does not evict keys, and has free memory")
 

@@ -31,7 +31,8 @@ def ensure_contrast(color: str, *, on: str) -> str:
     target = 0 if contrast("#000000", on) > contrast("#ffffff", on) else 255
     for step in range(_STEPS):
         red, green, blue = ((one * (_STEPS - step) + target * step) // _STEPS for one in _parse_rgb(color))
-        if contrast(mixed := f"#{red:02x}{green:02x}{blue:02x}", on) >= MIN_CONTRAST:
+        mixed = f"#{red:02x}{green:02x}{blue:02x}"
+        if contrast(mixed, on) >= MIN_CONTRAST:
             return mixed
     return f"#{target:02x}{target:02x}{target:02x}"
 

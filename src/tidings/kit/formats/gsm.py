@@ -96,9 +96,11 @@ def _count_parts(sizes: list[int], *, alone: int, each: int) -> int:
     """The number of parts. A character of two places is never split."""
     if sum(sizes) <= alone:
         return 1
-    parts, left = 0, 0
+    parts = 0
+    left = 0
     for size in sizes:
         if size > left:
-            parts, left = parts + 1, each
+            parts += 1
+            left = each
         left -= size
     return parts

@@ -60,7 +60,8 @@ def normal_phone(text: str, country: str | None = None) -> str:
         if error.error_type == NumberParseException.INVALID_COUNTRY_CODE and not text.strip().startswith("+"):
             raise ValueError(NO_COUNTRY_CODE) from error
         raise ValueError("This is not a phone number. An example is +447900900123") from error
-    has_extension, number = bool(number.extension), _canonical_mobile_number(number)
+    has_extension = bool(number.extension)
+    number = _canonical_mobile_number(number)
     if len(text) > LONGEST or has_extension or not phonenumbers.is_valid_number(number):
         raise ValueError("There is no such phone number. An example is +447900900123")
     if kind := _CANNOT_RECEIVE_SMS.get(phonenumbers.number_type(number)):
@@ -73,7 +74,8 @@ def candidate_numbers(text: str, countries: Iterable[str]) -> list[str]:
 
     `countries` are those in which the number is expected.
     """
-    text, expected = bare_phone(text), list(countries)
+    text = bare_phone(text)
+    expected = list(countries)
     abroad = _parse_for_countries(f"+{re.sub('^(00|011)', '', text).lstrip('+')}", [None])
     if text.startswith("+") or any(country_of(one) in expected for one in abroad):
         return abroad

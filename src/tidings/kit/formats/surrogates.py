@@ -9,7 +9,8 @@ from typing import Any
 
 import msgspec
 
-_HIGH, _LOW = rb"[89ab][0-9a-f]{2}", rb"[c-f][0-9a-f]{2}"
+_HIGH = rb"[89ab][0-9a-f]{2}"
+_LOW = rb"[c-f][0-9a-f]{2}"
 _LONE = re.compile(rb"\\u(?i:d(?:%b(?!\\ud%b)|%b(?<!\\ud%b\\ud%b)))" % (_HIGH, _LOW, _LOW, _HIGH, _LOW))
 
 

@@ -60,7 +60,8 @@ class WithoutBody(Operation):
 
     def __init__(self, **fields: Any) -> None:  # noqa: ANN401 - those of `Operation`
         super().__init__(**fields)
-        if isinstance(response := (self.responses or {}).get("204"), OpenAPIResponse):
+        response = (self.responses or {}).get("204")
+        if isinstance(response, OpenAPIResponse):
             response.content = None
 
 

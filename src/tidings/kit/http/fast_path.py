@@ -205,7 +205,8 @@ class FastPathConnection(BoundedConnection):
         ]
         lines = b"\r\n".join(map(b": ".join, headers))
         self.transport.write(b"".join([STATUS_LINE[response.status], lines, b"\r\n\r\n", response.body]))
-        cycle.response_started = cycle.response_complete = True
+        cycle.response_started = True
+        cycle.response_complete = True
         if not cycle.keep_alive:
             self.transport.close()
         self.on_response_complete()

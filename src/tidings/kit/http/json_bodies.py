@@ -118,7 +118,8 @@ class JsonRequest(Request[Any, Any, State]):
                 f"The body is {kind}. Send JSON with Content-Type: application/json",
                 code="unsupported_media_type",
             )
-        if len(content := await self.body()) > _PIECE:
+        content = await self.body()
+        if len(content) > _PIECE:
             await asyncio.sleep(0)  # joining its parts was enough work for one turn
         try:
             body = decode_json(content or b"null")

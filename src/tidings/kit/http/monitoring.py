@@ -74,7 +74,8 @@ async def metrics(request: Request[Any, Any, Any]) -> Response[bytes]:
     If several services share the process, only one of them shows the metrics. Otherwise they would be counted
     several times. The others return an empty page, so Prometheus can also read their ports.
     """
-    service, metrics_of = request.app.state.service, request.app.state.metrics_of
+    service = request.app.state.service
+    metrics_of = request.app.state.metrics_of
     if service != metrics_of:
         page = f"# {service} runs in the same process as {metrics_of}, which shows the metrics of both.\n"
         return Response(page.encode(), headers={"Content-Type": CONTENT_TYPE_LATEST})
@@ -109,7 +110,8 @@ async def _check_readiness(state: State) -> Response[Health]:
 
 
 async def _run_health_check(check: Callable[[], Awaitable[None]], verdict: Verdict) -> CheckResult:
-    started, detail = perf_counter(), None
+    started = perf_counter()
+    detail = None
     try:
         async with asyncio.timeout(CHECK_TIMEOUT):
             await check()

@@ -14,7 +14,8 @@ def image_source(url: str) -> str | None:
     """The `img-src` that allows only the host of this https URL; None if a policy cannot name the host."""
     try:
         parts = urlsplit(url)
-        host, port = parts.hostname or "", parts.port
+        host = parts.hostname or ""
+        port = parts.port
         host = host if host.isascii() else idna.encode(host, uts46=True).decode("ascii")
     except ValueError:  # also idna.IDNAError
         return None

@@ -159,7 +159,8 @@ def _validation_problem(error: ValidationException, request: Request[Any, Any, A
 
 
 def _parse_field_error(item: Any, request: Request[Any, Any, Any]) -> FieldFault:  # noqa: ANN401 - Litestar leaves the shape open
-    key, message = str(item.get("key", "")), str(item.get("message", ""))
+    key = str(item.get("key", ""))
+    message = str(item.get("message", ""))
     if message == "'data'":  # Litestar's message for a missing body
         return FieldFault(field="$", message="A JSON body is required")
     field = "$" if key in {"data", ""} else f"$.{key}"

@@ -187,7 +187,8 @@ async def serve(
     app.state.metrics_token = settings.metrics_token
     if shared:
         shared.readings.extend(app.state.readings)
-        app.state.metrics_of, app.state.readings = shared.metrics_of, shared.readings
+        app.state.metrics_of = shared.metrics_of
+        app.state.readings = shared.readings
     config = uvicorn.Config(
         limit_bodies(app, settings.slow_client_seconds),
         host=settings.host,
@@ -203,7 +204,9 @@ async def serve(
     )
     if shared is None:
         freeze_startup_objects()
-    server = _Server(config, app, HeaderTimeouts(settings.slow_client_seconds))
+    server = _Server(
+        config, app.state.service, app.state.on_stop, HeaderTimeouts(settings.slow_client_seconds)
+    )
     async with reporting(app.state.service, app.state.release, settings, app.state.check_runner):
         await server.serve()
 
@@ -215,11 +218,17 @@ class _Server(uvicorn.Server):
     have handed back their work.
     """
 
-    def __init__(self, config: uvicorn.Config, app: Litestar, slow_heads: HeaderTimeouts) -> None:
+    def __init__(
+        self,
+        config: uvicorn.Config,
+        service: str,
+        on_stop: Sequence[Callable[[], None]],
+        header_timeouts: HeaderTimeouts,
+    ) -> None:
         super().__init__(config)
-        self._service: str = app.state.service
-        self._on_stop: Sequence[Callable[[], None]] = app.state.on_stop
-        self._slow_heads = slow_heads
+        self._service = service
+        self._on_stop = on_stop
+        self._header_timeouts = header_timeouts
         self._shared = shared_server.get()
         self._stopping = asyncio.Event()
 
@@ -260,7 +269,7 @@ class _Server(uvicorn.Server):
         """Wake once a second. Uvicorn would wake ten times, only to see whether it has to stop."""
         with nullcontext() if self._shared else watching_loop():
             while not await self.on_tick(0):  # this also sets the header Date
-                self._slow_heads.cut_off(self.server_state.connections, monotonic())
+                self._header_timeouts.cut_off(self.server_state.connections, monotonic())
                 await is_set_within(self._stopping, 1)
                 if has_task_failed():
                     self.handle_exit(signal.SIGTERM, None)

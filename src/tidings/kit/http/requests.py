@@ -37,9 +37,12 @@ def log_requests(app: ASGIApp) -> ASGIApp:
             await app(scope, receive, send)
             return
         correlation_id = begin_request(scope)
-        started, status, method = perf_counter(), 500, scope["method"]
+        started = perf_counter()
+        status = 500
+        method = scope["method"]
         if method == "HEAD":
-            scope, send = {**scope, "method": "GET"}, _without_body(send)
+            scope = {**scope, "method": "GET"}
+            send = _without_body(send)
 
         async def send_with_id(message: Message) -> None:
             nonlocal status

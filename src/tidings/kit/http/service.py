@@ -145,7 +145,8 @@ def build_app(
             "fast_path": fast_path,
         }
     )
-    if isinstance(barrier := provided.get(CommitBarrier), CommitBarrier):
+    barrier = provided.get(CommitBarrier)
+    if isinstance(barrier, CommitBarrier):
         app.asgi_handler = confirm_writes(app.asgi_handler, barrier)
     # Litestar's own middleware runs after the router, so requests for unknown paths would have no ids.
     app.asgi_handler = log_requests(keep_slashes(app.asgi_handler))
@@ -190,7 +191,8 @@ def _replace_options_handlers(routes: Iterable[HTTPRoute]) -> None:
         for index, handler in enumerate(route.route_handlers):
             if handler.fn.__module__ == HTTPRoute.__module__:
                 ours = shared.setdefault((handler.owner, unlogged), copy(_list_methods))
-                ours.owner, ours.opt = handler.owner, {UNLOGGED_PATH: True} if unlogged else {}
+                ours.owner = handler.owner
+                ours.opt = {UNLOGGED_PATH: True} if unlogged else {}
                 route.route_handlers[index] = ours
 
 

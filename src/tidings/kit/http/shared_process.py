@@ -48,7 +48,8 @@ def run_together(name: str, services: Sequence[Service[Any]], *, metrics_of: str
         CannotListen: another program has the port of a service.
         TaskFailed: a long-lived task failed, and all services have stopped.
     """
-    configured, faults = [], []
+    configured = []
+    faults = []
     for service in services:
         try:
             configured.append(_HostedService(service, service.load_settings(os.environ)))

@@ -72,7 +72,8 @@ def _normalize_time(text: str) -> str:
 
 def _normalize_base64(text: str) -> str:
     """Convert base64 to one line of the standard alphabet (RFC 4648, section 4), with padding."""
-    text = text[found.end() :] if (found := _DATA_URL.match(text)) else text
+    found = _DATA_URL.match(text)
+    text = text[found.end() :] if found else text
     if any(space in text for space in "\n\r\t "):
         text = "".join(text.split())
     if "-" in text or "_" in text:
@@ -103,7 +104,8 @@ def _build_normalizer(kind: inspect.Type) -> Normalizer | None:
 
 def _length_validator(longest: int) -> Normalizer:
     def check(value: object) -> object:
-        if (length := len(value if isinstance(value, str) else json.encode(value))) > longest:
+        length = len(value if isinstance(value, str) else json.encode(value))
+        if length > longest:
             unit = "characters" if isinstance(value, str) else "bytes as JSON"
             raise ValidationError(f"It has {length:,} {unit}. The limit is {longest:,}")
         return value

@@ -94,18 +94,18 @@ class Database:
             Unavailable: PostgreSQL cannot be reached, hangs or cannot do it now (a deadlock, a full disk), or
                 the current flow gets no connection for four fifths of the patience.
         """
-        seconds, abandoning = max(limit, self._min_timeout), list[asyncio.Task[None]]()
-        holder, wait = (
-            (current_traffic_class.get(), limit > DATABASE_TIMEOUT),
-            self._min_timeout * ACQUIRE_SHARE,
-        )
+        seconds = max(limit, self._min_timeout)
+        abandoning = list[asyncio.Task[None]]()
+        holder = (current_traffic_class.get(), limit > DATABASE_TIMEOUT)
+        wait = self._min_timeout * ACQUIRE_SHARE
         try:
             async with (
                 self._slots.hold_slot(holder, wait),
                 self._pool.acquire(timeout=self._min_timeout) as connection,
             ):
                 self.barrier.note_use(connection.primary_id)  # type: ignore[attr-defined] # the proxy passes it on
-                abandon, plans = connection.abandon, connection.plans  # type: ignore[attr-defined] # the proxy passes them on
+                abandon = connection.abandon  # type: ignore[attr-defined] # the proxy passes it on
+                plans = connection.plans  # type: ignore[attr-defined] # the proxy passes it on
                 timer = SteadyTimer(seconds, lambda: abandoning.append(asyncio.create_task(abandon())))
                 try:
                     await plans.choose(connection.execute, by_key=by_key and self._keeps_plans)

@@ -114,9 +114,9 @@ class Migrator(NamedTuple):
 
     async def wait(self) -> None:
         """Return once another process has run all migrations."""
-        waiting = OutageLogger("waiting_for_migrations")
+        outage = OutageLogger("waiting_for_migrations")
         while lacking := (await self.missing()).migrations:
-            waiting.log_failure(schema=self.schema, missing=lacking, hint="run `tidings migrate`")
+            outage.log_failure(schema=self.schema, missing=lacking, hint="run `tidings migrate`")
             await asyncio.sleep(PAUSE)
 
 
@@ -128,7 +128,8 @@ async def retry_until_available(
     Raises:
         SettingsError: waiting would not help, because the login is rejected, or a permission is missing.
     """
-    waiting, address = OutageLogger("waiting_for_postgresql"), _address_without_login(url)
+    outage = OutageLogger("waiting_for_postgresql")
+    address = _address_without_login(url)
     while True:
         try:
             return await work()
@@ -137,11 +138,11 @@ async def retry_until_available(
                 direct = f"TIDINGS_{schema.upper()}_{DIRECT_URL_SETTING}"
                 why = f"it leads to a pooler such as PgBouncer. Set {direct} to PostgreSQL itself"
                 raise _unusable_url_error(schema, setting, address, f"{why}, with the same role") from error
-            waiting.log_failure(at=address, error=str(error) or type(error).__name__)
+            outage.log_failure(at=address, error=str(error) or type(error).__name__)
         except _REFUSED as error:
             raise _unusable_url_error(schema, setting, address, f"{error}. Correct it") from error
         except asyncpg.InterfaceError as error:  # the connection ended within a transaction
-            waiting.log_failure(at=address, error=str(error))
+            outage.log_failure(at=address, error=str(error))
         except _FORBIDDEN as error:
             owner = urlsplit(url).username
             remedy = (
@@ -172,7 +173,9 @@ async def migrate(url: str, schema: str, package: str, min_timeout: float = CONN
     on large tables, which have to be built in the background. If a table is in use for long, as during a
     backup, this gives way to the requests behind it, and tries again until it succeeds.
     """
-    waiting, wait, before = OutageLogger("migration_waits_for_lock"), TABLE_WAIT, None
+    outage = OutageLogger("migration_waits_for_lock")
+    wait = TABLE_WAIT
+    before = None
     async with connected(url, timeout=max(CONNECT_TIMEOUT, min_timeout)) as connection:
         await connection.execute(KEEPALIVES)
         while True:
@@ -186,7 +189,7 @@ async def migrate(url: str, schema: str, package: str, min_timeout: float = CONN
                         await asyncio.sleep(PAUSE)
                         holders = await connection.fetch(_HOLDERS, schema)
                         lasting = [one["who"] for one in holders if one in before]
-                        waiting.log_failure(schema=schema, blocked_by=lasting or ["short transactions"])
+                        outage.log_failure(schema=schema, blocked_by=lasting or ["short transactions"])
                         # Requests that keep overlapping, or lock in another order, would otherwise win.
                         wait = TABLE_WAIT if lasting else min(wait * 2, LONGEST_TABLE_WAIT)
                     before = await connection.fetch(_HOLDERS, schema)

@@ -21,7 +21,8 @@ class PoolSlots:
     """
 
     def __init__(self, size: int) -> None:
-        self._size, self._shared = size, min(size, max(MIN_SHARED, size - RESERVED_SLOTS))
+        self._size = size
+        self._shared = min(size, max(MIN_SHARED, size - RESERVED_SLOTS))
         self._picks = cycle(range(1, AGING_INTERVAL + 1))
         self._holders: list[SlotHolder] = []
         self._waiting: dict[SlotHolder, list[asyncio.Future[None]]] = {}
@@ -34,7 +35,8 @@ class PoolSlots:
             if self._has_slot_for(holder):
                 self._holders.append(holder)
             else:
-                self._waiting.setdefault(holder, []).append(waiter := asyncio.Future[None]())
+                waiter = asyncio.Future[None]()
+                self._waiting.setdefault(holder, []).append(waiter)
                 async with steady_timeout(seconds):
                     await waiter
             yield
@@ -49,7 +51,8 @@ class PoolSlots:
                 ready[0] if next(self._picks) == AGING_INTERVAL else min(ready, key=lambda one: one[0].rank)
             )
             queue = self._waiting.pop(first)
-            if not (waiter := queue.pop(0)).cancelled():
+            waiter = queue.pop(0)
+            if not waiter.cancelled():
                 self._holders.append(first)
                 waiter.set_result(None)
             if queue:

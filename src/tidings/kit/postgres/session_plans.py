@@ -28,7 +28,8 @@ class SessionPlans:
 
     def __init__(self) -> None:
         self._by_key: bool | None = False
-        self._seconds_left = self._seconds = FIRST_SECONDS
+        self._seconds_left = FIRST_SECONDS
+        self._seconds = FIRST_SECONDS
 
     async def choose(self, execute: Callable[[str], Awaitable[object]], *, by_key: bool) -> None:
         """Allow only plans that find rows by their keys, or all plans. Only a change costs a round trip."""
@@ -37,7 +38,8 @@ class SessionPlans:
             await execute(_KEYS_ONLY if by_key else _ANY_PLAN)
             self._by_key = by_key
         if by_key and self._seconds_left < 0:
-            self._seconds_left = self._seconds = min(2 * self._seconds, LAST_SECONDS)
+            self._seconds = min(2 * self._seconds, LAST_SECONDS)
+            self._seconds_left = self._seconds
             await execute("discard plans")
 
     @contextmanager

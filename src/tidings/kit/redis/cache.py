@@ -228,7 +228,8 @@ class _DedicatedClient(Redis):
             raise RedisTimeoutError("Timeout reading from Redis") from None
 
     async def aclose(self, close_connection_pool: bool | None = None) -> None:  # noqa: FBT001 - as above
-        own, self._own = self._own, None
+        own = self._own
+        self._own = None
         if own is not None:
             async with self._lock:  # a command may be connecting
                 await own.disconnect(nowait=True)

@@ -47,7 +47,9 @@ class Cluster(Redis):
         self, seeds: Sequence[Address], pool: Callable[..., ConnectionPool], deleting: str | None
     ) -> None:
         super().__init__(connection_pool=pool())
-        self._seeds, self._pool, self._deleting = seeds, pool, deleting
+        self._seeds = seeds
+        self._pool = pool
+        self._deleting = deleting
         self._seconds = self.connection_pool.connection_kwargs["socket_timeout"]
         self._slots: dict[int, Address] = {}
         self._known: set[Address] = set()
@@ -57,7 +59,8 @@ class Cluster(Redis):
         self._scripts: dict[str, str] = {}
         self._checks: dict[Address, str] = {}
         self._is_closed = False
-        self.new_servers = self._deleted_at = 0
+        self.new_servers = 0
+        self._deleted_at = 0
 
     async def execute_command(self, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - as the library has it
         if args[0] == "MGET":
@@ -135,7 +138,8 @@ class Cluster(Redis):
 
     async def _route_command(self, args: Sequence[Any], options: Mapping[str, Any]) -> Any:  # noqa: ANN401 - any answer
         keys = args[3:] if args[0] in {"EVAL", "EVALSHA"} else args[1:]
-        slot, importing = _slot_of(str(keys[0]) if keys else ""), None
+        slot = _slot_of(str(keys[0]) if keys else "")
+        importing = None
         for _ in range(5):
             address = importing or await self._primary_of(slot)
             asking: list[Command] = [(["ASKING"], {})] if importing else []
@@ -143,7 +147,8 @@ class Cluster(Redis):
                 return await self._node_client_and_batcher(address)[1].add([*asking, (args, options)])
             except exceptions.MovedError as moved:
                 await self._refresh_slot_map()
-                self._slots[slot], importing = (moved.host or address[0], moved.port), None
+                self._slots[slot] = (moved.host or address[0], moved.port)
+                importing = None
             except exceptions.AskError as asked:
                 importing = asked.host or address[0], asked.port
             except exceptions.NoScriptError:
@@ -196,11 +201,14 @@ class Cluster(Redis):
             await manager.aclose("startup_nodes")
         self._known = {(one.host, int(one.port)) for one in manager.nodes_cache.values()}
         self._slots = {slot: (one.host, int(one.port)) for slot, (one, *_) in manager.slots_cache.items()}
-        if (primaries := set(self._slots.values())) != self._checks.keys():
+        primaries = set(self._slots.values())
+        if primaries != self._checks.keys():
             self.new_servers += 1
-        self._checks, names = {}, (f"check:{number}" for number in count())
+        self._checks = {}
+        names = (f"check:{number}" for number in count())
         while len(self._checks) < len(primaries):
-            if address := self._slots.get(_slot_of(key := next(names))):
+            key = next(names)
+            if address := self._slots.get(_slot_of(key)):
                 self._checks.setdefault(address, key)
         return callers
 
@@ -225,7 +233,8 @@ class _Pipeline(Pipeline):
         self._cluster = cluster
 
     async def execute(self, raise_on_error: bool = True) -> list[Any]:  # noqa: ARG002, FBT001, FBT002 - as above
-        commands, self.command_stack = self.command_stack, []
+        commands = self.command_stack
+        self.command_stack = []
         return await _gather_all(
             [self._cluster.execute_command(*args, **options) for args, options in commands]
         )

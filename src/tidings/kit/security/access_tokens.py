@@ -44,7 +44,8 @@ class KeyRing(Generic[K]):
         self._fetch = fetch
         self._fresh_seconds = fresh_seconds
         self._keys: Mapping[str, K] = {}
-        self._fresh_until = self._next_fetch = monotonic()
+        self._next_fetch = monotonic()
+        self._fresh_until = self._next_fetch
         self._refreshing: asyncio.Task[Unavailable | None] | None = None
         self._is_fetching = False
 

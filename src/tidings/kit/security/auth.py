@@ -169,17 +169,20 @@ class Authenticator:
                 "Send a credential as `Authorization: Bearer <API key>`", code="missing_credential"
             )
         if is_api_key(credential):
-            principal = await self.check_key(credential) if self.check_key else None
-            if principal is None:
-                detail = "This API key is unknown, was revoked or has expired"
-                raise Unauthenticated(detail, code="unknown_api_key")
-            return principal
+            return await self._verify_api_key(credential)
         # An attacker can choose the branch, but each accepts only one algorithm and its own keys.
         if self.check_access_token is not None and is_access_token(credential):
             return await self.check_access_token(credential)
         if "." not in credential:
             raise Unauthenticated("This is not an API key. API keys begin with `tdg_live_` or `tdg_test_`")
         return self.tokens.check(credential)
+
+    async def _verify_api_key(self, key: str) -> Principal:
+        principal = await self.check_key(key) if self.check_key else None
+        if principal is None:
+            detail = "This API key is unknown, was revoked or has expired"
+            raise Unauthenticated(detail, code="unknown_api_key")
+        return principal
 
 
 def credential_in(request: AuthenticatedRequest) -> str:

@@ -37,7 +37,8 @@ def unseal(secrets: Sequence[str], content_id: str, sealed: bytes, *, purpose: s
     Raises:
         Unsealable: sealed with none of them, under another id or for another purpose, or changed since.
     """
-    nonce, encrypted = sealed[:NONCE_BYTES], sealed[NONCE_BYTES:]
+    nonce = sealed[:NONCE_BYTES]
+    encrypted = sealed[NONCE_BYTES:]
     for secret in secrets if encrypted else ():
         with suppress(InvalidTag):
             return _derive_cipher(secret, purpose).decrypt(nonce, encrypted, content_id.encode())

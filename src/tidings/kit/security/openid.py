@@ -111,7 +111,8 @@ class OpenIdProvider:
             found = await self.ask("GET", url, ProviderMetadata)
             if found.issuer != self.issuer:
                 raise _report_unavailable(f"{url} is that of another issuer", found.issuer)
-            self._metadata, self._fresh_until = found, monotonic() + METADATA_SECONDS
+            self._metadata = found
+            self._fresh_until = monotonic() + METADATA_SECONDS
         return self._metadata
 
     async def keys(self) -> Mapping[str, VerificationKeyOfProvider]:

@@ -167,7 +167,8 @@ def exact_url(url: str) -> URL:
     Raises:
         ValueError: the URL is malformed.
     """
-    parsed, given = URL(url), URL(url, encoded=True)
+    parsed = URL(url)
+    given = URL(url, encoded=True)
     if not parsed.raw_authority:
         return parsed
     return URL.build(

@@ -93,7 +93,8 @@ class _RepeatFilter:
         if method != "warning" or "error" not in event or "correlation_id" in event:
             return event
         if monotonic() >= self._forget_at:
-            self._seen, self._forget_at = set(), monotonic() + LOG_INTERVAL
+            self._seen = set()
+            self._forget_at = monotonic() + LOG_INTERVAL
         warning = " ".join(_as_text(value) for name, value in event.items() if name != "timestamp")
         if warning in self._seen:
             raise structlog.DropEvent
@@ -137,7 +138,8 @@ def trace_headers() -> dict[str, str]:
     The span id is that of the current span, so that later work is recorded below it. Without one, it is new.
     """
     context = _log_ids.get()
-    correlation_id, traceparent = context.get("correlation_id"), context.get("traceparent")
+    correlation_id = context.get("correlation_id")
+    traceparent = context.get("traceparent")
     headers = {}
     if correlation_id:
         headers["x-correlation-id"] = str(correlation_id)

@@ -31,10 +31,8 @@ log = structlog.get_logger(__name__)
 def watching_loop() -> Iterator[None]:
     """Measure the running loop of the main thread, for as long as the block runs."""
     monitor = _LoopDelayMonitor(asyncio.get_running_loop())
-    before, timer = (
-        signal.signal(signal.SIGALRM, monitor.record_blocking_stack),
-        signal.getitimer(signal.ITIMER_REAL),
-    )
+    before = signal.signal(signal.SIGALRM, monitor.record_blocking_stack)
+    timer = signal.getitimer(signal.ITIMER_REAL)
     signal.siginterrupt(signal.SIGALRM, False)
     monitor.schedule_measurement()
     try:

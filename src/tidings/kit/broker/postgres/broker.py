@@ -65,7 +65,8 @@ class PostgresBroker(Broker):
         self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = MAX_LIST_SIZE
     ) -> Consumer:
         self._require_known_queue(queue)
-        self._watch.add(subscriber := Subscriber(queue, concurrency))
+        subscriber = Subscriber(queue, concurrency)
+        self._watch.add(subscriber)
         consumer = PostgresConsumer(
             self._url,
             self._watch,

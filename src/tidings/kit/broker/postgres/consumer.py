@@ -38,7 +38,8 @@ class PostgresConsumer:
         self._session: ConsumerSession | None = None
         self._stopping = False
         self._finished = asyncio.Event()
-        self._reclaim_at = self._renew_at = 0.0
+        self._reclaim_at = 0.0
+        self._renew_at = 0.0
         self._loop = start_supervised(self._keep_consuming())
 
     @property

@@ -40,7 +40,8 @@ changes by hand, and connections that a firewall has dropped."""
 _SHORTEST_WAIT = 0.01  # another consumer may be claiming the message that is due
 _RESPONSE_TIMEOUT = 10.0
 _CLOSE_LIMIT = 3.0
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 2.0
+_FIRST_PAUSE = 0.2
+_LONGEST_PAUSE = 2.0
 
 _log = structlog.get_logger(__name__)
 
@@ -108,8 +109,10 @@ class ConsumerSession:
     async def flush(self) -> None:
         if not self._due:
             return
-        batch, self._due = self._due, []
-        written, self._written = self._written, asyncio.get_running_loop().create_future()
+        batch = self._due
+        self._due = []
+        written = self._written
+        self._written = asyncio.get_running_loop().create_future()
         settled = False
         try:
             await self._write_settlements(batch)
@@ -149,7 +152,8 @@ class ConsumerSession:
         return self._written
 
     async def _write_settlements(self, batch: list[_PendingSettlement]) -> None:
-        acknowledged, returned = [], []
+        acknowledged = []
+        returned = []
         waits: list[tuple[int, float, int, int]] = []
         letters: list[tuple[int, dict[str, str]]] = []
         for seq, delivery, settlement in batch:

@@ -37,7 +37,8 @@ def pack_bundles(messages: Sequence[Message]) -> Iterator[Message]:
         size += len(message.body)
         if members and (len(members) == MAX_MESSAGES or size > MAX_BYTES):
             yield _encode_bundle(members)
-            members, size = [], len(message.body)
+            members = []
+            size = len(message.body)
         members.append(message)
     if members:
         yield _encode_bundle(members)
@@ -109,7 +110,8 @@ class BundleTracker:
         if returns > 1:
             await self._settler.split_bundle(original, members)
             return
-        run = self._runs[bundle.message.id] = _BundleRun(bundle.message.id, original, len(members))
+        run = _BundleRun(bundle.message.id, original, len(members))
+        self._runs[bundle.message.id] = run
         if len(self._runs) > _REMEMBERED:
             self._runs.popitem(last=False)  # its connection was lost, and another consumer has got it
         settle = partial(self._record_member_settlement, run)
@@ -143,11 +145,13 @@ class BundleSizes:
 
     def estimate_counts(self, counts: QueueCounts) -> QueueCounts:
         """The counts of the broker, in our messages."""
-        published = messages = 0
+        published = 0
+        messages = 0
         for bundles, members in reversed(self._latest):
             if published >= counts.waiting:
                 break
-            published, messages = published + bundles, messages + members
+            published += bundles
+            messages += members
         mean = messages / published if published else 1.0
         most = None if counts.most is None else round(counts.most * mean)
         return replace(counts, waiting=round(counts.waiting * mean), most=most)

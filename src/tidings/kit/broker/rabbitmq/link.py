@@ -58,7 +58,8 @@ class _SettledTags:
         while self._all_until + 1 in self._later:
             self._all_until += 1
             self._later.remove(self._all_until)
-        covered, frames = 0, []
+        covered = 0
+        frames = []
         for one in settled:
             if isinstance(one, Basic.Ack) and one.delivery_tag <= self._all_until:
                 covered = max(covered, one.delivery_tag)
@@ -90,7 +91,8 @@ class AcknowledgementBatcher:
         async with errors_as_unavailable("settling", RESPONSE_TIMEOUT):
             frames = self._tags.merge_acknowledgements(settled)
             for one in frames:
-                tag, wait = one.delivery_tag or 0, one is frames[-1]
+                tag = one.delivery_tag or 0
+                wait = one is frames[-1]
                 if isinstance(one, Basic.Ack):
                     await self._channel.basic_ack(tag, multiple=one.multiple, wait=wait)
                 else:

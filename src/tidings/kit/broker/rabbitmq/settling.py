@@ -152,7 +152,8 @@ class MessageSettler:
 
 async def _acknowledge(original: ReceivedMessage, *, requeue: bool = False) -> bool:
     """Acknowledge the original, or return it to the queue."""
-    link, incoming = original.link, original.incoming
+    link = original.link
+    incoming = original.incoming
     if link.lost.is_set():
         return False
     tag = incoming.delivery_tag or 0

@@ -66,7 +66,8 @@ class _Recorder:
     ) -> TraceSpan:
         found = map(TRACEPARENT.fullmatch, (traceparents or "").split(","))
         parents = [_span_context(match) for match in found if match]
-        context, links = Context(), None
+        context = Context()
+        links = None
         if len(parents) == 1:
             context = trace.set_span_in_context(trace.NonRecordingSpan(parents[0]), context)
         else:
