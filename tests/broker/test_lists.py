@@ -103,7 +103,7 @@ async def test_slow_message_holds_no_neighbour(broker: Broker, queue: str) -> No
     assert await broker.depth(queue) == 0
 
 
-async def test_lists_stay_long_if_places_are_freed_singly(broker: Broker, queue: str) -> None:
+async def test_lists_stay_long_if_slots_are_freed_singly(broker: Broker, queue: str) -> None:
     """The next list is there while one is in work, and a distant provider does not make lists short."""
     holding = Holding()
     await broker.publish(queue, messages(20), bundled=True)

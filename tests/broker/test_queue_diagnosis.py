@@ -25,19 +25,19 @@ async def test_diagnosis_of_queue_without_consumers(engine):
     queues = (QueueSpec(name=work, routing_key="work", service="gateway"),)
     topology = BrokerTopology(namespace=namespace, queues=queues, failed_queue=failed, delays=(1.0,))
     async with open_broker(engine.url, topology, publish_limit=PATIENCE) as broker:
-        look = queues_check(broker, topology)
-        (found,) = await look.examine()
+        check = queues_check(broker, topology)
+        (found,) = await check.examine()
         assert found.severity == "ok"
 
         await broker.publish(work, [Message("1", b"{}")])
-        (found,) = await look.examine()
+        (found,) = await check.examine()
         assert (found.subject, found.severity) == (work, "error")
 
         async with consuming(broker, work, _take, concurrency=1, limit=5):
             counts = await broker.counts(work)
             while not counts.consumers:
                 counts = await broker.counts(work)
-            (found,) = await look.examine()
+            (found,) = await check.examine()
         assert (counts.most, found.severity) == (200_000, "ok")
 
 

@@ -35,11 +35,11 @@ async def test_diagnosis_of_policies_and_alarms(node):
         open_broker(node.url, topology(), publish_limit=PATIENCE) as broker,
     ):
         await broker.ping()
-        look = rabbitmq_check(http, node.api_url, node.url, topology())
+        check = rabbitmq_check(http, node.api_url, node.url, topology())
 
         async def measured():
             # A node that has just started has no figures yet: the API collects them every five seconds.
-            (healthy,) = await look.examine()
+            (healthy,) = await check.examine()
             assert healthy.severity == "ok", healthy
             return "GiB are free" in healthy.detail
 
@@ -55,13 +55,13 @@ async def test_diagnosis_of_policies_and_alarms(node):
 
         async def applied():
             # The API's data about queues is some seconds old.
-            found.update({one.subject: one for one in await look.examine()})
+            found.update({one.subject: one for one in await check.examine()})
             return "policy tidy" in found
 
         await eventually(applied)
         assert found["policy tidy"].severity == "error"
         assert "message-ttl on email." in found["policy tidy"].detail
-        assert not [one for one in await look.examine() if "max-length" in one.detail]
+        assert not [one for one in await check.examine() if "max-length" in one.detail]
 
         wrong = node.api_url.replace("guest:guest", "guest:hushhush")
         (unknown,) = await rabbitmq_check(http, wrong, node.url, topology()).examine()
@@ -94,10 +94,10 @@ async def test_diagnosis_of_new_node_without_copies(cluster):
         open_broker(first.url, topology(), publish_limit=PATIENCE) as broker,
     ):
         await broker.ping()
-        look = rabbitmq_check(http, first.api_url, first.url, topology())
+        check = rabbitmq_check(http, first.api_url, first.url, topology())
 
         async def errors():
-            return {one.subject: one for one in await look.examine() if one.severity == "error"}
+            return {one.subject: one for one in await check.examine() if one.severity == "error"}
 
         assert await errors() == {}
         lost.kill()

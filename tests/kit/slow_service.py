@@ -1,6 +1,6 @@
 """A slow service as a process: one route reports its start and then takes its time, another reads a body.
 
-`/short` is as slow, and has a shortcut.
+`/short` is as slow, and has a fast path.
 """
 
 import asyncio

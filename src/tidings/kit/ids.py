@@ -19,7 +19,7 @@ def new_id() -> UUID:
 
 
 def id_text(identifier: UUID) -> str:
-    """The same as `str`, in a third of the time."""
+    """Format a UUID as `str` does, in a third of the time."""
     text: str = msgspec.to_builtins(identifier)
     return text
 
@@ -67,7 +67,7 @@ def may_be_ours(text: str) -> bool:
 
 
 def uuid_of(text: str) -> UUID | None:
-    """The id that a text is; None if it is not one."""
+    """Parse a UUID; None if the text is not one."""
     try:
         return UUID(text)
     except ValueError:

@@ -28,10 +28,10 @@ RETRY_SECONDS: Final = 1.0
 START_GAP: Final = 0.03
 """Seconds between the first runs of two jobs, so that they do not each open a connection."""
 MIN_POLL_INTERVAL: Final = 0.05
-"""The least time between two looks for due jobs."""
+"""The least time between two polls for due jobs."""
 POLL_TIMEOUT: Final = 3.0
 REPORTED_SECONDS: Final = 12 * 3600
-"""How far a job's state looks ahead. It is less than the day that a look returns for a job without rows."""
+"""How far a job's state looks ahead. It is less than the day that a poll returns for a job without rows."""
 
 RUNS = Counter("tidings_job_runs_total", "Runs of background jobs, by outcome", ["name", "outcome"])
 
@@ -42,7 +42,7 @@ _looping: set["Jobs"] = set()
 
 
 class Wakeup:
-    """Starts a job. A wake-up during a run causes one more run."""
+    """A signal that starts a job, now or after a delay. A wake-up during a run causes one more run."""
 
     def __init__(self) -> None:
         self._woken = asyncio.Event()
@@ -68,7 +68,7 @@ class Wakeup:
         self.start_interval(seconds)
 
     def start_interval(self, seconds: float) -> None:
-        """Like `wake_in`, but no work is known to wait for that run."""
+        """Schedule the next periodic run. Unlike `wake_in`, this does not report the job as due."""
         loop = asyncio.get_running_loop()
         if (at := loop.time() + seconds) < self._at:
             self._stop_timer()
@@ -93,7 +93,7 @@ class Wakeup:
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """A step, and when it runs. If the step returns True, there may be more work, and it runs again."""
+    """A background job and its schedule. If `step` returns True, there may be more work, so it runs again."""
 
     name: str
     step: Callable[[], Awaitable[bool | None]]
@@ -146,9 +146,10 @@ class _Progress:
 
 @dataclass(frozen=True, slots=True)
 class PollConfig:
-    """Where and how often one statement asks the `due` queries of all jobs; twice as often if one is due.
+    """The database to poll for due jobs, and the interval, which is halved while a job is due.
 
-    It finds the work of every process, of any release, and needs no session of its own.
+    One statement runs the `due` queries of all jobs. It finds the work of every process, of any release, and
+    needs no session of its own.
     """
 
     database: "Database"
@@ -311,14 +312,14 @@ class Jobs:
             await self._poll_again.wait()
 
     async def _wake_jobs_during_slow_poll(self, poll: PollConfig) -> None:
-        """Let each job look for itself, so that one locked table does not delay all of them."""
+        """Wake the jobs while their shared poll hangs, so that one locked table does not delay them all."""
         while True:
             await asyncio.sleep(poll.seconds)
             for job in self._timed:
                 job.wakeup.wake()
 
     async def _find_due_jobs(self, poll: PollConfig) -> tuple[list[Job], float]:
-        """The jobs that are due, and the seconds until the next look."""
+        """The jobs that are due, and the seconds until the next poll."""
         [(database_time, *times)] = await poll.database.fetch(self._statement, limit=POLL_TIMEOUT)
         # Some steps go by our clock, and some by that of PostgreSQL. Running too early does no harm.
         clocks = (now(), database_time)

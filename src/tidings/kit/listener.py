@@ -25,7 +25,9 @@ _LOST: Final = (
 
 
 def has_listeners_sql(name: str) -> str:
-    """SQL for whether a writer has to notify the listeners with this name. Such commits take turns.
+    """SQL for whether a listener with this name is connected, so that a writer has to `NOTIFY`.
+
+    Writers otherwise skip it, because PostgreSQL runs commits with a `NOTIFY` one at a time.
 
     Listeners of all releases show their name in PostgreSQL. A new one waits for the lock, and so for the
     writers that have not seen it.

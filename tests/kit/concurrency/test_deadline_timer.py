@@ -18,7 +18,7 @@ async def until_timers_passed() -> None:
 
 
 @pytest.mark.parametrize(
-    ("deadlines", "rings"),
+    ("deadlines", "fires"),
     [
         pytest.param([SOON], 1, id="once"),
         pytest.param([NEVER, SOON], 1, id="earlier"),
@@ -26,37 +26,37 @@ async def until_timers_passed() -> None:
         pytest.param([SOON, NEVER], 0, id="much later"),
     ],
 )
-async def test_only_the_last_deadline_counts(deadlines: list[float], rings: int) -> None:
-    """An alarm rings once, at the deadline that was set last."""
-    rung: list[None] = []
-    alarm = DeadlineTimer(lambda: rung.append(None))
+async def test_only_the_last_deadline_counts(deadlines: list[float], fires: int) -> None:
+    """A timer fires once, at the deadline that was set last."""
+    fired: list[None] = []
+    timer = DeadlineTimer(lambda: fired.append(None))
     for seconds in deadlines:
-        alarm.set(seconds)
-    await eventually(lambda: len(rung) >= rings)
+        timer.set(seconds)
+    await eventually(lambda: len(fired) >= fires)
     await until_timers_passed()
-    alarm.close()
-    assert len(rung) == rings
+    timer.close()
+    assert len(fired) == fires
 
 
 @pytest.mark.parametrize("stop", [DeadlineTimer.clear, DeadlineTimer.close])
-async def test_stopped_alarm_rings_only_if_it_is_set_again(stop) -> None:
-    """`clear` and `close` drop the deadline, and the alarm stays usable."""
-    rung = asyncio.Event()
-    alarm = DeadlineTimer(rung.set)
-    alarm.set(SOON)
-    stop(alarm)
+async def test_stopped_timer_fires_only_if_it_is_set_again(stop) -> None:
+    """`clear` and `close` drop the deadline, and the timer stays usable."""
+    fired = asyncio.Event()
+    timer = DeadlineTimer(fired.set)
+    timer.set(SOON)
+    stop(timer)
     await until_timers_passed()
-    assert not rung.is_set()
-    alarm.set(SOON)
-    stop(alarm)
-    alarm.set(LATER)
-    await eventually(rung.is_set)
+    assert not fired.is_set()
+    timer.set(SOON)
+    stop(timer)
+    timer.set(LATER)
+    await eventually(fired.is_set)
 
 
-async def test_alarm_can_be_set_while_it_rings() -> None:
+async def test_timer_can_be_set_while_it_fires() -> None:
     """A deadline that `ring` sets is kept."""
     deadlines = [NEVER, SOON]
-    alarm = DeadlineTimer(lambda: alarm.set(deadlines.pop()))
-    alarm.set(SOON)
+    timer = DeadlineTimer(lambda: timer.set(deadlines.pop()))
+    timer.set(SOON)
     await eventually(lambda: not deadlines)
-    alarm.close()
+    timer.close()

@@ -25,28 +25,33 @@ URGENT, SHOP, BLOG, BULK = (
 )
 
 
-async def batches_of(flows, max_size):
-    """The batches that items of these flows form if they arrive together, each item with its place."""
+async def batches_of(traffic_classes, max_size):
+    """The batches that items of these classes form if they arrive together, each item with its position."""
     batches = []
 
     async def flush(items):
         batches.append(items)
         return items
 
-    batcher, items = Batcher(flush, max_size=max_size), list(enumerate(flows))
+    batcher, items = Batcher(flush, max_size=max_size), list(enumerate(traffic_classes))
     assert await asyncio.gather(*(in_traffic_class(item[1], batcher.submit(item)) for item in items)) == items
     return batches
 
 
-@given(flows=st.lists(st.sampled_from([URGENT, SHOP, BLOG, BULK]), max_size=60), max_size=st.integers(1, 9))
-async def test_urgent_items_go_first_and_each_flow_keeps_its_order(flows, max_size):
-    """The ranks decide until the last turn of a round. Only the last batch has free places."""
-    batches = await batches_of(flows, max_size)
+@given(
+    traffic_classes=st.lists(st.sampled_from([URGENT, SHOP, BLOG, BULK]), max_size=60),
+    max_size=st.integers(1, 9),
+)
+async def test_urgent_items_go_first_and_each_traffic_class_keeps_its_order(traffic_classes, max_size):
+    """The ranks decide until the pick that ignores them. Only the last batch has free slots."""
+    batches = await batches_of(traffic_classes, max_size)
     items = [item for batch in batches for item in batch]
-    assert [flow.rank for _, flow in items][: AGING_INTERVAL - 1] == sorted(flow.rank for flow in flows)[
-        : AGING_INTERVAL - 1
-    ]
-    assert sorted(items, key=lambda item: item[1]) == sorted(enumerate(flows), key=lambda item: item[1])
+    assert [traffic_class.rank for _, traffic_class in items][: AGING_INTERVAL - 1] == sorted(
+        traffic_class.rank for traffic_class in traffic_classes
+    )[: AGING_INTERVAL - 1]
+    assert sorted(items, key=lambda item: item[1]) == sorted(
+        enumerate(traffic_classes), key=lambda item: item[1]
+    )
     assert all(len(batch) == max_size for batch in batches[:-1])
 
 
@@ -55,17 +60,18 @@ async def test_single_item_passes_a_backlog_of_its_rank():
     first, *_ = await batches_of([SHOP] * 1_000 + [BLOG], 100)
     assert (1_000, BLOG) in first
     first, *_ = await batches_of([SHOP] * 1_000 + [BLOG] * 1_000, 100)
-    assert min(Counter(flow for _, flow in first).values()) >= 30
+    assert min(Counter(traffic_class for _, traffic_class in first).values()) >= 30
 
 
 async def test_backlog_starves_no_lower_rank():
-    """The lower rank gets one turn of each round."""
+    """The lower rank gets one in eight picks."""
     batches = await batches_of([SHOP] * 100 + [BULK] * 3, 1)
-    assert [turn for turn, [(_, flow)] in enumerate(batches, 1) if flow == BULK] == [8, 16, 24]
+    picks = [pick for pick, [(_, traffic_class)] in enumerate(batches, 1) if traffic_class == BULK]
+    assert picks == [8, 16, 24]
 
 
 async def test_urgent_item_waits_for_no_backlog_behind_a_bulk_batch():
-    """The running batch has only a bulk item, and needs a place that many normal tasks want."""
+    """The running batch has only a bulk item, and needs a slot that many normal tasks want."""
     semaphore, entered, is_flushing = FairSemaphore(1), [], asyncio.Event()
 
     async def enter(names):
@@ -88,14 +94,14 @@ async def test_urgent_item_waits_for_no_backlog_behind_a_bulk_batch():
     assert entered.index("code") < AGING_INTERVAL
 
 
-async def test_flows_take_turns_with_batches_of_one():
-    """A flow that has had its turn goes behind the others."""
+async def test_traffic_classes_are_served_round_robin_with_batches_of_one():
+    """A traffic class that was served goes behind the others."""
     batches = await batches_of([SHOP] * 3 + [BLOG] * 2, 1)
-    assert [flow for [(_, flow)] in batches] == [SHOP, BLOG, SHOP, BLOG, SHOP]
+    assert [traffic_class for [(_, traffic_class)] in batches] == [SHOP, BLOG, SHOP, BLOG, SHOP]
 
 
 @pytest.mark.parametrize("isolating", [True, False])
-async def test_failure_stays_with_its_flow(isolating):
+async def test_failure_stays_with_its_traffic_class(isolating):
     """Without `isolating`, a batch is never repeated, so all of its items fail."""
 
     async def flush(items):
@@ -110,9 +116,9 @@ async def test_failure_stays_with_its_flow(isolating):
     assert quick == ("quick" if isolating else slow)
 
 
-@pytest.mark.parametrize("has_place", [False, True])
-async def test_cancelled_task_loses_no_place_of_a_semaphore(has_place):
-    """It makes no difference whether the task has just been given its place."""
+@pytest.mark.parametrize("has_slot", [False, True])
+async def test_cancelled_task_loses_no_slot_of_a_semaphore(has_slot):
+    """It makes no difference whether the task has just been given its slot."""
     semaphore, entered = FairSemaphore(1), []
 
     async def enter(name):
@@ -120,9 +126,11 @@ async def test_cancelled_task_loses_no_place_of_a_semaphore(has_place):
             entered.append(name)
 
     async with semaphore:
-        tasks = [in_traffic_class(flow, enter(flow)) for flow in (BULK, URGENT, SHOP)]
+        tasks = [
+            in_traffic_class(traffic_class, enter(traffic_class)) for traffic_class in (BULK, URGENT, SHOP)
+        ]
         await asyncio.sleep(0)
-        if not has_place:
+        if not has_slot:
             tasks[1].cancel()
     tasks[1].cancel()
     await asyncio.wait(tasks)
@@ -141,8 +149,8 @@ async def test_other_tasks_get_a_turn_beside_items_that_never_wait():
     assert {item async for item in time_sliced(items())} == {"empty row"}
 
 
-async def test_failed_flow_continues_in_its_own_line():
-    """The other flow is not blamed for the shared call, and does not wait while the failed part hangs."""
+async def test_failed_traffic_class_continues_in_its_own_queue():
+    """The other class is not blamed for the shared call, and does not wait while the failed part hangs."""
     sources, is_unlocked = [], asyncio.Event()
 
     async def flush(items):

@@ -21,63 +21,63 @@ def node():
     node.stop()
 
 
-def service(*looks):
+def service(*checks):
     """The checks of a service that starts in this task."""
     current_failures.set({})
-    return CheckRunner("test", looks)
+    return CheckRunner("test", checks)
 
 
-async def problems(examination):
-    return {one.subject: one for one in await examination.findings() if one.severity == "warning"}
+async def problems(runner):
+    return {one.subject: one for one in await runner.findings() if one.severity == "warning"}
 
 
 async def test_rejected_redis_calls_are_reported(node):
     """Any command counts, also one that no check tries. A few rejections are not enough."""
-    examination = service()
+    runner = service()
     async with open_redis(node.url) as redis:
         await redis.execute_command("ACL SETUSER default -zadd")
         for _ in range(FAILURES_NEEDED):
-            assert await problems(examination) == {}
+            assert await problems(runner) == {}
             with pytest.raises(ResponseError):
                 await redis.zadd("any", {"one": 1})
-    assert "zadd" in (await problems(examination))["redis calls"].detail
+    assert "zadd" in (await problems(runner))["redis calls"].detail
 
 
 async def test_expected_redis_errors_are_not_reported(node):
     """A script that Redis has forgotten does not count, and neither does a setting that it hides."""
     async with open_redis(node.url) as redis:
-        examination = service(redis_check(redis, production=False))
+        runner = service(redis_check(redis, production=False))
         await redis.execute_command("ACL SETUSER default -config")
         for number in range(FAILURES_NEEDED + 1):
             assert await redis.register_script(f"return {number}")() == number
-            assert await problems(examination) == {}
+            assert await problems(runner) == {}
 
 
 @pytest.mark.parametrize(("code", "is_reported"), [("disk_full", True), ("admin_shutdown", False)])
 async def test_failing_statements_are_reported(service_database, code, is_reported):
     """A full disk is reported immediately. The errors of a short outage are not."""
-    examination = service()
+    runner = service()
     async with open_schema(await service_database("users"), "users") as database:
         for _ in range(FAILURES_NEEDED):
             with suppress(Unavailable):
                 await database.execute(f"do $$ begin raise {code}; end $$")
-    found = await problems(examination)
+    found = await problems(runner)
     assert ["DiskFull" in one.detail for one in found.values()] == [True] * is_reported
 
 
 async def test_missing_old_service_secret_is_reported():
     """Data that no secret decrypts leads to the setting for old secrets."""
-    examination, sealed = service(), seal("an earlier secret", "id", b"content")
+    runner, sealed = service(), seal("an earlier secret", "id", b"content")
     for _ in range(FAILURES_NEEDED):
         with pytest.raises(Unsealable):
             unseal([SERVICE_SECRET], "id", sealed)
-    assert "TIDINGS_OLD_SERVICE_SECRETS" in (await problems(examination))["encrypted data"].remedy
+    assert "TIDINGS_OLD_SERVICE_SECRETS" in (await problems(runner))["encrypted data"].remedy
 
 
 async def test_nothing_to_decrypt_is_not_reported():
     """Tokens of earlier releases have no sealed part, and are still valid."""
-    examination = service()
+    runner = service()
     for _ in range(FAILURES_NEEDED):
         with pytest.raises(Unsealable):
             unseal([SERVICE_SECRET], "id", b"")
-    assert await problems(examination) == {}
+    assert await problems(runner) == {}

@@ -1,4 +1,4 @@
-"""Requests that a shortcut answers in groups."""
+"""Requests that a fast path handles in batches."""
 
 import asyncio
 

@@ -19,9 +19,9 @@ async def url(service_database):
     return await service_database("bookshop")
 
 
-async def test_urgent_flow_goes_first_and_sources_take_turns(url):
+async def test_urgent_traffic_class_goes_first_and_sources_are_served_round_robin(url):
     """Both pass a backlog that came before them."""
-    flows, served = (
+    traffic_classes, served = (
         [*[TrafficClass(0, "shop")] * 3, TrafficClass(0, "forum"), TrafficClass(URGENT, "login")],
         [],
     )
@@ -32,7 +32,10 @@ async def test_urgent_flow_goes_first_and_sources_take_turns(url):
 
     async with open_database(url, **BOOKSHOP, pool_size=1) as database:
         async with database.connection():
-            tasks = [in_traffic_class(flow, use(flow.source)) for flow in flows]
+            tasks = [
+                in_traffic_class(traffic_class, use(traffic_class.source))
+                for traffic_class in traffic_classes
+            ]
             await asyncio.sleep(0)
         await asyncio.gather(*tasks)
     assert served == ["login", "shop", "forum", "shop", "shop"]
@@ -49,8 +52,8 @@ async def test_locked_statements_leave_connections_for_others(url):
         ]
         await asyncio.gather(
             *(
-                in_traffic_class(flow, database.ping())
-                for flow in [TrafficClass(0, "forum"), TrafficClass()] * 5
+                in_traffic_class(traffic_class, database.ping())
+                for traffic_class in [TrafficClass(0, "forum"), TrafficClass()] * 5
             )
         )
         assert not any(task.done() for task in locked)
@@ -58,32 +61,32 @@ async def test_locked_statements_leave_connections_for_others(url):
         await asyncio.gather(*locked)
 
 
-@pytest.mark.parametrize("has_place", [False, True])
-async def test_cancelled_wait_loses_no_place(has_place):
-    """It makes no difference whether the task has just been given its place."""
-    places, holder = PoolSlots(1), (TrafficClass(), False)
+@pytest.mark.parametrize("has_slot", [False, True])
+async def test_cancelled_wait_loses_no_slot(has_slot):
+    """It makes no difference whether the task has just been given its slot."""
+    slots, holder = PoolSlots(1), (TrafficClass(), False)
 
     async def use():
-        async with places.hold_slot(holder, PATIENCE):
+        async with slots.hold_slot(holder, PATIENCE):
             pass
 
-    async with places.hold_slot(holder, PATIENCE):
+    async with slots.hold_slot(holder, PATIENCE):
         first, second = asyncio.create_task(use()), asyncio.create_task(use())
         await asyncio.sleep(0)
-        if not has_place:
+        if not has_slot:
             first.cancel()
     first.cancel()
     await second
     assert first.cancelled()
 
 
-async def test_urgent_flow_starves_no_other():
-    """Background work gets a place although urgent work is always waiting."""
-    places, served = PoolSlots(1), []
+async def test_urgent_traffic_class_starves_no_other():
+    """Background work gets a slot although urgent work is always waiting."""
+    slots, served = PoolSlots(1), []
 
-    async def use(flow):
-        async with places.hold_slot((flow, False), PATIENCE):
-            served.append(flow)
+    async def use(traffic_class):
+        async with slots.hold_slot((traffic_class, False), PATIENCE):
+            served.append(traffic_class)
             await asyncio.sleep(0)
 
     await asyncio.gather(*map(use, [*[TrafficClass(URGENT, "login")] * 3 * AGING_INTERVAL, TrafficClass()]))

@@ -21,5 +21,5 @@ def dead_letter_headers(delivery: Delivery, why: Reject) -> dict[str, str]:
 
 
 def delivery_limit_rejection() -> Reject:
-    """For a message whose consumers die again and again."""
+    """The settlement that dead-letters a message whose consumers die again and again."""
     return Reject("delivery_limit", f"handed out {DELIVERY_LIMIT} times without being settled")

@@ -11,7 +11,10 @@ RETRY_SECONDS: Final = 1.0
 
 
 def confirm_acknowledgements(handler: Handler, barrier: CommitBarrier) -> Handler:
-    """A handler that waits for the barrier, because `handler` may only have found its work done."""
+    """Wrap a handler, so that its acknowledgements wait until the standby has all earlier commits.
+
+    `handler` may only have found its work done, by a commit that a failover would lose.
+    """
 
     async def handle(delivery: Delivery) -> Settlement:
         began = monotonic()

@@ -18,7 +18,7 @@ START_DELAY = 0.01
 """How long a single message waits for others to start with it, while many earlier ones are handled."""
 
 BUSY_FROM = 5
-"""With fewer messages in work, a new one starts immediately."""
+"""With fewer messages in progress, a new one starts immediately."""
 
 RAISED_LIMIT = 20
 """After this attempt, a message whose handler raises is dead-lettered."""
@@ -103,12 +103,12 @@ class HandlerRunner:
             self._next_start = asyncio.get_running_loop().call_later(delay, self._start_waiting_messages)
 
     async def stop(self, *, limit: float) -> None:
-        """Hand back messages that wait, and those that are not finished within `limit` seconds."""
+        """Requeue messages that wait, and those that are not finished within `limit` seconds."""
         self._start_waiting_messages()
         self._stopped = True
         while self._waiting:
             self._send_settlement(self._waiting.popleft(), Requeue())
-        await asyncio.sleep(0)  # a handler that never began could not hand its messages back
+        await asyncio.sleep(0)  # a handler that never began could not requeue its messages
         if self._tasks:
             await asyncio.wait(self._tasks, timeout=limit)
         for task in self._tasks:
@@ -120,6 +120,7 @@ class HandlerRunner:
             sent.cancel()
 
     def _start_or_defer_suspect(self, suspect: _MessageRun) -> None:
+        """Start a message that may have crashed consumers, or delay it if the quarantine is full."""
         returns = suspect.delivery.returns
         if self._active < self._slots and QUARANTINE.admit(suspect, returns):
             self._runs.setdefault(suspect.key, suspect)
@@ -200,7 +201,7 @@ class HandlerRunner:
             self._start_waiting_messages()
 
     def _send_settlement(self, run: _MessageRun, settlement: Settlement) -> asyncio.Future[bool] | None:
-        """Settle every copy. If the message is delivered again from now on, this run does not settle it."""
+        """Settle every delivered copy of a message. A later redelivery no longer joins this run."""
         if self._runs.get(run.key) is run:
             del self._runs[run.key]
         for send in run.copies:
@@ -213,6 +214,7 @@ class HandlerRunner:
         return sent
 
     def _keep_unsent_settlements(self, sent: asyncio.Future[bool]) -> None:
+        """If the connection was lost, keep the settlements until their messages are redelivered."""
         settlements = self._sending.pop(sent)
         if not sent.cancelled() and not sent.result():
             self._unsent.update(settlements)

@@ -65,7 +65,7 @@ class Delay:
 
     @property
     def next_returns(self) -> int:
-        """The `returns` of the next delivery."""
+        """The number of unsettled deliveries that the message keeps, for its delivery limit."""
         return max(self.returns, int(self.redelivered))
 
 
@@ -109,7 +109,7 @@ class QueueCounts:
 
 
 class Consumer(Protocol):
-    """A running consumption."""
+    """A running consumer of one queue."""
 
     @property
     def in_flight(self) -> int:
@@ -120,7 +120,7 @@ class Consumer(Protocol):
         """The lowest id of the messages that the consumer has received and not settled."""
 
     async def stop(self, *, limit: float) -> None:
-        """Accept no more messages, let handlers finish for `limit` seconds, and hand the rest back."""
+        """Accept no more messages, let handlers finish for `limit` seconds, and requeue the rest."""
 
 
 class QueueSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -178,7 +178,7 @@ class Broker(Protocol):
         a message, has a bug: the error is logged, and each unsettled message is tried in a list of its own.
         If that fails too, it is retried later with a counted attempt, and finally dead-lettered as
         `handler_failed`. A message that was delivered some 20 times without being settled (consumers died or
-        handed it back) is dead-lettered as `delivery_limit`. Before that, it is separated from other
+        requeued it) is dead-lettered as `delivery_limit`. Before that, it is separated from other
         messages, so that they do not reach the limit with it (quarantine.py).
         """
 

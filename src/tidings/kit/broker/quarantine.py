@@ -25,7 +25,7 @@ WATCH_SECONDS: Final = 30.0
 
 
 class Quarantine:
-    """Decides when the handlers of suspects, and of the messages beside them, may start."""
+    """Isolates suspected poison messages, by limiting which handlers may run beside theirs."""
 
     def __init__(self) -> None:
         self._suspects: dict[object, float] = {}
@@ -35,7 +35,7 @@ class Quarantine:
         self._emptied = asyncio.Event()
 
     def admit(self, suspect: object, returns: int) -> bool:
-        """Let a suspect in, until `release`. If this returns False, the caller defers the message."""
+        """Admit a suspected poison message, until `release`. If this returns False, the caller defers it."""
         self._suspects = {one: until for one, until in self._suspects.items() if until > monotonic()}
         if len(self._suspects) >= SUSPECTS_AT_ONCE.get(returns, 1) or monotonic() < self._alone_until:
             return False
@@ -52,7 +52,7 @@ class Quarantine:
             self._emptied.set()
 
     def note_deferral(self, sent: asyncio.Future[bool]) -> None:
-        """Start no suspect until the broker has this settlement."""
+        """Start no suspected poison message until the broker has received the deferral of another one."""
         self._deferrals.add(sent)
         sent.add_done_callback(self._deferrals.discard)
 

@@ -27,7 +27,7 @@ class TaskFailed(Exception):
 
 @contextmanager
 def supervising() -> Iterator[None]:
-    """Collect the failures of a process, which must stop if `has_task_failed`.
+    """Collect the failures of background tasks. The process must stop if `has_task_failed`.
 
     Raises:
         TaskFailed: a task failed while the block ran.

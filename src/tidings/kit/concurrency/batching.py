@@ -16,7 +16,7 @@ _Entry = tuple[I, asyncio.Future[O], str | None]
 """An item, the future of its result, and the span of its caller."""
 _EntriesByClass = dict[TrafficClass, list[_Entry[I, O]]]
 ISOLATION_SECONDS = 10
-"""How long a flow keeps its own line after a failure. One success does not show that the cause is gone."""
+"""How long a traffic class stays isolated after a failure. One success does not show the cause is gone."""
 
 
 class Batcher(Generic[I, O]):
@@ -30,8 +30,8 @@ class Batcher(Generic[I, O]):
     things an item contains, which count as several items.
 
     Items wait in a `FairQueue`. With `isolating`, `flush` must be safe to repeat: if it fails for the items
-    of several flows, each flow is flushed again alone, so that only the one with the cause fails. That flow
-    continues in a line of its own, which no other flow waits for.
+    of several traffic classes, each class is flushed again alone, so that only the one with the cause fails.
+    That class continues in a queue of its own, which no other class waits for.
     """
 
     def __init__(
@@ -61,14 +61,14 @@ class Batcher(Generic[I, O]):
         return await self.add(item)
 
     def add(self, item: I, traffic_class: TrafficClass | None = None) -> asyncio.Future[O]:
-        """Add an item to the next batch, by default for the current flow. The future gets its result."""
+        """Add an item to the next batch, by default in the current traffic class. Returns its future."""
         self._loop = self._loop or asyncio.get_running_loop()  # a system call each time, before Python 3.12
         future: asyncio.Future[O] = self._loop.create_future()
         self._enqueue_entry((item, future, current_span.get()), traffic_class)
         return future
 
     def _is_isolated(self, traffic_class: TrafficClass) -> bool:
-        """Whether a flow has a line of its own."""
+        """Whether a traffic class is batched separately, because one of its batches has failed."""
         queue = self._isolated.get(traffic_class)
         return queue is not None and (queue._running is not None or monotonic() < queue._isolated_until)  # noqa: SLF001 - the same class
 
@@ -96,12 +96,14 @@ class Batcher(Generic[I, O]):
     def _isolate_class(
         self, traffic_class: TrafficClass, entries: list[_Entry[I, O]], until: float = 0.0
     ) -> None:
+        """Move entries to a separate batcher for their traffic class, so that they delay no other class."""
         queue = self._isolated.setdefault(traffic_class, Batcher(self._flush, max_size=self._max_size))
         queue._isolated_until = until or queue._isolated_until  # noqa: SLF001 - the same class
         for entry in entries:
             queue._enqueue_entry(entry, traffic_class)  # noqa: SLF001 - the same class
 
     async def _drain(self) -> None:
+        """Flush one batch after the other until the queue is empty."""
         try:
             while self._waiting:
                 await asyncio.sleep(0)  # what has arrived meanwhile can share this batch
@@ -123,7 +125,7 @@ class Batcher(Generic[I, O]):
             self._running = None
 
     async def _flush_batch(self, batch: list[_Entry[I, O]], by_class: _EntriesByClass[I, O]) -> None:
-        # An urgent item may arrive and wait for this batch. Work without a source stays in its one flow.
+        # An urgent item may arrive and wait for this batch. Work without a source keeps its class.
         first = min(by_class)
         source = first.source if len(by_class) == 1 else "shared"  # a breaker must not blame one of several
         current_traffic_class.set(TrafficClass(URGENT, source) if first.source else first)
@@ -151,6 +153,7 @@ class Batcher(Generic[I, O]):
     def _fail_or_isolate_entries(
         self, errors: dict[asyncio.Future[O], BaseException], by_class: _EntriesByClass[I, O]
     ) -> None:
+        """Pass errors to their callers. With `isolating`, first retry a mixed batch class by class."""
         self._isolated_until = monotonic() + ISOLATION_SECONDS
         for traffic_class, queue in by_class.items():
             failed = [entry for entry in queue if entry[1] in errors]

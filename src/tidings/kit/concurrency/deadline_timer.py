@@ -21,6 +21,7 @@ class DeadlineTimer:
         self._timer_due = inf
 
     def set(self, seconds: float) -> None:
+        """Move the deadline to so many seconds from now."""
         due = monotonic() + seconds
         self._due = due
         if due < self._timer_due:
@@ -33,7 +34,7 @@ class DeadlineTimer:
         self._due = inf
 
     def close(self) -> None:
-        """Clear the alarm, and take its timer out of the event loop."""
+        """Clear the deadline, and remove its timer from the event loop."""
         if self._timer is not None:
             self._timer.cancel()
         self._timer = None

@@ -33,7 +33,7 @@ class _ThreadedDnsLoop(uvloop.Loop):
         self._lookups: dict[_DnsQuery, Future[_Addresses]] = {}
 
     async def getaddrinfo(self, host: str, port: int | str | None, **hints: int) -> _Addresses:  # type: ignore[override] # hints by name
-        """Callers with the same question share a lookup, so a host that hangs needs only one thread."""
+        """Resolve a host in a thread. Equal queries share it, so a host that hangs needs only one."""
         query = host, port, frozenset(hints.items())
         if (lookup := self._lookups.get(query)) is None:
             lookup = Future()

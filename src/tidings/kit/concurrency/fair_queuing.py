@@ -1,4 +1,4 @@
-"""Fair queuing: wherever work waits, urgent work goes first, and the sources of equal work take turns."""
+"""Fair queuing: waiting work is served by priority, and round robin among sources of equal priority."""
 
 import asyncio
 import re
@@ -12,40 +12,40 @@ from typing import Generic, NamedTuple, TypeVar
 from urllib.parse import quote
 
 TIME_SLICE = 0.002
-"""In seconds. A request needs about twenty turns of the event loop, and waits for a slice in each."""
+"""In seconds. A request needs about twenty iterations of the event loop, and waits a slice in each."""
 
 URGENT = -1
-"""The first rank."""
+"""The rank of the highest priority."""
 AGING_INTERVAL = 8
-"""One of so many turns ignores the ranks. So no flow starves, nor does urgent work that waits for it."""
+"""One in so many picks ignores the ranks. So no class starves, nor does urgent work that waits for it."""
 TRAFFIC_CLASS_HEADER = "Tidings-Flow"
 
 T = TypeVar("T")
 
 
 class TrafficClass(NamedTuple):
-    """The work of one `source`, such as an API key, with one urgency. A lower `rank` goes first."""
+    """The key for fair queuing: a priority and a `source`, such as an API key. A lower `rank` goes first."""
 
     rank: int = 0
     source: str = ""
 
     def headers(self) -> dict[str, str]:
-        """The header that continues this flow in another service. Release 0.1 ignores it."""
+        """The header that passes this traffic class to another service. Release 0.1 ignores it."""
         return {TRAFFIC_CLASS_HEADER: f"{self.rank} {quote(self.source)}"} if self.source else {}
 
     @classmethod
     def of_caller(cls, owner: str, header: str) -> "TrafficClass":
-        """The flow that a caller names in that header, or otherwise the caller's only one."""
+        """The traffic class in a request's `Tidings-Flow` header, or otherwise the caller's default one."""
         named = re.fullmatch(r"(-?[0-9]) (.+)", header)
         return cls(int(named[1]), f"{owner} for {named[2]}") if named else cls(source=owner)
 
 
 current_traffic_class: ContextVar[TrafficClass] = ContextVar("current_traffic_class", default=TrafficClass())  # noqa: B039 - a tuple
-"""The flow that the current task works for."""
+"""The traffic class that the current task works for."""
 
 
 class FairQueue(Generic[T]):
-    """A line for each flow. Items of one flow keep their order."""
+    """A FIFO queue for each traffic class. The queues are served by priority, then round robin."""
 
     def __init__(self) -> None:
         self._queues: defaultdict[TrafficClass, list[T]] = defaultdict(list)
@@ -55,11 +55,11 @@ class FairQueue(Generic[T]):
         return bool(self._queues)
 
     def add(self, item: T, traffic_class: TrafficClass | None = None) -> None:
-        """Add an item to the line of a flow, by default the current one."""
+        """Add an item to the queue of a traffic class, by default the current one."""
         self._queues[traffic_class or current_traffic_class.get()].append(item)
 
     def take(self, count: int) -> dict[TrafficClass, list[T]]:
-        """Remove up to `count` items, the most urgent flow first. Flows of one rank get equal shares."""
+        """Remove up to `count` items, the most urgent class first. Classes of one rank get equal shares."""
         taken: dict[TrafficClass, list[T]] = {}
         while self._queues and count:
             longest_waiting = next(iter(self._queues))
@@ -73,12 +73,12 @@ class FairQueue(Generic[T]):
             taken.setdefault(traffic_class, []).extend(queue[:share])
             count -= min(share, len(queue))
             if len(queue) > share:
-                self._queues[traffic_class] = queue[share:]  # behind the other flows
+                self._queues[traffic_class] = queue[share:]  # behind the other classes
         return taken
 
 
 class FairSemaphore:
-    """Lets a number of tasks into an `async with` block. The others wait in a `FairQueue`."""
+    """A semaphore that admits waiting tasks by priority, then round robin among their traffic classes."""
 
     def __init__(self, slots: int) -> None:
         self._slots = slots
@@ -87,11 +87,11 @@ class FairSemaphore:
         self._tasks = Counter[TrafficClass]()
 
     def has_backlog(self) -> bool:
-        """Whether the current flow alone holds or awaits all places."""
+        """Whether the current traffic class alone holds or awaits all slots."""
         return self._tasks[current_traffic_class.get()] >= self._slots
 
     async def acquire(self) -> None:
-        """Wait for a place. The same flow must `release` it."""
+        """Wait for a slot. The same traffic class must `release` it."""
         self._tasks[current_traffic_class.get()] += 1
         if self._free:
             self._free -= 1
@@ -103,12 +103,12 @@ class FairSemaphore:
         except asyncio.CancelledError:
             if waiter.cancelled():
                 self._tasks[current_traffic_class.get()] -= 1
-            else:  # the place was given just before
+            else:  # the slot was given just before
                 self.release()
             raise
 
     def release(self) -> None:
-        self._tasks -= Counter([current_traffic_class.get()])  # this also forgets the flows without tasks
+        self._tasks -= Counter([current_traffic_class.get()])  # this also forgets classes without tasks
         while self._waiting:
             ((waiter,),) = self._waiting.take(1).values()
             if not waiter.cancelled():
@@ -123,7 +123,7 @@ class FairSemaphore:
 
 
 async def time_sliced(items: AsyncIterator[T], check: Callable[[], None] = lambda: None) -> AsyncIterator[T]:
-    """The same items. After each `TIME_SLICE` of work on them, other tasks get a turn, and `check` runs."""
+    """Yield the items. After each `TIME_SLICE` of work on them, let other tasks run, and call `check`."""
     until = monotonic() + TIME_SLICE
     async for item in items:
         yield item

@@ -8,7 +8,7 @@ STEPS = 4
 
 
 class SteadyTimer:
-    """Calls `expire` after so many seconds, unless it is cancelled. Our own delays hardly count.
+    """A timer that discounts stalls of the event loop. Unless cancelled, it calls `expire` when it ends.
 
     The time is measured in steps. If our process was busy during a step, it counts only once, so that a
     response that has arrived meanwhile is read.
@@ -23,6 +23,7 @@ class SteadyTimer:
         self._next.cancel()
 
     def _count_down(self, left: int) -> None:
+        """Schedule the next of the remaining steps, or expire if none is left."""
         if left:
             self._next = asyncio.get_running_loop().call_later(self._step, self._count_down, left - 1)
         else:
@@ -31,7 +32,7 @@ class SteadyTimer:
 
 @asynccontextmanager
 async def steady_timeout(seconds: float) -> AsyncIterator[asyncio.Timeout]:
-    """`asyncio.timeout` with a `SteadyTimer`."""
+    """Like `asyncio.timeout`, but time in which our own event loop was blocked hardly counts."""
     async with asyncio.timeout(None) as timeout:
         timer = SteadyTimer(seconds, lambda: timeout.reschedule(0))
         try:

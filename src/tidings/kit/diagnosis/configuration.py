@@ -10,7 +10,7 @@ _GRAVE = frozenset({"service_secret", "public_url", "sender", "simulator"})
 
 
 def settings_check(checks: Mapping[str, Callable[[], Awaitable[None]]]) -> DiagnosticCheck:
-    """A check of everything that `production_checks` returns.
+    """A diagnostic check for settings that are wrong in production, from `production_checks`.
 
     Each of those checks raises its concern. The last sentence says what to do.
     """

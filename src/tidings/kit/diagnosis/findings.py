@@ -73,7 +73,7 @@ class Diagnosis(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True)
 class Subject:
-    """The subject of future findings."""
+    """A checked component, such as a queue or a server. Its methods create findings about it."""
 
     area: Area
     name: str

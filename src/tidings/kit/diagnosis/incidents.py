@@ -27,9 +27,10 @@ class IncidentCount:
 
     @property
     def summary(self) -> str:
-        """The number and the last time, to follow a colon."""
+        """A phrase with the number of incidents and the time of the last one."""
         more = " or more" if self.count == MAX_EACH else ""
-        return f"{self.count:,}{more} within a day, the last at {format_time(self.last_at.replace(microsecond=0))}"
+        last_at = format_time(self.last_at.replace(microsecond=0))
+        return f"{self.count:,}{more} within a day, the last at {last_at}"
 
 
 class Incidents:

@@ -120,7 +120,7 @@ async def _check_synchronous_commit(database: Database) -> Finding:
 
 
 def _check_replicas(row: asyncpg.Record) -> Iterable[Finding]:
-    """Data that a failover would lose. Without `pg_read_all_stats`, roles only see that a replica exists."""
+    """Warn about asynchronous replicas. Without `pg_read_all_stats`, roles only see that one exists."""
     count = row["replicas"]
     if not count:
         return

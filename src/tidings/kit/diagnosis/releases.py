@@ -15,13 +15,13 @@ from tidings.kit.redis.servers import UNREACHABLE
 
 POLL_SECONDS: Final = 2.0
 OUTAGE_POLLS: Final = 3
-"""So many failed looks in a row are an outage. After fewer, the gate stays as it is."""
+"""So many failed polls in a row are an outage. After fewer, the gate stays as it is."""
 
 log = structlog.get_logger(__name__)
 
 
 class UpgradeGate:
-    """Knows whether an earlier release runs. Asking costs nothing, because a job reads the reports."""
+    """Blocks new features while an earlier release runs. Checks cost nothing, because a job refreshes it."""
 
     def __init__(self, redis: Redis | None) -> None:
         self._redis = redis
@@ -34,7 +34,7 @@ class UpgradeGate:
             raise upgrade_in_progress(feature)
 
     async def refresh(self) -> None:
-        """Read the reports. Without Redis the gate is open, so that an outage refuses nothing."""
+        """Check whether an earlier release runs. Without Redis the gate opens, so it rejects nothing."""
         try:
             reports = await process_reports(self._redis).read() if self._redis else []
             self._failed_polls = 0

@@ -63,7 +63,7 @@ class ProcessReport(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_of_earlier_release(self) -> bool:
-        """Whether it runs, with an earlier format. A version cannot tell, because a build may set any."""
+        """Whether the process runs with an earlier data format. A build may set any version number."""
         return self.failed_start is None and self.data_format < DATA_FORMAT
 
     def problems(self) -> Iterable[Finding]:
@@ -96,7 +96,7 @@ async def find_outdated(redis: Redis) -> list[str]:
 
 
 def process_reports(redis: Redis) -> ReportExchange[ProcessReport]:
-    """The exchange for the reports of all processes."""
+    """The store in Redis for the status reports of all processes."""
     return ReportExchange(redis, "processes", ProcessReport, seconds=KEPT_SECONDS)
 
 
@@ -104,7 +104,7 @@ def process_reports(redis: Redis) -> ReportExchange[ProcessReport]:
 async def reporting(
     service: str, release: str, settings: Settings, check_runner: CheckRunner | None
 ) -> AsyncIterator[None]:
-    """Publish reports for as long as the block runs, if the service has a Redis."""
+    """Publish this process's status for `tidings doctor` while the block runs, if it has a Redis."""
     url = getattr(settings, "cache_url", None)
     if url is None:
         yield

@@ -19,7 +19,7 @@ _CODES: Final = {
     **{character: bytes([code]) for code, character in enumerate(_ALPHABET) if character != _ESCAPE},
     **{character: bytes([_ALPHABET.index(_ESCAPE), code]) for character, code in _EXTENSION.items()},
 }
-"""The characters and their codes. Characters of the extension table take two places."""
+"""The characters and their codes. Characters of the extension table take two septets."""
 
 _REPLACED: Final = str.maketrans(
     {
@@ -70,14 +70,14 @@ def length_of(text: str) -> Length:
 
 
 def encoded(text: str) -> bytes:
-    """The text in its encoding: a byte for each place in the GSM alphabet, otherwise UTF-16."""
+    """The text in its encoding: a byte for each septet of the GSM alphabet, otherwise UTF-16."""
     if _CODES.keys() >= set(text):
         return b"".join(map(_CODES.__getitem__, text))
     return text.encode("utf-16-be")
 
 
 def with_cheap_characters(text: str) -> str:
-    """The text with plain quotation marks, dashes and spaces, if it then has the cheap encoding.
+    """The text with plain quotation marks, dashes and spaces, if it then fits the GSM alphabet.
 
     Otherwise, the text does not change, because plain characters would not make it shorter.
     """
@@ -93,7 +93,7 @@ def without_typography(text: str) -> str:
 
 
 def _count_parts(sizes: list[int], *, alone: int, each: int) -> int:
-    """The number of parts. A character of two places is never split."""
+    """The number of parts of an SMS. A character of two code units is never split."""
     if sum(sizes) <= alone:
         return 1
     parts = 0

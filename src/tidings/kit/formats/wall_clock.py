@@ -55,7 +55,7 @@ def zone_named(name: str) -> ZoneInfo:
 
 @lru_cache(maxsize=1)
 def _zones_by_name() -> Mapping[str, str]:
-    """The IANA name for each name, in the form of `_normalize_zone_name`. The Unicode CLDR maps the names of Windows."""
+    """The IANA name for each normalised zone name. The Unicode CLDR maps the names of Windows."""
     listed = files("tzdata").joinpath("zones").read_text("utf-8").split()
     named = {
         **get_global("zone_aliases"),  # this includes names that the database has removed
@@ -97,7 +97,7 @@ def moment_of(wall: datetime, zone: tzinfo, *, fold: int = 0) -> datetime:
 
 
 def coming_moment_of(wall: datetime, zone: tzinfo, at: datetime) -> datetime:
-    """Like `moment_of`. If the time comes twice and the first has passed at `at`, this returns the last."""
+    """Convert a local time to UTC. If it occurs twice and the first has passed at `at`, use the second."""
     first = moment_of(wall, zone)
     return first if first > at else moment_of(wall, zone, fold=1)
 

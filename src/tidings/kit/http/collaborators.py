@@ -19,13 +19,13 @@ Collaborator = TypeVar("Collaborator")
 
 
 def collaborator(scope: Scope, kind: type[Collaborator]) -> Collaborator:
-    """A collaborator for guards, hooks and middleware, which cannot have dependencies."""
+    """Look up an injected object by type, for guards, hooks and middleware, which have no dependencies."""
     found: Collaborator = Litestar.from_scope(scope).state["collaborators"][kind]
     return found
 
 
 def link_collaborators(handlers: Iterable[HTTPRouteHandler]) -> dict[type, str]:
-    """Give each handler a dependency for each collaborator. Returns the required types, with a user of each.
+    """Set up dependency injection by type. Returns the required types, each with a handler that uses it.
 
     A `NamedDependency[X]` is a collaborator unless the `dependencies` of the route have its name.
     `NamedDependency[X | None]` is None if no X is provided. If the application had these dependencies,
@@ -83,7 +83,7 @@ def _collaborators_of(handler: HTTPRouteHandler) -> Iterator[tuple[str, type, bo
 
 @cache
 def _dependency_provider(_name: str, kind: type) -> Provide:
-    """Litestar does not accept one provider under two names, so each name has its own."""
+    """A provider that injects the object of this type. Litestar needs a separate one for each name."""
 
     def provide(request: Request[Any, Any, Any]) -> object:
         return request.app.state["collaborators"].get(kind)

@@ -29,12 +29,15 @@ _DONE_ALREADY: Final = frozenset(
 
 
 def skip_barrier(request: Request[Any, Any, Any]) -> None:
-    """Respond to this request without the barrier, although other requests to its route need it."""
+    """Respond to this request without waiting for the standby, unlike other requests to its route."""
     request.scope["state"][NO_BARRIER] = True
 
 
 def confirm_writes(app: ASGIApp, barrier: CommitBarrier) -> ASGIApp:
-    """Middleware that waits for the barrier. If that fails, the caller gets its error as the response."""
+    """Middleware that holds the response to a write until the synchronous standby has the commit.
+
+    If that fails, the caller gets the barrier's error as the response.
+    """
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != ScopeType.HTTP or scope["method"] in _SAFE_METHODS:
@@ -60,6 +63,7 @@ def confirm_writes(app: ASGIApp, barrier: CommitBarrier) -> ASGIApp:
 
 
 def _needs_barrier(scope: HTTPScope, status: int) -> bool:
+    """Whether a response implies a successful write, and so has to wait for the standby."""
     has_route = "route_handler" in scope
     if not has_route or NO_BARRIER in scope["route_handler"].opt or NO_BARRIER in scope["state"]:
         return False

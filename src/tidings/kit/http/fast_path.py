@@ -1,6 +1,6 @@
 """Responds to frequent, plain requests on their connection, without the layers of ASGI.
 
-Requests that arrive together form a batch, so they share the work of the shortcut. If the shortcut leaves a
+Requests that arrive together form a batch, so they share the work of the fast path. If the fast path leaves a
 request to the application, the request is still complete, because only the application takes the body from
 the connection.
 """
@@ -41,7 +41,7 @@ class FastPathResponse(NamedTuple):
 
 
 class FastPathRequest:
-    """A complete request. It gets one response: from the shortcut, or from the application."""
+    """A complete request. It gets one response: from the fast path, or from the application."""
 
     def __init__(
         self, connection: "FastPathConnection", cycle: RequestResponseCycle, app: Application
@@ -65,7 +65,7 @@ class FastPathRequest:
         return bytes(self._cycle.body)
 
     def begin(self) -> None:
-        """Give the request its ids."""
+        """Give the request its correlation id and its trace id."""
         begin_request(self.scope)
         self.log_ids = log_ids()
 
@@ -95,7 +95,7 @@ class FastPathRequest:
 
 
 class FastPath(Protocol):
-    """Responds to the plain requests of a service."""
+    """Handles simple, frequent requests directly on their connection, bypassing the web framework."""
 
     def accepts(self, scope: HTTPScope) -> bool:
         """Whether it may respond to a request with this head."""
@@ -124,7 +124,7 @@ def fall_back(requests: Collection[FastPathRequest], error: Exception) -> None:
 
 
 class FastPathBatcher:
-    """Passes requests to a shortcut in batches."""
+    """Passes requests to a fast path in batches."""
 
     def __init__(self, fast_path: FastPath) -> None:
         self.accepts = fast_path.accepts
@@ -160,10 +160,10 @@ class FastPathBatcher:
 
 
 class FastPathConnection(BoundedConnection):
-    """A connection on which a service may have a shortcut.
+    """A connection on which a service may have a fast path.
 
     Uvicorn treats all requests in the same way, so pipelined requests, keep-alive and the shutdown also work
-    with a shortcut. It has no public hook before the task of a request, so pyproject.toml limits its version.
+    with a fast path. It has no public hook before a request's task, so pyproject.toml limits its version.
     """
 
     def __init__(self, *arguments: Any, fast_path: FastPathBatcher | None, **named: Any) -> None:  # noqa: ANN401 - uvicorn's own
@@ -213,6 +213,6 @@ class FastPathConnection(BoundedConnection):
 
 
 def connection_factory(app: Litestar) -> Callable[..., BoundedConnection]:
-    """Creates the connections of a service, with its shortcut unless traces are recorded."""
+    """Creates the connections of a service, with its fast path unless traces are recorded."""
     fast_path = None if tracing.begin else app.state.get("fast_path")
     return partial(FastPathConnection, fast_path=fast_path and FastPathBatcher(fast_path))

@@ -120,7 +120,7 @@ class JsonRequest(Request[Any, Any, State]):
             )
         content = await self.body()
         if len(content) > _PIECE:
-            await asyncio.sleep(0)  # joining its parts was enough work for one turn
+            await asyncio.sleep(0)  # joining its parts was enough work for one iteration of the loop
         try:
             body = decode_json(content or b"null")
         except msgspec.DecodeError as error:

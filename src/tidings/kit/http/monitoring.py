@@ -115,7 +115,7 @@ async def _run_health_check(check: Callable[[], Awaitable[None]], verdict: Verdi
     try:
         async with asyncio.timeout(CHECK_TIMEOUT):
             await check()
-    except Exception as error:  # noqa: BLE001 - whatever it is, it is the answer
+    except Exception as error:  # noqa: BLE001 - whatever it is, it is the result
         detail = (str(error) or type(error).__name__)[:200]
     ms = round((perf_counter() - started) * 1000, 2)
     return CheckResult(status=verdict if detail else "pass", ms=ms, detail=detail)

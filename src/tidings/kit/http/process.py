@@ -107,7 +107,7 @@ shared_server: ContextVar[SharedServer | None] = ContextVar("shared_server", def
 def serving(
     open_app: Callable[[S], AbstractAsyncContextManager[Litestar]],
 ) -> Callable[[S], Coroutine[None, None, None]]:
-    """`Service.run` for a service that consists only of its application.
+    """Create a service's `run` function, which opens its application and serves it over HTTP.
 
     If `open_app` raises `Unavailable`, because PostgreSQL is slow or restarts, the start begins again.
     """
@@ -248,7 +248,7 @@ class _Server(uvicorn.Server):
             self._shared.listening.set()
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        """Stop listening, answer the requests of all connections that exist, and end.
+        """Stop listening, respond to the requests of all connections that exist, and end.
 
         The system resets connections that were not accepted. A proxy would report these requests as failed.
         """

@@ -119,8 +119,8 @@ def build_app(
 
     `/health/ready` runs the `checks`: a failing one means 503, an optional one only `warn`. Route handlers
     get the objects in `provides` by type: `NamedDependency[<type>]`. When the process stops, `on_stop` is
-    called to end endless responses. `readings` are refreshed before metrics are shown. `fast_path` may respond
-    to plain requests before the framework sees them. A service with a database must provide its
+    called to end endless responses. `readings` are refreshed before metrics are shown. `fast_path` may
+    respond to plain requests before the framework sees them. A service with a database must provide its
     `CommitBarrier`, which then applies to all writes.
 
     Serve it without ASGI's lifespan events: their state would be that of all applications of `api`.
@@ -169,6 +169,7 @@ def production_checks(settings: HttpSettings, **more: Check) -> dict[str, Check]
 
 
 async def _raise_settings_warning(concern: str) -> None:
+    """A health check that always fails with this warning about a setting."""
     raise ValueError(concern)
 
 

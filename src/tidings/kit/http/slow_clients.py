@@ -99,7 +99,7 @@ def _closes_after_response(scope: HTTPScope) -> bool:
 
 
 class HeaderTimeouts:
-    """Connections on which the server waits for the head of a request, with the start of the wait.
+    """Closes connections whose request headers do not arrive in time.
 
     They are checked together from time to time, so requests that arrive in time cost nothing.
     """

@@ -120,7 +120,7 @@ class NamedAddress:
         return f'"{escaped}" <{self.address}>'
 
     def used_by(self, name: str, *, via: bool) -> "NamedAddress":
-        """The address with another name. With `via`, its own name follows, or else its domain."""
+        """The address with another display name. With `via`, "via" and its own name or domain follow."""
         # Blanks, characters that reverse the text, and a long name could hide what follows the name.
         name = " ".join(on_one_line(_BLANK.sub(" ", _INVISIBLE.sub("", name))).split())
         own = self.name or self.address.rpartition("@")[2]

@@ -27,7 +27,10 @@ _TRAFFIC_CLASS: Final = TrafficClass(URGENT, "commit barrier")
 
 
 class CommitBarrier:
-    """The barrier of one pool. `commit` runs `EMPTY_COMMIT`, and returns the id of the primary."""
+    """Waits until the synchronous standby has all earlier commits, by making an empty commit.
+
+    Each pool has one barrier. `commit` runs `EMPTY_COMMIT`, and returns the id of the primary.
+    """
 
     def __init__(self, commit: Callable[[], Awaitable[str]]) -> None:
         self._commit = commit
@@ -42,13 +45,15 @@ class CommitBarrier:
         return self._interrupted_at > self._confirmed_until
 
     def note_use(self, primary_id: str) -> None:
+        """Record that this primary was used now, so that a failover during a request is detected."""
         self._used_at[primary_id] = monotonic()
 
     def note_interruption(self) -> None:
+        """Record that a statement was interrupted, so that the standby may lack its commit."""
         self._interrupted_at = monotonic()
 
     async def confirm_reads(self, *, since: float) -> None:
-        """Return once all that was read since this `monotonic` time is as durable as a commit.
+        """Wait until all data that was read since this `monotonic` time would survive a failover.
 
         Raises:
             Unavailable: the standby does not confirm it, or it may have been read from a former primary.
@@ -64,6 +69,7 @@ class CommitBarrier:
             )
 
     async def _commit_for_batch(self, callers: list[None]) -> Sequence[str]:
+        """Run one empty commit for all waiting callers, and give each the id of the primary."""
         began = monotonic()
         primary_id = await self._commit()
         self._confirmed_until = began

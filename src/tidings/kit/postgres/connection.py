@@ -49,7 +49,10 @@ class Connection(asyncpg.Connection):
         self.primary_id = ""
 
     async def identify_server(self) -> None:
-        """Set `primary_id`. COPY needs one round trip, and leaves no prepared statement with a pooler."""
+        """Read the server's start time into `primary_id`, by which restarts and failovers are detected.
+
+        COPY needs one round trip, and leaves no prepared statement with a pooler.
+        """
 
         async def receive(data: bytes) -> None:
             self.primary_id += data.decode().strip()

@@ -92,7 +92,7 @@ class Database:
 
         Raises:
             Unavailable: PostgreSQL cannot be reached, hangs or cannot do it now (a deadlock, a full disk), or
-                the current flow gets no connection for four fifths of the patience.
+                the current traffic class gets no connection for four fifths of `min_timeout`.
         """
         seconds = max(limit, self._min_timeout)
         abandoning = list[asyncio.Task[None]]()
@@ -117,7 +117,7 @@ class Database:
                 finally:
                     timer.cancel()
                     if abandoning:
-                        await abandoning[0]  # the connection keeps its place in the pool until then
+                        await abandoning[0]  # the connection keeps its slot in the pool until then
         except (*_TRANSIENT_ERRORS, TimeoutError, AttributeError) as error:
             # If a statement is abandoned between two of its steps, asyncpg raises an `AttributeError`.
             if isinstance(error, AttributeError) and not abandoning:
@@ -138,7 +138,7 @@ class Database:
     async def transaction(
         self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
     ) -> AsyncIterator[Connection]:
-        """A connection as above, in one transaction: everything is committed, or nothing.
+        """A `connection` in one transaction: everything is committed, or nothing.
 
         Raises:
             Unavailable: as for `connection`. If the connection was lost during the commit, it may have
@@ -176,6 +176,7 @@ class Database:
         await self._run_empty_commit()
 
     async def _run_empty_commit(self) -> str:
+        """Commit without a change, which waits for the synchronous standby. Returns the primary's id."""
         async with self.connection() as connection:
             primary_id: str = await connection.fetchval(EMPTY_COMMIT)
             if primary_id != connection.primary_id:  # type: ignore[attr-defined] # the proxy passes it on
@@ -184,7 +185,7 @@ class Database:
 
 
 def sparse(column: list[Any]) -> list[Any]:
-    """An array for `unnest` beside others, which is empty if it has only nulls: `unnest` adds those."""
+    """Shorten a column of only nulls to an empty array. `unnest` pads it to the other columns' length."""
     return column if column != [None] * len(column) else []
 
 

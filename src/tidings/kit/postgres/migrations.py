@@ -90,7 +90,7 @@ class MissingMigrations(NamedTuple):
 
 
 class Migrator(NamedTuple):
-    """The migrations of `package` for a schema. Each method waits for PostgreSQL, as `retry_until_available` does."""
+    """Runs and checks the migrations of `package` for a schema. Each method waits if PostgreSQL is down."""
 
     url: str
     schema: str
@@ -185,7 +185,7 @@ async def migrate(url: str, schema: str, package: str, min_timeout: float = CONN
                     await connection.execute(migration_limits_sql(local=True))
                     await connection.execute(_LOCK_MIGRATIONS, f"tidings-migrate-{schema}")
                     if before is not None:
-                        # The pause is within the turn, so that many processes delay requests as one does.
+                        # The pause holds the lock, so that many processes delay requests as one does.
                         await asyncio.sleep(PAUSE)
                         holders = await connection.fetch(_HOLDERS, schema)
                         lasting = [one["who"] for one in holders if one in before]

@@ -1,4 +1,4 @@
-"""Decides who gets the next connection of a pool."""
+"""Decides which waiting task gets the next connection of a pool."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -11,13 +11,14 @@ from tidings.kit.concurrency.timeouts import steady_timeout
 RESERVED_SLOTS = 3
 MIN_SHARED = 4
 SlotHolder = tuple[TrafficClass, bool]
-"""A flow, and whether its work may take long. So a flow's long work does not keep its short work waiting."""
+"""A traffic class, and whether its work may take long. So its long work does not block its short work."""
 
 
 class PoolSlots:
-    """Urgent flows go first, and equal ones take turns. The last places are for holders that have none.
+    """Assigns database connections by priority, then round robin.
 
-    Turns alone would not help: statements that wait for a lock keep their places longer than others can wait.
+    Unlike `FairSemaphore`, it reserves up to three slots for holders without a connection. A fair order alone
+    would not help: statements that wait for a lock keep their slots longer than others can wait.
     """
 
     def __init__(self, size: int) -> None:
@@ -29,7 +30,7 @@ class PoolSlots:
 
     @asynccontextmanager
     async def hold_slot(self, holder: SlotHolder, seconds: float) -> AsyncIterator[None]:
-        """A place. Raises a `TimeoutError` if there is none within `seconds`."""
+        """Hold a slot while the block runs. Raises `TimeoutError` if none is free within `seconds`."""
         waiter = None
         try:
             if self._has_slot_for(holder):
@@ -41,7 +42,7 @@ class PoolSlots:
                     await waiter
             yield
         finally:
-            if waiter is None or not waiter.cancelled():  # a place may come just before the wait is cancelled
+            if waiter is None or not waiter.cancelled():  # a slot may come just before the wait is cancelled
                 self._holders.remove(holder)
                 self._assign_free_slots()
 
@@ -59,4 +60,5 @@ class PoolSlots:
                 self._waiting[first] = queue  # behind the other holders
 
     def _has_slot_for(self, holder: SlotHolder) -> bool:
+        """Whether a slot is free for this holder. Only a holder without a slot gets a reserved one."""
         return len(self._holders) < (self._shared if holder in self._holders else self._size)

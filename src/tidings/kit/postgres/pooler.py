@@ -69,6 +69,7 @@ class PoolerConnection(Connection):
 
     @asynccontextmanager
     async def _pin_session(self) -> AsyncIterator[None]:
+        """Run the block in a transaction, so that the pooler keeps it in one server session."""
         async with nullcontext() if self.is_in_transaction() else self.transaction():
             try:
                 yield

@@ -52,7 +52,7 @@ def broker_limits_sql(seconds: float) -> str:
 
 
 def migration_limits_sql(*, local: bool) -> str:
-    """Limits for migrations and index builds, which take as long as their tables need. See `lock_timeout_sql`."""
+    """Limits for migrations and index builds, which may take any time. See also `lock_timeout_sql`."""
     return _limits_sql(statement=0, idle=60, local=local)
 
 
@@ -67,7 +67,7 @@ def lock_timeout_sql(seconds: float = TABLE_WAIT) -> str:
 
 
 def _limits_sql(*, statement: float, idle: float, local: bool) -> str:
-    """A statement may wait for locks as long as it may run. 0 seconds mean no limit."""
+    """SQL that sets all timeouts. A statement may wait for locks as long as it may run. 0 means no limit."""
     scope = "local" if local else "session"
     timeouts = _timeouts_sql(statement=statement, idle=idle, scope=scope)
     limits = f"{timeouts}; set {scope} lock_timeout = 0; {_WHERE_SUPPORTED.format(scope=scope)}"

@@ -24,7 +24,7 @@ _ANY_PLAN: Final = "; ".join(f"reset {name}" for name in _SETTINGS)
 
 
 class SessionPlans:
-    """The planner's settings in one session. The worse a plan is, the sooner it is replaced."""
+    """Controls the query planner of one session. The slower a cached plan is, the sooner it is discarded."""
 
     def __init__(self) -> None:
         self._by_key: bool | None = False
@@ -44,7 +44,7 @@ class SessionPlans:
 
     @contextmanager
     def in_use(self) -> Iterator[None]:
-        """Count the time of look-ups by key."""
+        """Measure the time of look-ups by key, which decides when their cached plans are discarded."""
         began = monotonic()
         try:
             yield

@@ -75,7 +75,7 @@ _REJECTED: Final = (
 
 @dataclass
 class _Primary:
-    """The host on which a URL has last led to a primary, and the connections with that URL to primaries."""
+    """The last known primary host of a database URL, and the open connections to it."""
 
     host: str | None = None
     connections: WeakSet[Connection] = field(default_factory=WeakSet)
@@ -166,7 +166,10 @@ async def _connect_to_host(url: str, *, writable: bool, **options: Any) -> Conne
 
 
 async def _require_writes(connection: Connection) -> None:
-    """Ask the server. `read-write` would trust a pooler, which describes the first server that it has met."""
+    """Raise if the server is read-only.
+
+    `target_session_attrs=read-write` would trust a pooler, which describes the first server that it has met.
+    """
     query = "begin; select where current_setting('transaction_read_only')::boolean"
     if await connection.execute(query) == "SELECT 1":
         # The transaction stays open, so that a pooler discards its session.

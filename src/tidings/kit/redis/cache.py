@@ -65,7 +65,7 @@ log = structlog.get_logger(__name__)
 
 
 class Cache:
-    """The keys of one service.
+    """A Redis cache whose keys have the prefix of one service.
 
     If the cache cannot be reached, every key is missing. This is counted and logged.
     """

@@ -86,10 +86,12 @@ class Cluster(Redis):
         command: Callable[[list[int]], Sequence[Any]],
         into: list[Any] | None = None,
     ) -> list[Any]:
-        """The answer for each key, from one command for each slot. `command` gets the positions of its keys.
+        """Send one command for each hash slot of `keys`, and return the reply for each key.
+
+        `command` gets the positions of its keys.
 
         While a slot is moving, each key gets its own command, because one of the two nodes can then run it.
-        `into` has a place for each key. It gets the answers that arrive, even if another slot fails.
+        `into` has an item for each key. It gets the replies that arrive, even if another slot fails.
         """
         replies: list[Any] = into or [None] * len(keys)
 
@@ -113,7 +115,7 @@ class Cluster(Redis):
         return replies
 
     async def primaries(self) -> dict[str, Redis]:
-        """A client for each primary, by a key of that primary that is free for checks."""
+        """A client for each primary, indexed by a key on that primary that health checks may write."""
         if not self._slots:
             await self._maps.add(None)
         return {key: self._node_client_and_batcher(address)[0] for address, key in self._checks.items()}
@@ -127,6 +129,7 @@ class Cluster(Redis):
                 await node.aclose(close_connection_pool)
 
     async def _get_across_slots(self, keys: Sequence[str]) -> list[Any]:
+        """Run `MGET` for keys of any hash slots. After a failover, delete the key `deleting` first."""
         while True:
             known = self.new_servers
             if self._deleting and self._deleted_at != known:
@@ -136,7 +139,8 @@ class Cluster(Redis):
             if not self._deleting or self.new_servers == known:
                 return values
 
-    async def _route_command(self, args: Sequence[Any], options: Mapping[str, Any]) -> Any:  # noqa: ANN401 - any answer
+    async def _route_command(self, args: Sequence[Any], options: Mapping[str, Any]) -> Any:  # noqa: ANN401 - any reply
+        """Send a command to the primary of its first key, and follow redirections."""
         keys = args[3:] if args[0] in {"EVAL", "EVALSHA"} else args[1:]
         slot = _slot_of(str(keys[0]) if keys else "")
         importing = None
@@ -222,6 +226,7 @@ class Cluster(Redis):
         return self._nodes[address]
 
     async def _count_new_server(self, _: Connection) -> None:
+        """Record that a node has restarted or was replaced, so that its latest writes may be lost."""
         self.new_servers += 1
 
 
@@ -241,7 +246,7 @@ class _Pipeline(Pipeline):
 
 
 async def _send_batch(node: Redis, batch: list[Sequence[Command]]) -> list[Any]:
-    """Send lists of commands in one round trip. Returns the last answer to each list, or its error."""
+    """Send lists of commands in one round trip. Returns the last reply to each list, or its error."""
     try:
         connection = await node.connection_pool.get_connection()  # type: ignore[no-untyped-call] # untyped
     except UNREACHABLE as error:
@@ -259,7 +264,7 @@ async def _send_batch(node: Redis, batch: list[Sequence[Command]]) -> list[Any]:
                     replies[position] = error
         return replies
     except BaseException:
-        await connection.disconnect(nowait=True)  # the next commands would get the remaining answers
+        await connection.disconnect(nowait=True)  # the next commands would get the remaining replies
         raise
     finally:
         await node.connection_pool.release(connection)

@@ -22,7 +22,7 @@ def with_hash_tag(redis: Redis, key: str, tag: slice = _WHOLE) -> str:
 class PerKeyScript:
     """A script that treats each of its keys alone, and is safe to repeat.
 
-    It answers for each key, or not at all. A single server runs it once, and a cluster once for each slot.
+    It replies for each key, or not at all. A single server runs it once, and a cluster once for each slot.
     """
 
     def __init__(self, redis: Redis, text: str) -> None:

@@ -13,7 +13,7 @@ R = TypeVar("R", bound=msgspec.Struct)
 
 
 class ReportExchange(Generic[R]):
-    """The reports of one `kind`. Its methods raise the errors of the Redis client.
+    """Shares status reports of one `kind` between processes through Redis, whose errors it raises.
 
     A report is valid for `seconds` after it was written, so that a killed process is soon forgotten.
     """

@@ -15,7 +15,7 @@ POLL_SECONDS = 0.5
 
 
 class PrimaryTracker:
-    """The server that the `sentinels` know by this `name`. Without them, its last `address` stays in use."""
+    """Tracks the address of the primary `name`. If the Sentinels are down, the last one stays in use."""
 
     def __init__(self, name: str, sentinels: Sequence[Redis]) -> None:
         self._name = name
@@ -68,4 +68,4 @@ class PrimaryConnection(Connection):
 
 
 class PrimaryTlsConnection(PrimaryConnection, SSLConnection):
-    """The same with TLS."""
+    """A TLS connection that follows the current Redis primary."""

@@ -92,7 +92,7 @@ def count_rejection(error: ResponseError) -> None:
 
 
 def on_new_server(act: Callable[[Connection], Awaitable[None]]) -> Callable[[Connection], Awaitable[None]]:
-    """The `redis_connect_func` of a pool. It calls `act` unless it meets the same primary as before."""
+    """A pool's `redis_connect_func` that calls `act` at first, and after each restart or failover."""
     last_server: list[bytes] = []
 
     async def connect(connection: Connection) -> None:
@@ -109,7 +109,7 @@ def on_new_server(act: Callable[[Connection], Awaitable[None]]) -> Callable[[Con
 
 
 async def require_standalone_server(redis: Redis, *, seconds: float) -> None:
-    """Return if the server is an ordinary one. Without a response, this is unknown, and it returns.
+    """Check that Redis runs in standalone mode. A server that does not respond passes.
 
     Raises:
         SettingsError: it is a Sentinel or a node of a cluster, which need another kind of URL.

@@ -54,6 +54,7 @@ class Principal(msgspec.Struct, frozen=True, kw_only=True):
     senders: tuple[str, ...] = ()
 
     def may(self, scope: str) -> bool:
+        """Whether the caller has this scope."""
         return scope in self.scopes or ALL_SCOPES in self.scopes
 
 
@@ -158,7 +159,7 @@ class Authenticator:
     check_access_token: TokenCheck | None = None
 
     async def authenticate(self, header: str | None) -> Principal:
-        """The caller.
+        """Verify an `Authorization` header, and return the caller.
 
         Raises:
             Unauthenticated: no credential, or one that is not valid here.
@@ -186,6 +187,7 @@ class Authenticator:
 
 
 def credential_in(request: AuthenticatedRequest) -> str:
+    """The bearer credential of a request."""
     return request.headers.get("authorization", "").partition(" ")[2]
 
 

@@ -139,7 +139,7 @@ async def open_outbound(
 
 
 def checked_url(url: str, allow: frozenset[str] = frozenset()) -> URL:
-    """The `exact_url`, unless its form already forbids it. The name of the host is not looked up.
+    """Parse a URL, and reject forbidden schemes and IP addresses. The name of the host is not looked up.
 
     Raises:
         ForbiddenAddress: not http or https, no host, or an IP address that is not public.

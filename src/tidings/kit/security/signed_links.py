@@ -35,7 +35,7 @@ def sign(secret: str, purpose: str, claims: Mapping[str, str]) -> str:
 
 
 def sign_bytes(secret: str, purpose: str, content: bytes) -> str:
-    """Like `sign`, for content in any format."""
+    """Create a signed, URL-safe token that contains these bytes."""
     return as_text(_signature(secret, purpose, content) + content)
 
 
@@ -49,7 +49,7 @@ def read(secrets: Sequence[str], purpose: str, token: str) -> dict[str, str]:
 
 
 def read_bytes(secrets: Sequence[str], purpose: str, token: str) -> tuple[bytes, str]:
-    """Like `read`, for content in any format. Also returns the secret that signed it."""
+    """Verify a token as `read` does. Returns its raw content, and the secret that signed it."""
     signature, content = split_token(token)
     signed = [one for one in secrets if hmac.compare_digest(signature, _signature(one, purpose, content))]
     # Decoding ignores foreign characters and spare bits, but only the exact token is valid.

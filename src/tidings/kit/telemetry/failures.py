@@ -18,7 +18,7 @@ current_failures: ContextVar[Failures | None] = ContextVar("current_failures", d
 
 @dataclass(frozen=True, slots=True)
 class CallKind:
-    """A kind of call, with the parts of the doctor's finding if it keeps failing."""
+    """A kind of call whose failures are counted, with the texts for `tidings doctor` if it keeps failing."""
 
     area: str
     subject: str
@@ -39,6 +39,6 @@ class CallKind:
 
 
 def still_failing(failures: Failures) -> dict[CallKind, str]:
-    """The last reason of each kind that keeps failing."""
+    """The kinds of calls that have failed repeatedly in the last minutes, each with its last error."""
     many = {kind: one for kind, one in failures.items() if len(one[0]) == FAILURES_NEEDED}
     return {kind: reason for kind, (times, reason) in many.items() if monotonic() - times[0] < KEPT_SECONDS}

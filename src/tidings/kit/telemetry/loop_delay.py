@@ -44,7 +44,7 @@ def watching_loop() -> Iterator[None]:
 
 
 class _LoopDelayMonitor:
-    """Sets an alarm ten times a second. It only goes off if the loop is too late to set the next one.
+    """Detects a blocked event loop with a SIGALRM, which the loop postpones ten times a second.
 
     The signal handler then interrupts the code that blocks the loop, and records its stack and ids. Otherwise
     this costs only one system call each time.
@@ -57,7 +57,7 @@ class _LoopDelayMonitor:
         self._next: asyncio.TimerHandle | None = None
 
     def schedule_measurement(self) -> None:
-        """Set the next alarm."""
+        """Schedule the next measurement of the delay, and the signal that fires if it is late."""
         self._due = monotonic() + INTERVAL
         self._next = self._loop.call_later(INTERVAL, self._measure_delay)
         signal.setitimer(signal.ITIMER_REAL, INTERVAL + BLOCKED_SECONDS)

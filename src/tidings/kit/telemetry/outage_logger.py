@@ -10,7 +10,7 @@ log = structlog.get_logger(__name__)
 
 
 class OutageLogger:
-    """Logs the event `name` when the wait starts, and then every half minute."""
+    """Logs the warning `name` when a dependency goes down, and then every half minute."""
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -23,5 +23,5 @@ class OutageLogger:
             log.warning(self._name, **fields)
 
     def end(self) -> None:
-        """Report success, so that the next wait is logged again."""
+        """Record the end of the outage, so that the next one is logged immediately."""
         self._next_log_at = 0.0

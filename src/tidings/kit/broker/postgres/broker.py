@@ -99,7 +99,7 @@ class PostgresBroker(Broker):
     async def ping(self) -> None:
         """Raise unless messages can be published."""
         async with self._errors_as_unavailable("asking for a response"):
-            # With the watch, an idle process needs no second connection.
+            # With the watcher, an idle process needs no second connection.
             if self._has_publish_failed or not await self._watch.responds():
                 async with self._pooled_connection() as connection:
                     await check_publishing(connection, always_writes=self._has_publish_failed)

@@ -1,6 +1,6 @@
 """A consumer: one loop that settles, claims and waits for notifications, on its own session.
 
-It only has that session while its queue is in use. Otherwise, the broker's watch waits for it.
+It only has that session while its queue is in use. Otherwise, the broker's watcher waits for it.
 """
 
 import asyncio
@@ -89,9 +89,9 @@ class PostgresConsumer:
                 return
 
     async def _claim_messages(self, session: ConsumerSession) -> float:
-        """Claim as many whole lists as there are places for. So lists stay long if places are freed singly.
+        """Claim messages for the free slots, in full batches only, even if slots are freed singly.
 
-        Returns the seconds until the next look.
+        Returns the seconds until the next poll.
         """
         free = (self._slots - session.held) // self.longest * self.longest
         if not free:

@@ -31,10 +31,10 @@ CONNECTION_ERRORS = (
 """Errors of a database that is down, starting, stopping, failing over or wrongly named."""
 
 POLL = 1.0
-"""How often to look for events without a notification: delays of other consumers, messages of dead ones."""
+"""How often to poll for events without a notification: delays of other consumers, messages of dead ones."""
 
 IDLE_POLL = 10.0
-"""How often to look at a queue without work. New messages come with a notification, so this only finds
+"""How often to poll a queue without work. New messages come with a notification, so this only finds
 changes by hand, and connections that a firewall has dropped."""
 
 _SHORTEST_WAIT = 0.01  # another consumer may be claiming the message that is due
@@ -74,7 +74,7 @@ class ConsumerSession:
         return self._held
 
     async def claim(self, limit: int) -> list[tuple[Delivery, SendSettlement]]:
-        """Claim messages for handlers. Those that were handed out too often become dead letters.
+        """Claim messages for handlers. Those that were delivered too often become dead letters.
 
         This asks PostgreSQL only if there may be some.
         """
@@ -244,6 +244,7 @@ class ReconnectBackoff:
 
     @asynccontextmanager
     async def attempt(self, queue: str) -> AsyncIterator[None]:
+        """Run one connection attempt. If the block fails, log its error and back off."""
         try:
             yield
         except CONNECTION_ERRORS as error:

@@ -53,7 +53,7 @@ async def count_delayed(connection: Connection, queue: str) -> int:
 
 
 async def register_consumer(connection: Connection, queue: str, key: int) -> None:
-    """Have `count_consumers` count one more, for as long as this connection exists."""
+    """Take an advisory lock that counts as a consumer of the queue while this connection exists."""
     await connection.execute("SELECT pg_advisory_lock(hashtext($1), $2)", queue, key)
 
 
@@ -92,7 +92,7 @@ async def take_ownership(connection: Connection, owner: int) -> None:
 
 
 async def claim(connection: Connection, queue: str, owner: int, limit: int) -> list[Claimed]:
-    """Deliver the messages that have waited longest."""
+    """Lease the messages that have waited longest to `owner`."""
     rows = await connection.fetch(
         """
         UPDATE broker.message

@@ -19,7 +19,7 @@ _log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Subscriber:
-    """A consumer, as the watch knows it. `key` tells it from other consumers of the queue."""
+    """A consumer that is woken when its queue has messages. `key` identifies it within the queue."""
 
     queue: str
     concurrency: int
@@ -116,7 +116,7 @@ class QueueWatcher:
         return present
 
     async def _wake_consumers(self, connection: Connection) -> float:
-        """Wake the idle consumers that have work; returns the seconds until the next look."""
+        """Wake the idle consumers that have work; returns the seconds until the next poll."""
         idle = [one for one in self._subscribers if not one.has_work.is_set()]
         waits = await store.seconds_until_work(connection, [one.queue for one in idle], most=IDLE_POLL)
         for one, seconds in zip(idle, waits, strict=True):

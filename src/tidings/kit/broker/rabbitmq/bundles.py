@@ -73,7 +73,7 @@ def _encode_bundle(members: Sequence[Message]) -> Message:
 
 @dataclass(slots=True, eq=False)
 class _BundleRun:
-    """A bundle in work. Its `original` changes if the broker delivers the bundle again in the meantime."""
+    """A bundle whose messages are being handled. `original` changes if the broker redelivers the bundle."""
 
     id: str
     original: ReceivedMessage
@@ -140,11 +140,11 @@ class BundleSizes:
         self._latest: deque[tuple[int, int]] = deque(maxlen=_REMEMBERED)
 
     def add(self, published: int, messages: int) -> None:
-        """Note that so many `messages` were published as so many of the broker's."""
+        """Record that so many `messages` were packed into `published` RabbitMQ messages."""
         self._latest.append((published, messages))
 
     def estimate_counts(self, counts: QueueCounts) -> QueueCounts:
-        """The counts of the broker, in our messages."""
+        """Scale RabbitMQ's counts by the recent mean size of a bundle, to estimate single messages."""
         published = 0
         messages = 0
         for bundles, members in reversed(self._latest):

@@ -36,7 +36,7 @@ _Copy = tuple[Destination, WireMessage]
 
 @dataclass(slots=True)
 class ReceivedMessage:
-    """A message of the broker, on the link over which it arrived last."""
+    """A raw RabbitMQ message, with the connection on which it has to be acknowledged."""
 
     link: Link
     incoming: DeliveredMessage
@@ -96,7 +96,7 @@ class MessageSettler:
         return await self._publish_copies_and_acknowledge(original, [(route, copy) for copy in copies])
 
     def _replacement_for(self, settled: SettledDelivery) -> _Copy | None:
-        """The copy that replaces a message; None if the message is finished."""
+        """The copy to publish for a delay, a requeue or a dead letter; None if the message is finished."""
         delivery = settled.delivery
         match settled.settlement:
             case Delay(seconds, counted) as delay:
