@@ -23,7 +23,7 @@ from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.comparison import Comparison
 from tidings.templates.catalogue.leases import NewestLeases
 from tidings.templates.catalogue.store import TemplateStore
-from tidings.templates.diagnosis import look_at_secrets
+from tidings.templates.diagnosis import secret_variables_check
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.previews.client import open_trials
 from tidings.templates.previews.previews import Previews
@@ -53,7 +53,7 @@ async def open_app(settings: TemplatesSettings, *, background: bool = True) -> A
             "templates",
             [
                 settings_check(concerns),
-                look_at_secrets(store),
+                secret_variables_check(store),
                 *database_checks(
                     database,
                     settings.database_url,

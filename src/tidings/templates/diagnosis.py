@@ -21,7 +21,7 @@ _REMEDY: Final = (
 )
 
 
-def look_at_secrets(store: TemplateStore) -> DiagnosticCheck:
+def secret_variables_check(store: TemplateStore) -> DiagnosticCheck:
     """A check for templates that contain codes or sign-in links, but whose schema marks no secrets."""
     subject = Subject(Area.SETTINGS, "secret variables")
 

@@ -24,8 +24,7 @@ from tidings.templates.compiling.expansion import Expansion, ExpansionError
 from tidings.templates.compiling.mjml import MjmlError, translate_mjml
 from tidings.templates.compiling.varying_css import branches
 
-Place = tuple[str, Channel]
-"""A locale and a channel."""
+LocaleAndChannel = tuple[str, Channel]
 _PAGES = ("html", "mjml")
 
 # How the preheader is hidden: the line that mail clients show beside the subject.
@@ -147,16 +146,16 @@ class _Compiler:
         }
         return LocalForms(**made)
 
-    def _form(self, place: Place, source: Source) -> Form:
+    def _form(self, target: LocaleAndChannel, source: Source) -> Form:
         written = source.fields()
-        sources = {field: self._expanded(place, field, text) for field, text in written.items()}
+        sources = {field: self._expanded(target, field, text) for field, text in written.items()}
         if sources.keys().isdisjoint(_PAGES):
             sources.pop("preheader", None)
             return source.compiled(sources)
-        return self._email(place, source, sources, written)
+        return self._email(target, source, sources, written)
 
     def _email(
-        self, place: Place, source: Source, sources: dict[str, str], written: Mapping[str, str]
+        self, target: LocaleAndChannel, source: Source, sources: dict[str, str], written: Mapping[str, str]
     ) -> Form:
         """The form with MJML translated, CSS inlined, the preheader in the page, and a text.
 
@@ -169,8 +168,8 @@ class _Compiler:
                 sources["html"], sheet, lost = translate_mjml(mjml)
             except MjmlError as error:
                 message = _with_origin(str(error), written["mjml"], self._partials)
-                sources["html"] = self._fault(place, "mjml", message)
-        html = self._styled(place, sources["html"], sheet)
+                sources["html"] = self._fault(target, "mjml", message)
+        html = self._styled(target, sources["html"], sheet)
         if "text" not in sources:
             sources["text"], exact = text_from_html(html)
         sources["html"] = _with_preheader(html, preheader) if preheader else html
@@ -199,20 +198,20 @@ class _Compiler:
                 "Write it among the other MJML elements, or insert it with {% include %}"
             )
 
-    def _styled(self, place: Place, html: str, sheet: str | None) -> str:
+    def _styled(self, target: LocaleAndChannel, html: str, sheet: str | None) -> str:
         try:
             return inline_css(html, sheet)
         except NestedTooDeep as error:
-            return self._fault(place, "html" if sheet is None else "mjml", str(error))
+            return self._fault(target, "html" if sheet is None else "mjml", str(error))
 
-    def _expanded(self, place: Place, field: str, source: str) -> str:
+    def _expanded(self, target: LocaleAndChannel, field: str, source: str) -> str:
         try:
             return self.expansion.expand(source)
         except ExpansionError as error:
-            return self._fault(place, field, str(error))
+            return self._fault(target, field, str(error))
 
-    def _fault(self, place: Place, field: str, problem: str) -> str:
-        locale, channel = place
+    def _fault(self, target: LocaleAndChannel, field: str, problem: str) -> str:
+        locale, channel = target
         message = f"{channel}.{field} ({locale}), {problem}"
         self.faults.append(Fault(path=field_path(locale, channel, field), message=message))
         return ""
@@ -250,8 +249,8 @@ def _with_origin(message: str, source: str, partials: Mapping[str, str]) -> str:
     # A line with nothing but tags has no mark, and follows the line before.
     for distance, mark in enumerate(map(_MARK.search, reversed(lines[:line]))):
         if mark:
-            place = f"line {int(mark[2]) + distance}: {text}"
-            return f"partial {mark[1]}, {place}" if mark[1] else place
+            located = f"line {int(mark[2]) + distance}: {text}"
+            return f"partial {mark[1]}, {located}" if mark[1] else located
     return message
 
 

@@ -56,7 +56,7 @@ def check_partial(source: str) -> None:
 
 
 def field_faults(faults: Sequence[Fault]) -> list[FieldFault]:
-    """Faults as they stand in an answer."""
+    """Convert faults to the errors of an API response."""
     return [FieldFault(field=fault.path, message=fault.message) for fault in faults]
 
 

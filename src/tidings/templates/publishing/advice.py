@@ -33,10 +33,10 @@ def missing_defaults(template: CompiledTemplate, content: TemplateContent) -> It
         try:
             renderer.render(RENDERED[channel], template, nameless, [locale], PLACEHOLDERS)
         except RenderError as error:
-            places = {
+            failed_fields = {
                 fault.message.split()[0] for fault in error.faults if fault.variable == f"{PERSON}.name"
             }
-            for name in (name for name in form.fields() if f"{channel}.{name}" in places):
+            for name in (name for name in form.fields() if f"{channel}.{name}" in failed_fields):
                 message = (
                     f"the {name} ({locale}) fails for users without a name, and makes a dead letter. "
                     'Write {{ person.name|default("there") }}'
