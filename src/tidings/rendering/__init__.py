@@ -1,9 +1,8 @@
 """Renders templates: from source and variables to the subject, HTML, text and push fields. It does no I/O.
 
-`source` finds out what a template contains, and `renderer` fills it in. Both use `engine`, which is minijinja
-with limits and with the `filters` that it lacks. `meaning` decides how values compare and count. `schemas`
-and `variables` check the values that callers send. `handlebars` and `merge_tags` translate templates of other
-services.
+`lint` finds out what a template contains, and `renderer` fills it in. Both use `engine`, which is minijinja
+with limits, additional filters and type coercion. `schemas` checks the values that callers send. `handlebars`
+and `lint.merge_tags` translate templates of other services.
 """
 
 from tidings.rendering.faults import Fault, RenderError, UnfitResult

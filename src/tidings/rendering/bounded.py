@@ -33,9 +33,10 @@ _encode = msgspec.json.Encoder().encode
 
 @dataclass(frozen=True, slots=True)
 class _RenderProfile:
-    """The maximum size of variables with which a template is light, and whether it mentions `PROVIDED` names.
+    """Decides where a template is rendered, and whether recipients can share the result.
 
-    Without these, recipients with the same variables get the same message.
+    With variables of up to `max_light_bytes`, it is cheap enough for this process. It `is_personal` if it
+    mentions `PROVIDED` names. Otherwise, recipients with the same variables get the same message.
     """
 
     max_light_bytes: int
@@ -43,7 +44,7 @@ class _RenderProfile:
 
 
 class BoundedRenderer:
-    """Renders like `Renderer`: light templates here, others in a process that starts when needed.
+    """Renders cheap templates in this process, and others in a subprocess with time and memory limits.
 
     The recipients of a broadcast often get the same message. It is then only rendered once.
     """
@@ -62,12 +63,13 @@ class BoundedRenderer:
         locales: Sequence[str | None],
         extra: Mapping[str, str],
     ) -> M | None:
-        """The same as `Renderer.render`.
+        """Render a template as `Renderer.render` does, but within limits on time and memory.
 
         Raises:
             RenderError: also if rendering takes too much time or memory.
         """
-        profile, values = self._cached_profile(template, kind.channel), _encode(variables)
+        profile = self._cached_profile(template, kind.channel)
+        values = _encode(variables)
         if len(values) <= profile.max_light_bytes:
             if profile.is_personal:
                 return self._renderer.render(kind, template, variables, locales, extra)
@@ -87,7 +89,7 @@ class BoundedRenderer:
             raise RenderError([Fault(path="$.content", message=message)]) from error
 
     async def text_of(self, html: str) -> str | None:
-        """The text form of finished HTML; None if that takes too much time or memory."""
+        """Convert rendered HTML to plain text; None if that takes too much time or memory."""
         if len(html) <= SHORT_HTML:
             return text_from_rendered_html(html)
         try:
@@ -96,6 +98,7 @@ class BoundedRenderer:
             return None
 
     def _cached_profile(self, template: CompiledTemplate, channel: Channel) -> _RenderProfile:
+        """The template's `_RenderProfile` for a channel, which is computed once for each version."""
         key = (template.id, template.version, channel)
         profile = self._profiles.get(key)
         if profile is None:
@@ -107,12 +110,13 @@ class BoundedRenderer:
 
 @asynccontextmanager
 async def open_renderer() -> AsyncIterator[BoundedRenderer]:
-    """A renderer that works while the context is open."""
+    """Open a `BoundedRenderer` with its process pool. The subprocess starts when it is first needed."""
     async with open_pool(LIMITS, preload=["tidings.rendering"]) as pool:
         yield BoundedRenderer(pool)
 
 
 def _profile_template(template: CompiledTemplate, channel: Channel) -> _RenderProfile:
+    """Estimate a template's rendering cost, and find out whether its output depends on the recipient."""
     forms = [form for local in template.forms.values() if (form := local.on(channel))]
     sources = [source for form in forms for source in form.fields().values()]
     pieces = [*sources, *template.partials.values()]

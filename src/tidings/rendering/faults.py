@@ -33,7 +33,7 @@ class UnfitResult(RenderError):
 
 
 def advice_for_missing(variables: Sequence[str]) -> str:
-    """A sentence to add to the error if a template expects the recipient in `user`."""
+    """A hint for the error about missing variables: the recipient is `person`, not `user`. Often empty."""
     advice = ". For the recipient, write `person` in the template, as in `person.name`"
     return advice if "user" in variables else ""
 
@@ -49,7 +49,7 @@ def split_line_number(message: str) -> tuple[int | None, str]:
 
 
 class PartialFault(NamedTuple):
-    """A fault on a line of a partial."""
+    """An error on a line of a partial template."""
 
     name: str
     line: int
@@ -57,6 +57,6 @@ class PartialFault(NamedTuple):
 
 
 def parse_partial_fault(message: str) -> PartialFault | None:
-    """Read the partial and its line number from a text of `without_place`; None if it names no partial."""
+    """Parse the partial and line from a text of `split_line_number`; None if it names no partial."""
     found = _IN_PARTIAL.match(message)
     return PartialFault(found[1], int(found[2]), message[found.end() :]) if found else None

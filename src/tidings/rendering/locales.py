@@ -85,7 +85,7 @@ def _cached_format_locale(locale: str, wanted: tuple[str | None, ...]) -> str:
 
 @lru_cache(maxsize=1_000)
 def _index_by_alias(available: tuple[str, ...]) -> Mapping[str, str]:
-    """The locales by all their names. If a name belongs to a locale itself, it leads to that one."""
+    """Map every alias of the available locales to its locale. A locale's own name wins over an alias."""
     known = {locale.lower(): locale for locale in available}
     for locale in available:
         name = _standardize_language(locale.lower())
@@ -95,6 +95,7 @@ def _index_by_alias(available: tuple[str, ...]) -> Mapping[str, str]:
 
 
 def _fallback_tags(tag: str) -> Iterator[str]:
+    """The language tags to try for a reader's tag, from the most specific to the language alone."""
     reader = _add_likely_subtags(_standardize_language(tag))
     usual = _add_likely_subtags(reader.language)
     yield tag
@@ -110,7 +111,7 @@ def _fallback_tags(tag: str) -> Iterator[str]:
 
 
 def _cldr_parents(tag: str) -> Iterator[str]:
-    """es-419 for es-MX (https://unicode.org/reports/tr35/#Parent_Locales)."""
+    """A tag's parents, such as es-419 for es-MX (https://unicode.org/reports/tr35/#Parent_Locales)."""
     language, script, region = _parse_subtags(tag)
     name = f"{language}_{region.upper()}"
     while not script and (name := get_global("parent_exceptions").get(name, "")):
@@ -143,6 +144,7 @@ def _add_likely_subtags(tag: str) -> _Subtags:
 
 
 def _canonical_subtags(tag: str) -> tuple[str, str, str]:
+    """A tag's language, likely script and likely region in their standard case: `zh`, `Hant`, `TW`."""
     language, script, region = _add_likely_subtags(_standardize_language(tag.lower()))
     return language, script.title(), region.upper()
 

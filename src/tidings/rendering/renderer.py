@@ -85,10 +85,10 @@ class Renderer:
             filled = self._render_fields(form, variables, locales, extra)
         except RenderError:
             # A number passes the schema in either form, but the source may rely on the one in the schema.
-            if (
-                template.schema is None
-                or (coerced := coerce_to_schema(template.schema, variables)) == variables
-            ):
+            if template.schema is None:
+                raise
+            coerced = coerce_to_schema(template.schema, variables)
+            if coerced == variables:
                 raise
             filled = self._render_fields(form, coerced, locales, extra)
         if form.text_late:
@@ -115,7 +115,8 @@ class Renderer:
         for name in provided:
             own.pop(name, None)
         encoded = msgspec.json.encode(own)
-        if cells := imported_cells(variables):
+        cells = imported_cells(variables)
+        if cells:
             own[PERSON] = {**own[PERSON], **cells}
         if form.reads_method_names:
             own = hide_dict_methods(own)
@@ -137,6 +138,7 @@ class Renderer:
         return filled
 
     def _cached_form(self, template: CompiledTemplate, channel: Channel, locale: str) -> "_CompiledForm":
+        """The compiled content of a template for a channel and locale, from the LRU cache if possible."""
         key = (template.id, template.version, channel, locale)
         form = self._forms.get(key)
         if form is None:
@@ -150,7 +152,7 @@ class Renderer:
 
 
 class _SourceVariant(NamedTuple):
-    """The changes that a source needs for a set of variables."""
+    """The rewrites that a template needs for a set of variables: defaults for nulls, and type coercion."""
 
     nulls: bool
     needs: CoercionNeeds | None
@@ -160,6 +162,7 @@ class _SourceVariant(NamedTuple):
         return source if self.needs is None else add_coercion(source, self.needs)
 
     def with_needs(self, **needs: bool) -> "_SourceVariant":
+        """A copy of this variant with more flags of `CoercionNeeds` set."""
         return _SourceVariant(self.nulls, (self.needs or CoercionNeeds())._replace(**needs))
 
 
@@ -183,7 +186,7 @@ class _CompiledForm:
     watched: dict[str, ReadVariables] = field(default_factory=dict)
 
     def compile_cached(self, engine: Engine, field_name: str, variant: _SourceVariant) -> str:
-        """The name of a field's variant in the engine."""
+        """Compile a variant of a field unless it is cached, and return its name in the engine."""
         key = (field_name, variant)
         if key not in self.names:
             self.names[key] = self._compile_field(engine, field_name, variant)
@@ -214,6 +217,7 @@ class _CompiledForm:
         return self._compile_field(engine, field_name, variant._replace(needs=None))
 
     def forget(self, engine: Engine) -> None:
+        """Remove all compiled fields of this content from the engine."""
         for name in set(self.names.values()):
             engine.forget(name)
 
@@ -231,6 +235,7 @@ class _CompiledForm:
         )
 
     def fault_for_error(self, field_name: str, error: EngineError, engine: Engine) -> Fault:
+        """Convert an engine error to a `Fault` that points to the missing variable or the field."""
         message = f"{self.channel}.{field_name} ({self.locale}), {error}"
         lacking = error.undefined
         # The name of a loop's item is not a variable that the caller can send.
@@ -241,7 +246,7 @@ class _CompiledForm:
 
 
 class _FieldRenderer(msgspec.Struct, frozen=True):
-    """The values for the fields of one message."""
+    """Renders the fields of one message with its variables, and rejects nulls that would be printed."""
 
     engine: Engine
     values: Mapping[str, Any]
@@ -269,6 +274,10 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
         return text
 
     def _render_variant(self, form: _CompiledForm, field_name: str, variant: _SourceVariant) -> str:
+        """Render a field.
+
+        If an operator turns out to need `Cell` values, render it again with them enabled.
+        """
         try:
             return self.engine.render(
                 form.compile_cached(self.engine, field_name, variant), self.values, self.locale
@@ -279,8 +288,9 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
     def _check_nulls(
         self, form: _CompiledForm, field_name: str, nulls: NullTracker, shown: str | None = None
     ) -> None:
-        """Render a field with marks, and raise the error for the first null that it prints or cannot use."""
-        if not (marks := nulls.marked_variables(form.variables_read_by(field_name))):
+        """Render a field with null markers, and raise for the first null that it prints or cannot use."""
+        marks = nulls.marked_variables(form.variables_read_by(field_name))
+        if not marks:
             return
         name = form.compile_cached(self.engine, field_name, self.variant.with_needs(marks=True))
         try:
@@ -297,6 +307,7 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
 
 
 def _compile_form(engine: Engine, template: CompiledTemplate, channel: Channel, locale: str) -> _CompiledForm:
+    """Compile all fields of a template for one channel and locale, or raise a `RenderError`."""
     chosen: Form = template.forms[locale].on(channel)
     text_late = getattr(chosen, "text_late", False)
     sources = {name: source for name, source in chosen.fields().items() if not (text_late and name == "text")}

@@ -38,8 +38,10 @@ _COLLECTS = re.compile(r"[~+\[{,]")
 
 
 def max_light_bytes(source: str) -> int:
-    """Bytes of variables, as JSON, up to which a compiled source is light; `NEVER` if it is always heavy."""
-    tags, open_loops, loops = 1, 0, 0
+    """The size of variables, as JSON, up to which a source is cheap to render; `NEVER` if it never is."""
+    tags = 1
+    open_loops = 0
+    loops = 0
     for begin, code in tag_contents(source):
         bare = _JOIN.sub("", _STRINGS.sub(_mask_string, code))
         word = _first_word(bare) if source.startswith("{%", begin) else None
@@ -56,7 +58,7 @@ def max_light_bytes(source: str) -> int:
 
 
 def _is_cheap_tag(code: str, statement: str | None) -> bool:
-    """Whether a tag is harmless. `statement`: its first word, if it is a statement."""
+    """Whether a tag certainly needs little time and memory. `statement`: its first word, if it is one."""
     if statement is not None and statement not in _STATEMENTS:
         return False
     # A value that is stored under a name can grow each time it is stored again.
@@ -68,6 +70,7 @@ def _is_cheap_tag(code: str, statement: str | None) -> bool:
 
 
 def _mask_string(found: re.Match[str]) -> str:
+    """Replace a string literal with a placeholder that only shows whether it is long."""
     return "''" if len(found[0]) < SHORT_STRING else "'long'"
 
 

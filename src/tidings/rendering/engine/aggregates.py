@@ -1,4 +1,4 @@
-"""Filters that add up, order or group items by their `meaning`. Lists without one stay with the engine."""
+"""Filters that add up, order or group items with type coercion. Lists that need none go to minijinja."""
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
@@ -24,10 +24,12 @@ class _Group(list[object]):
 
     def __init__(self, grouper: object, items: list[object]) -> None:
         super().__init__((grouper, items))
-        self.grouper, self.list = grouper, items
+        self.grouper = grouper
+        self.list = items
 
 
 def _get_field(item: object, path: str, default: object) -> object:
+    """The value at a dotted path in an item, or `default` if it is missing."""
     for name in path.split("."):
         if isinstance(item, dict):
             item = item.get(name, default)
@@ -60,7 +62,7 @@ def _has_only_numbers(column: list[object]) -> bool:
 
 
 def _is_misread(name: str, items: object = None, *given: object, **named: object) -> bool:
-    """Whether the engine would misunderstand the values that a filter compares or adds."""
+    """Whether minijinja's own filter would get these items wrong, such as by sorting "10" before "9"."""
     for column in _columns(name, items, *given[:1], **named):
         kinds = set(map(type, [*column, named["start"]] if "start" in named else column))
         if kinds <= {int, float}:
@@ -92,6 +94,7 @@ def _sort_keys(column: list[object], *, case_sensitive: bool, exact: bool) -> li
 
 
 def _sum(values: list[object], attribute: object = None, start: object = 0) -> object:
+    """Add up values, including numbers in strings. A null is an error."""
     for null in filter(is_null, values):
         if isinstance(null, Null):
             raise NullError(null)
@@ -103,6 +106,7 @@ def _sum(values: list[object], attribute: object = None, start: object = 0) -> o
 
 
 def _aggregate(name: str, items: Any, *given: object, **named: object) -> object:  # noqa: ANN401 - templates pass anything
+    """Run the filter `name`, such as `sort` or `sum`. It coerces items that minijinja would get wrong."""
     if not _is_misread(name, items, *given, **named):
         result = ENGINE.eval_expr(f"items|{name}(*given, **named)", items=items, given=given, named=named)
         return [_Group(*group) for group in result] if name == "groupby" else result

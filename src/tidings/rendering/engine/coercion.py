@@ -1,8 +1,10 @@
-"""Decides what values mean where a template compares them, calculates with them or passes them to a filter.
+"""Coerces values where a template compares them, calculates with them or passes them to a filter.
 
 The engine misunderstands three kinds of values: null, an imported `Cell`, and a number that a client sends as
 text to keep its digits. For the engine, null is less than every number, and every text is greater.
-`operators` lets a source call these filters instead. Values without a meaning here go back to the engine.
+`operators` lets a source call these filters instead. Values that need no coercion go back to the engine.
+
+A "wrapped value" is a `Cell`, or the `Null` that stands in for None. Rewritten templates call it `carrier`.
 """
 
 import operator
@@ -34,7 +36,7 @@ ORDER: Final = frozenset({"<", "<=", ">", ">="})
 FORMATS: Final = frozenset({"currency", "number", "percent"})
 OF_NUMBERS: Final = frozenset({"round", "abs", "odd", "even", "divisibleby", "filesizeformat"})
 
-# The uses of a carrier, by the name of a filter or test. All others get its text.
+# Filters and tests, by the type that they need from a wrapped value. All others get its text.
 OF_DATES: Final = {"date", "time", "datetime"}
 _OF_VALUES: Final = {*FORMATS, *OF_NUMBERS, "int", "float", "bool", "true", "false", "none", "integer"}
 _OF_LISTS: Final = {
@@ -57,7 +59,7 @@ ENGINE: Final = Environment(undefined_behavior="strict")
 
 
 class OperatorError(ValueError):
-    """An operator has no result for its values. `place`: its line, a space, and the names of its values."""
+    """A template operator cannot use its operands. `location` is its line, a space, and their names."""
 
     def __init__(self, message: str, location: str = "") -> None:
         line, _, names = location.partition(" ")
@@ -66,19 +68,19 @@ class OperatorError(ValueError):
 
 
 class WrappedValuesNeeded(Exception):
-    """The result of an operator is a carrier, but the source was not changed for carriers."""
+    """An operator must return a `Cell`, so the template must be rewritten to handle cells, and run again."""
 
 
 class _Joined(Cell):
-    """The result of `+` for texts of whole numbers. It prints as both texts, and counts as their sum."""
+    """The result of `"20" + "5"` for two variables: it prints as 205, but is 25 in calculations."""
 
     __slots__ = ()
 
 
 class _Concatenated(Cell):
-    """The result of `+` for texts of numbers, in a version from before 1.0.
+    """The result of `+` for numeric strings, in a template version that was published before 1.0.
 
-    It is both texts. It only counts as their sum where a text has no meaning, such as beside a number.
+    It is both texts. It only counts as their sum where a text cannot be used, such as beside a number.
     """
 
     __slots__ = ()
@@ -87,36 +89,41 @@ class _Concatenated(Cell):
         return True
 
     def for_use(self, use: str) -> object:
-        """Its value for a filter or test."""
+        """The sum if the filter or test `use` needs a number, otherwise the joined text."""
         is_unreadable = use in {*FORMATS, "int", "float"} and not _DIGITS.fullmatch(str(self))
         return cell_value(self) if use in {*OF_NUMBERS, "integer"} or is_unreadable else str(self)
 
 
 def exact_number(value: object) -> int | Fraction | None:
-    """The exact number that a value means, if any. `007` is a code, and `1e+999` is too large."""
+    """A number, numeric string or cell as an exact number, or None.
+
+    `007` is a code; `1e+999` is too large.
+    """
     if isinstance(value, Cell):
         return exact_number(value.reading.get("number"))
     if isinstance(value, str):
         found = _NUMBER.fullmatch(value)
-        return None if found is None or isinf(float(value)) else Fraction(value) if found[1] else int(value)
+        if found is None or isinf(float(value)):
+            return None
+        return Fraction(value) if found[1] else int(value)
     if type(value) is float:
         return Fraction(repr(value))
     return value if type(value) is int else None
 
 
 def coerce_to_number(value: object = None) -> object:
-    """A text that is a number as that number, and other values unchanged."""
+    """Convert a numeric string to a number, and return other values unchanged."""
     number = exact_number(value) if isinstance(value, str) else None
     return value if number is None else fraction_to_float(number)
 
 
 def may_have_zeros(encoded: bytes) -> bool:
-    """Whether JSON may contain a decimal zero as text."""
+    """Whether JSON may contain a string such as `"0.00"`, which conditions must treat as false."""
     return _ZERO.search(encoded) is not None
 
 
 def unwrap_for_filter(value: object, use: str) -> object:
-    """The value that a cell or a marked null has for a filter or test. Other values stay as they are."""
+    """Convert a `Cell` or `Null` to the plain value that the filter or test `use` needs. Others stay."""
     if use in {"default", "d"}:  # `default(none)`, which asks for null
         return None if is_null(value) else value
     if isinstance(value, Null):
@@ -129,6 +136,7 @@ def unwrap_for_filter(value: object, use: str) -> object:
 
 
 def _unwrap_cell(value: Cell, use: str) -> object:
+    """Convert an imported cell to the number, date, list or text that the filter or test `use` needs."""
     is_empty_list = use in {"text", "tojson"} and cell_value(value) == []
     if use in _OF_VALUES or is_empty_list or (use == "text" and is_null(value)):
         return cell_value(value)
@@ -138,6 +146,7 @@ def _unwrap_cell(value: Cell, use: str) -> object:
 
 
 def _unwrap_nested(value: object, use: str, depth: int) -> object:
+    """Convert each `Cell` and `Null` within `depth` levels to a plain value for the filter or test `use`."""
     if isinstance(value, dict) and depth:
         return {key: _unwrap_nested(item, use, depth - 1) for key, item in value.items()}
     if isinstance(value, list) and depth:
@@ -146,7 +155,7 @@ def _unwrap_nested(value: object, use: str, depth: int) -> object:
 
 
 def _is_wrapped(value: object, depth: int = 0) -> bool:
-    """Whether a value is a carrier, or has one within `depth` levels."""
+    """Whether a value is a `Cell` or `Null` wrapper, or contains one within `depth` levels."""
     if depth and isinstance(value, dict | list):
         return any(
             _is_wrapped(one, depth - 1) for one in (value.values() if isinstance(value, dict) else value)
@@ -155,18 +164,19 @@ def _is_wrapped(value: object, depth: int = 0) -> bool:
 
 
 def is_null(value: object) -> bool:
-    """Whether a value is null, its mark, or a cell that means nothing."""
+    """Whether a value is None, a `Null` marker, or an imported cell without a parsed value."""
     return value is None or isinstance(value, Null) or (isinstance(value, Cell) and cell_value(value) is None)
 
 
 def _default(value: object = None, other: object = "", lax: bool = False) -> object:  # noqa: FBT001, FBT002 - as the engine calls `default`
-    """Works like `default`, but also replaces null. As `0.00` does, a cell counts as its text for `lax`."""
+    """The `default` filter, which here also replaces null. For `lax`, a cell is its text, as `0.00` is."""
     if is_null(value) or (lax and not unwrap_for_filter(value, "text")):
         return NO_DEFAULT if other is None else other
     return value
 
 
 def _coerce_for_condition(value: object) -> object:
+    """Convert a string such as `"0.00"` to 0, so that a condition treats it as false."""
     _require_defined(value)
     # The text `0` stays true: it can be a floor or a comment, and clients send a whole zero as a number.
     number = exact_number(value) if isinstance(value, str) else None
@@ -193,7 +203,7 @@ def _add_variables(left: object, right: object, location: str, *, carriers: bool
 
 
 def _add_variables_before_1_0(left: object, right: object, location: str, *, carriers: bool) -> object:
-    """Replaces `_add` in a version from before 1.0."""
+    """The result of `+` for two variables in a template version from before 1.0, which joins strings."""
     first, second = (exact_number(one) if isinstance(one, str | Cell) else None for one in (left, right))
     if first is None or second is None or type(left) is type(right) is Cell:
         return _operate(left, right, "+", location)
@@ -204,21 +214,21 @@ def _add_variables_before_1_0(left: object, right: object, location: str, *, car
 
 
 def _slice_wrapped(wrapped: Cell | Null, text: str, items: list[str]) -> object:
-    """A slice, given that of the `text` and that of the `items`. Its use decides which one counts."""
+    """Combine the slices of a cell's `text` and `items`. The template's later use decides which counts."""
     if isinstance(wrapped, Null):
         return Cell(str(wrapped), {"tags": []})
     return Cell(text, {"tags": items}) if "tags" in wrapped.reading else "".join(items)
 
 
 def _run_engine_test(value: object, test: str, *arguments: object) -> object:
-    """The result of one of the engine's tests, for `select` and the like."""
+    """Run one of minijinja's tests, such as `odd`, on coerced values, for `select` and similar filters."""
     given = [None if isinstance(one, Null) else unwrap_for_filter(one, test) for one in (value, *arguments)]
     value, *rest = map(coerce_to_number, given) if test in OF_NUMBERS else given
     return ENGINE.eval_expr(f"value is {test}(*rest)", value=value, rest=rest)
 
 
 def _operate(left: Any, right: Any, sign: str, location: str = "", *, quoted: bool = False) -> object:  # noqa: ANN401 - templates pass anything
-    """The result of an operator. `quoted`: the author wrote one of the values as a text."""
+    """Apply the binary operator `sign` to coerced operands. `quoted`: one of them is a string literal."""
     _require_defined(left, location)
     _require_defined(right, location)
     if sign in ORDER and (is_null(left) or is_null(right)):
@@ -245,20 +255,23 @@ def _operate(left: Any, right: Any, sign: str, location: str = "", *, quoted: bo
         and _operands_stay_strings(left, sign, right, quoted=quoted)
     ):
         return _OF_TEXTS[sign](left, right)
-    first, second = exact_number(left), exact_number(right)
+    first = exact_number(left)
+    second = exact_number(right)
     if first is not None and second is not None and (second or sign not in _DIVISIONS):
         return fraction_to_float((_COMPARISONS.get(sign) or _ARITHMETIC[sign])(first, second))
     if sign == "*" or sign in _DIVISIONS:  # such as "★" * rating
-        left, right = coerce_to_number(left), coerce_to_number(right)
+        left = coerce_to_number(left)
+        right = coerce_to_number(right)
     return _evaluate_in_engine(left, right, sign, location)
 
 
 def _is_concatenated_beside_text(*values: object) -> bool:
+    """Whether all operands are strings or cells, and one is the result of a `+` from before 1.0."""
     return _Concatenated in map(type, values) and all(isinstance(one, str | Cell) for one in values)
 
 
 def _unwrap_operand(value: object, sign: str, other: object, *, quoted: bool) -> object:
-    """The value of a carrier for an operator. A cell is a text if it is joined with one, or must equal it."""
+    """Convert a `Cell` or `Null` to a plain operand. A cell is a text if it is joined or equated with one."""
     if isinstance(value, Null) and sign not in _EQUALITY:
         raise NullError(value)
     if not isinstance(value, Cell):
@@ -281,16 +294,18 @@ def _unwrap_operand(value: object, sign: str, other: object, *, quoted: bool) ->
 
 
 def _operands_stay_strings(left: str, sign: str, right: str, *, quoted: bool) -> bool:
+    """Whether an operator treats two strings as strings, instead of converting them to numbers."""
     if sign in _EQUALITY or sign not in _OF_TEXTS:
         return sign in _EQUALITY
-    first, second = exact_number(left), exact_number(right)
+    first = exact_number(left)
+    second = exact_number(right)
     # Whole numbers may be a postcode and the start of one.
     may_be_codes = isinstance(first, int) and isinstance(second, int) and quoted
     return first is None or second is None or may_be_codes
 
 
 def _is_in_list(value: object, values: object) -> bool:
-    """Whether a list has a number for this text, or a text for this number. Keys must match, as in `a[b]`."""
+    """Whether a list contains a value after coercion, as `[7]` does `"7"`. Keys must match, as in `a[b]`."""
     if not isinstance(values, list | tuple):
         return False
     if _is_wrapped(value) or not {Cell, Null}.isdisjoint(map(type, values)):
@@ -301,6 +316,7 @@ def _is_in_list(value: object, values: object) -> bool:
 
 
 def _evaluate_in_engine(left: object, right: object, sign: str, location: str) -> object:
+    """Let minijinja apply a binary operator, and raise an `OperatorError` if it cannot."""
     if sign in _EQUALITY and (left is None or right is None):
         return _EQUALITY[sign](left, right)
     if sign in ORDER and isinstance(left, str) != isinstance(right, str):
@@ -312,12 +328,13 @@ def _evaluate_in_engine(left: object, right: object, sign: str, location: str) -
 
 
 def _require_defined(value: object, location: str = "") -> None:
+    """Raise an `OperatorError` if the value stands for an undefined variable."""
     if isinstance(value, str) and value.startswith(MISSING):
         raise OperatorError(f"`{value[1:]}` is undefined", location.partition(" ")[0])
 
 
 def fraction_to_float(number: object) -> object:
-    """A number in a type that the engine knows."""
+    """Convert a `Fraction`, which minijinja does not support, to a float. Other values stay as they are."""
     return float(number) if isinstance(number, Fraction) else number
 
 

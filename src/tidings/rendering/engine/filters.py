@@ -81,8 +81,11 @@ class LocaleFilters:
         return {name: self._wrap_filter(name, getattr(self, f"_{name}")) for name in USAGE}
 
     def _wrap_filter(self, name: str, show: Callable[..., str]) -> Callable[..., str]:
+        """Wrap a formatter, so that it handles nulls and hidden secrets, and fails with a `FilterError`."""
+
         def run_filter(value: Any = None, *args: Any, **named: Any) -> str:  # noqa: ANN401 - templates pass anything
-            if (value := unwrap_for_filter(value, name)) is None:
+            value = unwrap_for_filter(value, name)
+            if value is None:
                 # The engine passes missing values and null in the same way, so null is rejected too.
                 if self._lenient:
                     return ""
@@ -100,25 +103,31 @@ class LocaleFilters:
         return run_filter
 
     def _date(self, value: Any, format: str = "medium", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the filter's argument is named so; templates pass anything
+        """The `date` filter: format a date in the current locale."""
         return format_date(_parse_datetime(value, zone), format, locale=self._locale)
 
     def _time(self, value: Any, format: str = "short", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the same
+        """The `time` filter: format a time of day in the current locale."""
         moment = _parse_time_of_day(value) or _parse_datetime(value, zone)
         return format_time(moment, format, tzinfo=moment.tzinfo, locale=self._locale)
 
     def _datetime(self, value: Any, format: str = "medium", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the same
+        """The `datetime` filter: format a date with its time in the current locale."""
         moment = _parse_datetime(value, zone)
         return format_datetime(moment, format, tzinfo=moment.tzinfo, locale=self._locale)
 
     def _number(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
+        """The `number` filter: format a number in the current locale."""
         pattern = _with_decimals(self._locale.decimal_formats[None].pattern, decimals)
         return _format_rounded(value, partial(format_decimal, format=pattern, locale=self._locale))
 
     def _percent(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
+        """The `percent` filter: format a fraction, such as 0.25, as a percentage in the current locale."""
         pattern = _with_decimals(self._locale.percent_formats[None].pattern, decimals)
         return _format_rounded(value, partial(format_percent, format=pattern, locale=self._locale))
 
     def _currency(self, value: Any, code: str) -> str:  # noqa: ANN401 - the same
+        """The `currency` filter: format an amount with an ISO 4217 code in the current locale."""
         if not _CURRENCY.match(code):
             raise ValueError(f"{code!r} is not an ISO 4217 code such as EUR")
         return _format_rounded(value, partial(format_currency, currency=code.upper(), locale=self._locale))
@@ -136,7 +145,7 @@ def babel_locale(tag: str) -> Locale:
 
 
 def _parse_datetime(value: object, zone: str | None) -> datetime:
-    """A time in the reader's time zone. A time without an offset is in UTC, and a date has no time zone."""
+    """Parse an ISO 8601 or Unix time into `zone`. A time without an offset is UTC; a date has no zone."""
     wanted = _load_time_zone(zone) if zone is not None else None
     if isinstance(value, bool) or not isinstance(value, int | float | str):
         raise ValueError(f"{_short_repr(value)} is neither an ISO 8601 string nor seconds since 1970")  # noqa: TRY004 - a value that does not fit; TypeError is a filter used wrongly
@@ -184,7 +193,7 @@ def _format_rounded(value: object, show: Callable[[Decimal], str]) -> str:
 
 def _parse_decimal(value: object) -> Decimal:
     if isinstance(value, bool) or not isinstance(value, int | float | str | Decimal):
-        raise ValueError(f"{_short_repr(value)} is not a number")  # noqa: TRY004 - as in _moment
+        raise ValueError(f"{_short_repr(value)} is not a number")  # noqa: TRY004 - as in _parse_datetime
     try:
         number = Decimal(str(value))
     except InvalidOperation:

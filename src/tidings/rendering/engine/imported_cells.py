@@ -1,7 +1,7 @@
-"""Imported cells, which print as their text and carry their reading wherever a template passes them.
+"""Imported cells, which print as their text and keep their parsed value wherever a template passes them.
 
 The engine makes a plain text of every `str`, but keeps other objects. It asks them for their truth and their
-items. For all other uses, `operators` lets `meaning` decide.
+items. For all other uses, `operators` inserts the filters of `coercion`.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -14,7 +14,10 @@ from tidings.contracts.readings import READINGS, Reading
 
 
 class Cell:
-    """An imported cell with its reading."""
+    """An imported spreadsheet cell.
+
+    It prints as its text; `reading` is its parsed value, such as a number.
+    """
 
     __slots__ = ("_text", "reading")
 
@@ -39,18 +42,18 @@ class Cell:
 
 
 def cell_value(cell: Cell) -> object:
-    """The number, boolean, date or tags that a cell means; None if it means nothing."""
+    """The number, boolean, date or tags that were parsed from an imported cell; None if there are none."""
     reading: Mapping[str, object] = cell.reading
     return next((reading[key] for key in ("number", "boolean", "date", "tags") if key in reading), None)
 
 
 def cell_items(cell: Cell) -> Sequence[str]:
-    """The tags of a cell. Other cells have the characters of their text, unless they mean nothing."""
+    """The items for a loop over an imported cell: its tags, otherwise its characters; none if it is null."""
     return "" if cell_value(cell) is None else cell.reading.get("tags", str(cell))
 
 
 def imported_cells(variables: Mapping[str, Any]) -> dict[str, Cell]:
-    """The details of `person` that have a reading."""
+    """Wrap each field of `person` that an import has parsed, for example as a number, in a `Cell`."""
     person = variables.get(PERSON)
     if not isinstance(person, dict) or READINGS not in person:
         return {}
@@ -62,7 +65,7 @@ def imported_cells(variables: Mapping[str, Any]) -> dict[str, Cell]:
 
 
 def without_readings(variables: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The variables as the author of a template knows them."""
+    """Remove the parsed values of imported cells from `person`, because authors must not see that field."""
     person = variables.get(PERSON)
     if not isinstance(person, dict) or READINGS not in person:
         return variables

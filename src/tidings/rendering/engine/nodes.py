@@ -1,4 +1,4 @@
-"""Parsed expressions of `operators`, and the code that chooses between the engine and `meaning` for them."""
+"""Parsed expressions of `operators`, and the code that chooses between the engine and `coercion`."""
 
 import re
 from collections.abc import Sequence
@@ -22,12 +22,12 @@ Kind = Literal["number", "digits", "text", "other", "unknown"]
 
 
 class Node(NamedTuple):
-    """An expression: its new `code`, and what the source alone tells about its value.
+    """A parsed template expression: its rewritten `code`, and its type, as far as the source shows it.
 
-    `digits` is a number in quotation marks. `is_open`: a filter after it needs brackets.
-    `is_bare`: its value is not a carrier.
+    The kind `digits` is a number in quotation marks. `needs_brackets`: a filter cannot follow it directly.
+    `is_unwrapped`: its value is never a `Cell` or `Null`.
 
-    A calculation chooses between its `plain` code and that for texts, `meant`, by the conditions in `inputs`.
+    A calculation runs its `coerced` code if one of its `guards` is true, and otherwise its `plain` code.
     """
 
     code: str
@@ -39,11 +39,11 @@ class Node(NamedTuple):
     is_unwrapped: bool = False
 
     def bracketed(self) -> str:
-        """The code in a form that a filter can follow."""
+        """The code, in brackets if a filter could not follow it otherwise."""
         return f" ({self.code})" if self.needs_brackets else self.code
 
     def as_operand(self) -> str:
-        """The code for a value of a filter, which gets the name of a missing value."""
+        """The code as input for a coercion filter. An undefined value becomes its name, for the error."""
         if self.coerced:
             return self.coerced
         name = self.code.strip() if PATH.fullmatch(self.code) else "(...)"
@@ -58,7 +58,7 @@ def has_side_effect(code: str) -> bool:
 def guarded_coercion(
     plain: str, coerced: str, guards: Sequence[str], kind: Kind, *, once: bool = False
 ) -> Node:
-    """An expression that is `meant` with `once` or if one of the conditions holds, and otherwise `plain`."""
+    """Build the expression `coerced if any guard else plain`. With `once`, it is only `coerced`."""
     unique = tuple(dict.fromkeys(guards))
     if not unique:
         return Node(plain, kind, needs_brackets=True)
@@ -74,23 +74,24 @@ def guarded_coercion(
 
 
 def coerce_if_string(node: Node, name: str) -> Node:
-    """An expression that goes through a filter of `meaning` if it has a text."""
+    """Build an expression that passes a value through the coercion filter `name` if it is a string."""
     coerced = f"{node.as_operand()}|{PREFIX}{name}"
     return guarded_coercion(node.plain or node.code, coerced, coercion_guards(node, "string"), node.kind)
 
 
 def require_all_items(items: str, line: int) -> str:
     """The code for a list in which a missing item is an error. `join` would print only its separator."""
-    name, field = _LIST.match(items[:80]), _FIELD.search(items[-200:])
+    name = _LIST.match(items[:80])
+    field = _FIELD.search(items[-200:])
     marked = f"{MISSING}{name[1] if name else 'list'}[…]{f'.{field[1]}' if field else ''}"
     return f'{items}|map("default", "{marked}")|reject("{PREFIX}missing", "{line}")'
 
 
 def coercion_guards(node: Node, test: str) -> tuple[str, ...]:
-    """The conditions under which the engine would misunderstand a value."""
+    """Template conditions, such as `x is string`, that tell during rendering that a value needs coercion."""
     return node.guards or (() if node.kind == "number" else (f"{node.bracketed()} is {test}",))
 
 
 def join_code(nodes: list[Node]) -> str:
-    """The code of several nodes in a row."""
+    """Concatenate the template code of several expressions."""
     return "".join(node.code for node in nodes)

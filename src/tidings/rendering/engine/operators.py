@@ -1,11 +1,11 @@
-"""Changes a tag so that its operators call the filters of `meaning`.
+"""Rewrites a tag so that its operators call the filters of `coercion`.
 
 The engine's operators cannot be replaced, and its syntax tree cannot be read. So this module parses
 expressions with the engine's precedence, and writes `a > b` as "the filter's result if `a` or `b` is a text,
 otherwise `a > b`". Other values thus keep the engine's results, errors and speed, unless a call has effects.
 
-Cells and marked nulls are carriers: objects that keep their meaning wherever they are passed. A source that
-is rendered with carriers also asks `meaning` for their value before each filter, test, method and index.
+`Cell` and `Null` are wrapped values: objects that the engine passes on unchanged. A source that is rendered
+with them also unwraps them before each filter, test, method and index.
 """
 
 import re
@@ -51,9 +51,9 @@ _ARGUMENT: Final = re.compile(r"""(?!(?:and|or|else|is)\Z)[\w"'\[{-]""")
 _IS_NULL: Final = "{0} is undefined or {0} is none or {0} is sequence and none in {0}"
 _DEFAULTS: Final = {"default", "d", DEFAULT}
 _UNWRAPPING: Final = {DEFAULT, "pluralize", *FORMATS, *OF_DATES}
-"""Filters that understand carriers."""
+"""Filters that unwrap their input themselves."""
 _PICKING: Final = {*_DEFAULTS, "first", "last", "min", "max", "random", "attr"}
-"""Filters whose result can be a carrier."""
+"""Filters whose result can be a wrapped value."""
 _OF_ALL: Final = {"tojson", "pprint", "urlencode", "text"}
 """Filters that also read the values inside a list or an object."""
 _CONVERSION: Final = re.compile(r"%[-+ #.0-9]*+([a-zA-Z])")
@@ -67,9 +67,10 @@ _NO_NUMBERS: Final = {"text", "other"}
 
 
 class CoercionNeeds(NamedTuple):
-    """The values that need further changes: decimal `zeros` as text, `cells`, and `marks` of nulls.
+    """The special values that a template must be rewritten for.
 
-    `joins`: the version is from before 1.0, so its `+` joins texts.
+    These are `zeros` in strings such as `"0.00"`, imported `cells`, and the `marks` that replace nulls.
+    `joins`: the template version is from before 1.0, so its `+` joins texts.
     """
 
     zeros: bool = False
@@ -79,7 +80,10 @@ class CoercionNeeds(NamedTuple):
 
 
 class TagRewriter:
-    """Reads one tag. Tokens keep the space before them, so that unchanged parts stay as they were written."""
+    """Parses one template tag, and rewrites its expressions to coerce their operands.
+
+    Tokens keep the space before them, so that unchanged parts stay as they were written.
+    """
 
     def __init__(self, code: str, line: int, needs: CoercionNeeds, *, once: bool = False) -> None:
         self._guarded_coercion = partial(guarded_coercion, once=once)
@@ -89,6 +93,7 @@ class TagRewriter:
         self._has_wrapped = needs.cells or needs.marks
 
     def rewrite(self, *, is_statement: bool) -> str:
+        """Return the tag's rewritten code. Raises `SyntaxError` for a tag that must stay unchanged."""
         word = self._peek() if is_statement else ""
         if word not in {"", "if", "elif", "for", "set", "with", "macro", "call", "do"}:
             raise SyntaxError
@@ -104,15 +109,17 @@ class TagRewriter:
         return code + join_code(self._parse_list(""))
 
     def _peek(self) -> str:
+        """Return the next token without consuming it; an empty string at the end."""
         return self._tokens[-1].lstrip() if self._tokens else ""
 
     def _take(self) -> str:
+        """Consume and return the next token, with the space before it."""
         if not self._tokens:
             raise SyntaxError
         return self._tokens.pop()
 
     def _parse_list(self, end: str) -> list[Node]:
-        """The expressions up to `end`, and the signs between them."""
+        """Parse the expressions up to the token `end`, and the separators between them."""
         nodes = list[Node]()
         while self._peek() != end:
             is_sign = self._peek() in {",", ":", "=", "*", "**"}
@@ -143,28 +150,33 @@ class TagRewriter:
     def _parse_boolean_chain(self, word: str, operand: Callable[[], Node]) -> Node:
         node = operand()
         while self._peek() == word:
-            left, sign, right = self._as_condition(node), self._take(), operand()
+            left = self._as_condition(node)
+            sign = self._take()
+            right = operand()
             kind: Literal["other", "unknown"] = "other" if left.kind == right.kind == "other" else "unknown"
             node = Node(left.code + sign + right.code, kind, needs_brackets=True)
         return node
 
     def _as_condition(self, node: Node) -> Node:
+        """Rewrite an expression that is tested for truth, so that a string such as `"0.00"` is false."""
         if self._needs.zeros and node.kind == "unknown":
             return coerce_if_string(Node(node.bracketed()), "truth")._replace(is_unwrapped=False)
         return node
 
     def _may_be_wrapped(self, node: Node) -> bool:
+        """Whether an expression may evaluate to a `Cell` or `Null` wrapper."""
         return self._has_wrapped and node.kind == "unknown" and not node.is_unwrapped
 
     def _unwrap(self, node: Node, use: str, depth: int = 0) -> Node:
-        """An expression whose carriers, down to `depth` levels inside it, have their value for `use`."""
+        """Rewrite code to unwrap each `Cell` and `Null` within `depth` levels for the filter `use`."""
         if not self._may_be_wrapped(node._replace(is_unwrapped=False) if depth else node):
             return node
         if node.coerced and not depth:
             return self._guarded_coercion(
                 node.plain, f'{node.coerced}|{PREFIX}for("{use}", 0)', node.guards, node.kind
             )
-        if has_side_effect(code := node.bracketed()):  # the result of a macro is a text
+        code = node.bracketed()
+        if has_side_effect(code):  # the result of a macro is a text
             return node
         if len(code) > MAX_CODE_LENGTH // 3:
             raise OverflowError
@@ -174,7 +186,7 @@ class TagRewriter:
         return Node(f" ({coerced} else {code})", is_unwrapped=True)
 
     def _parse_arguments(self, use: str, depth: int = 0) -> list[Node]:
-        """The next brackets, with the values in them as for `_used`."""
+        """Parse arguments in brackets, and rewrite them to be plain values for the filter or test `use`."""
         nodes = self._parse_brackets()
         return [
             node if after.code.strip() == "=" else self._unwrap(node, use, depth)
@@ -186,7 +198,8 @@ class TagRewriter:
             return Node(
                 self._take() + self._as_condition(self._parse_comparison()).code, "other", needs_brackets=True
             )
-        nodes, signs = [self._parse_arithmetic()], list[str]()
+        nodes = [self._parse_arithmetic()]
+        signs = list[str]()
         while self._peek() in _COMPARISONS:
             signs.append((self._take() if self._peek() == "not" else "") + self._take())
             nodes.append(self._parse_arithmetic())
@@ -204,6 +217,7 @@ class TagRewriter:
         return Node(links[0], "other", needs_brackets=True) if links else nodes[0]
 
     def _as_number(self, node: Node) -> str:
+        """The code of an expression, rewritten to convert a numeric string or cell to a number."""
         return coerce_if_string(self._unwrap(node, "integer"), "number").bracketed()
 
     def _parse_arithmetic(self, level: int = 0) -> Node:
@@ -220,8 +234,9 @@ class TagRewriter:
         return node
 
     def _operation_guards(self, left: Node, sign: str, right: Node) -> list[str]:
-        """The conditions under which the engine would misunderstand an operation."""
-        both, kinds = (left, right), {left.kind, right.kind}
+        """Template conditions, such as `a is string`, under which the operands need coercion."""
+        both = (left, right)
+        kinds = {left.kind, right.kind}
         if sign in ORDER and "text" in kinds:
             return [f"{one.bracketed()} is not string" for one in both if one.kind != "text"]
         if sign in ORDER:
@@ -232,7 +247,7 @@ class TagRewriter:
             if self._may_be_wrapped(one)
             for some in coercion_guards(one, f"{PREFIX}carrier")
         ]
-        if sign == "in" and self._has_wrapped:  # the list may have carriers
+        if sign == "in" and self._has_wrapped:  # the list may contain wrapped values
             guards.append(f"{left.bracketed()} is defined")
         if sign == "in":
             guards += coercion_guards(right, "none")
@@ -243,11 +258,14 @@ class TagRewriter:
         return [*guards, *coercion_guards(left, "string"), *coercion_guards(right, "string")]
 
     def _rewrite_operation(self, left: Node, written: str, right: Node) -> Node:
-        sign, kinds = written.rsplit(maxsplit=1)[-1], {left.kind, right.kind}
+        """Rewrite a binary operation, so that it calls a coercion filter if its operands need one."""
+        sign = written.rsplit(maxsplit=1)[-1]
+        kinds = {left.kind, right.kind}
         unchanged = Node(left.code + written + right.code, needs_brackets=True, is_unwrapped=True)
         if (sign == "*" and "digits" in kinds) or kinds <= {"digits", "text"}:
             return unchanged._replace(kind="text")
-        if not (guards := self._operation_guards(left, sign, right)):
+        guards = self._operation_guards(left, sign, right)
+        if not guards:
             return unchanged._replace(kind="number") if kinds == {"number"} else unchanged
         paths = [one.code for one in (left, right) if one.kind == "unknown" and PATH.fullmatch(one.code)]
         location = f"{self._line} " + ", ".join(f"`{path.strip()}`" for path in paths)
@@ -256,7 +274,8 @@ class TagRewriter:
         guards += [*left.guards, *right.guards]
         if sign == "+" and kinds == {"unknown"}:
             name = PREFIX + ("concatenate" if self._needs.joins else "add")
-            coerced = f'{left.as_operand()}|{name}({right.as_operand()}, "{location}", carriers={self._has_wrapped})'
+            arguments = f'{right.as_operand()}, "{location}", carriers={self._has_wrapped}'
+            coerced = f"{left.as_operand()}|{name}({arguments})"
             return self._guarded_coercion(plain, coerced, guards, "unknown")._replace(is_unwrapped=False)
         rest = f'{right.as_operand()}, "{sign}", "{location}"{", quoted=true" * is_quoted}'
         coerced = f"{' not ' * ('not' in written)}{left.as_operand()}|{PREFIX}operate({rest})"
@@ -281,17 +300,17 @@ class TagRewriter:
                 node = nodes[1]._replace(code=node.code, plain=plain, needs_brackets=False)
         elif first.startswith(('"', "'")):
             node = Node(self._take(), "text" if exact_number(first[1:-1]) is None else "digits")
+        elif first[:1].isdigit():
+            node = Node(self._take(), "number")
         else:
             is_constant = first.lower() in {"true", "false", "none"}
-            node = Node(
-                self._take(), "number" if first[0].isdigit() else "other" if is_constant else "unknown"
-            )
+            node = Node(self._take(), "other" if is_constant else "unknown")
         while self._peek() in {".", "[", "("}:
             node = self._parse_postfix(node)
         return node
 
     def _parse_postfix(self, node: Node) -> Node:
-        """The value with the field, method, index or call that follows it."""
+        """Parse the field, method, index or call that follows a value."""
         if self._peek() == "(":
             arguments = self._parse_brackets()
             if node.code.strip() == "range":
@@ -317,7 +336,8 @@ class TagRewriter:
         return Node(node.code + dot + name + join_code(arguments))
 
     def _parse_index_or_slice(self, node: Node) -> Node:
-        nodes, code = self._parse_brackets(), node.code
+        nodes = self._parse_brackets()
+        code = node.code
         if all(one.code.strip() != ":" for one in nodes):
             return Node(code + join_code([self._unwrap(one, "is") for one in nodes]))
         index = "".join(self._as_number(one) if one.kind == "unknown" else one.code for one in nodes)
@@ -327,16 +347,19 @@ class TagRewriter:
         return Node(guarded_coercion(code + index, coerced, [f"{code} is {PREFIX}carrier"], "unknown").code)
 
     def _parse_filter_chain(self, node: Node) -> Node:
-        """The value with the filters and tests that follow it."""
+        """Parse the filters and tests that follow a value."""
         for _ in range(_MAX_FILTERS + 1):  # each one copies the code before it
-            if (sign := self._peek()) not in {"|", "is"}:
+            sign = self._peek()
+            if sign not in {"|", "is"}:
                 return node
             before = self._take() + (self._take() if self._peek() == "not" else "")
-            name, written = self._peek(), self._take()
+            name = self._peek()
+            written = self._take()
             node = (self._rewrite_test if sign == "is" else self._rewrite_filter)(node, before, name, written)
         raise OverflowError
 
     def _rewrite_test(self, node: Node, before: str, name: str, written: str) -> Node:
+        """Parse the arguments of a test such as `is odd`, and rewrite it to coerce its operands."""
         arguments = self._parse_brackets() if self._peek() == "(" else []
         if not arguments and _ARGUMENT.match(self._peek()):
             arguments = [self._parse_value()]
@@ -357,6 +380,7 @@ class TagRewriter:
         return Node(code + before + written + join_code(arguments), "other", needs_brackets=True)
 
     def _rewrite_filter(self, node: Node, before: str, name: str, written: str) -> Node:
+        """Parse the arguments of a filter, and rewrite the call to coerce its input."""
         arguments = self._parse_filter_arguments(node, name) if self._peek() == "(" else []
         listed = join_code(arguments)
         if name not in _UNWRAPPING:
@@ -382,7 +406,7 @@ class TagRewriter:
         return Node(code, kind, is_unwrapped=name not in _PICKING)
 
     def _unwrap_items(self, node: Node, name: str, arguments: list[Node]) -> Node:
-        """A list whose items have their value for the filter or test that the first argument names."""
+        """Rewrite the input of `map`, `select` or `reject`, so that its items are plain values."""
         inner = arguments[1].code.strip()[1:-1] if arguments and arguments[1].kind == "text" else ""
         if name == "map" and inner.isidentifier() and inner not in _PICKING:
             return self._unwrap(node, inner, depth=1)
@@ -393,7 +417,7 @@ class TagRewriter:
         )
 
     def _parse_filter_arguments(self, node: Node, name: str) -> list[Node]:
-        """The next brackets, with the values that a filter of `node` needs as its arguments."""
+        """Parse the arguments of the filter `name`, and coerce them to the types that it expects."""
         if name in _TEST_POSITIONS:
             return self._replace_test_argument(1 + _TEST_POSITIONS[name], self._parse_brackets())
         if name == "format" and node.kind == "text":
@@ -410,7 +434,7 @@ class TagRewriter:
         return nodes
 
     def _coerce_number_arguments(self, nodes: list[Node], conversions: Sequence[str]) -> list[Node]:
-        """Arguments in their brackets, each as a number unless its conversion is the `s` of `%s`."""
+        """Rewrite each argument to be a number, unless its letter in `conversions` is the `s` of `%s`."""
         changed = list(nodes)
         for at, letter in zip(range(1, len(nodes) - 1, 2), conversions, strict=False):
             if letter != "s" and nodes[at].kind == "unknown" and nodes[at + 1].code.strip() != "=":
@@ -420,7 +444,7 @@ class TagRewriter:
         return changed
 
     def _replace_test_argument(self, at: int, nodes: list[Node]) -> list[Node]:
-        """The arguments of a filter in their brackets. A test at this place becomes that of `meaning`."""
+        """In the arguments of a filter such as `select`, replace the test at `at` with one that coerces."""
         test = nodes[at].code.strip()[1:-1] if at < len(nodes) else ""
         if test == "none" and self._needs.marks:
             return [*nodes[:at], Node(f'"{PREFIX}none"'), *nodes[at + 1 :]]
@@ -432,7 +456,10 @@ class TagRewriter:
         return nodes
 
     def _choose_test(self, test: str, plain: str, coerced: str, other: Node) -> str:
-        """The code for a test against `other`. Only the engine's test tells a missing value from null."""
+        """Choose the code that compares with `other`: minijinja's test, or the one that coerces.
+
+        Only minijinja's test distinguishes a missing value from null.
+        """
         if TESTS[test] in ORDER or self._needs.marks:
             return coerced
         if other.kind in _NO_NUMBERS and not self._needs.cells:
@@ -445,18 +472,22 @@ class TagRewriter:
 
 
 def add_coercion(source: str, needs: CoercionNeeds) -> str:
-    """The source, in which values count as what they mean. Its lines keep their numbers."""
+    """Rewrite a template to coerce its values, so that `"9" < 10` holds. Lines keep their numbers."""
     return _rewrite_tags(source, needs)[0]
 
 
 def lines_without_coercion(source: str) -> list[int]:
-    """The lines of the tags that can stay as they are, because they would become too long."""
+    """The line numbers of tags that get no type coercion, because their rewritten code would be too long."""
     # Short tags rarely reach the limit. Reading them all would take too long for a long source.
     return _rewrite_tags(source, CoercionNeeds(zeros=True, cells=True), shortest=16)[1]
 
 
 def _rewrite_tags(source: str, needs: CoercionNeeds, shortest: int = 0) -> tuple[str, list[int]]:
-    pieces, too_long, done, line = list[str](), list[int](), 0, 1
+    """Return the source with coercion in its tags, and the lines of tags that are too long to rewrite."""
+    pieces = list[str]()
+    too_long = list[int]()
+    done = 0
+    line = 1
     for begin, code in (one for one in tag_contents(source) if len(one[1]) >= shortest):
         start = begin + 2 + code.startswith(("-", "+"))
         old = source[start : begin + 2 + len(code) - code.endswith(("-", "+"))].rstrip()
@@ -472,5 +503,6 @@ def _rewrite_tags(source: str, needs: CoercionNeeds, shortest: int = 0) -> tuple
             too_long.append(line)
         lost_lines = "\n" * (old.count("\n") - new.count("\n"))
         pieces += [source[done:start], new, lost_lines]
-        done, line = start + len(old), line + old.count("\n")
+        done = start + len(old)
+        line = line + old.count("\n")
     return "".join(pieces) + source[done:], too_long

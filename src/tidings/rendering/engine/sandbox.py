@@ -133,12 +133,14 @@ class Engine:
 
         Raises:
             EngineError: a value is missing or invalid, or a limit is exceeded.
-            CarriersNeeded: `operators` must change the source for cells.
+            WrappedValuesNeeded: the source must be rewritten to handle `Cell` values.
         """
         self._budget.left = MAX_OUTPUT
         self._filters.set_locale(locale)
-        if (fuel := MAX_STEPS * (COERCION_STEP_FACTOR if name in self._with_coercion else 1)) != self._fuel:
-            self._environment.fuel = self._fuel = fuel
+        fuel = MAX_STEPS * (COERCION_STEP_FACTOR if name in self._with_coercion else 1)
+        if fuel != self._fuel:
+            self._environment.fuel = fuel
+            self._fuel = fuel
         try:
             shown = self._environment.render_template(name, **variables)
         except _OutputTooLong as error:
@@ -166,7 +168,7 @@ class Engine:
 
 
 def null_error(error: NullError) -> EngineError:
-    """The error for a null that a source cannot use."""
+    """Convert a `NullError` to an `EngineError` that names the variable that is null."""
     return EngineError(str(error), kind="Null", undefined=error.path)
 
 
@@ -176,12 +178,13 @@ class _OutputTooLong(Exception):
 
 
 class _OutputBudget:
-    """Counts the output of values while they are printed, because later the memory is already used."""
+    """Limits the output's length while values are printed, because afterwards the memory is already used."""
 
     def __init__(self) -> None:
         self.left = MAX_OUTPUT
 
     def spend(self, value: Any) -> Any:  # noqa: ANN401 - templates print anything
+        """Count a printed value against the output limit, and return it. None becomes an empty string."""
         if value is None:
             return ""
         self.left -= len(value if isinstance(value, str) else str(value))
@@ -191,23 +194,30 @@ class _OutputBudget:
 
 
 def _qualify_partial_name(name: str, parent: str) -> str:
+    """Prefix a partial's name with the serial number of the template that loads it."""
     # All sources share the environment. The number separates the partials of different templates.
     return f"{_template_serial(parent)}/{name}.{parent.rpartition('.')[2]}"
 
 
 def _template_serial(name: str) -> str:
+    """The serial number at the start of a compiled template's or partial's name."""
     return re.split(r"[/.]", name, maxsplit=1)[0]
 
 
 def _to_engine_error(error: TemplateError) -> EngineError:
-    kind, message = error.kind, error.detail or _LOCATION.sub("", error.message)
-    name, line = error.name, error.line
+    """Convert minijinja's error to one for the author, with the partial and line that caused it."""
+    kind = error.kind
+    message = error.detail or _LOCATION.sub("", error.message)
+    name = error.name
+    line = error.line
     causes = list(_CAUSE.finditer(str(error)))
     if kind == "BadInclude" and causes:  # the author can fix the cause
         inner = causes[-1]
         found, _, detail = inner["words"].partition(": ")
-        kind, message = _CAUSE_KINDS.get(found, "BadInclude"), detail or found
-        name, line = inner["name"], int(inner["line"])
+        kind = _CAUSE_KINDS.get(found, "BadInclude")
+        message = detail or found
+        name = inner["name"]
+        line = int(inner["line"])
     missing = _MISSING_PARTIAL.search(message)
     if kind == "TemplateNotFound" and missing:
         message = f"the partial {missing[1]} does not exist"
@@ -217,5 +227,6 @@ def _to_engine_error(error: TemplateError) -> EngineError:
 
 
 def _unqualified_partial_name(name: str | None) -> str | None:
+    """A partial's name without serial number and extension; None if the name is not a partial's."""
     _, slash, rest = (name or "").partition("/")
     return rest.rpartition(".")[0] if slash else None

@@ -2,8 +2,8 @@
 
 The engine prints null as nothing or as "None", and does not apply defaults to it. So sources that are
 rendered with nulls get their own defaults. If they can read a null, they are rendered a second time with
-marks instead of nulls. A mark in the result shows which variable would have left an empty space.
-The text always comes from the first time, because the engine sorts and groups marks differently.
+markers instead of nulls. A marker in the result shows which variable would have left an empty space.
+The text always comes from the first time, because the engine sorts and groups markers differently.
 
 If `order` has no field `items`, the engine finds the method: `order.items` would be true, and printed as
 Python shows it. Calls of methods, such as `order.items()`, still work.
@@ -26,7 +26,8 @@ METHODS = frozenset(name for name in dir(dict) if not name.startswith("_"))
 _MEMBER = re.compile(rf"\.(?:{'|'.join(sorted(METHODS))})\b(?!\s*+\()")
 
 # Noncharacters (Unicode, section 23.7), which no filter changes and no text contains.
-_BEGIN, _END = "\ufdd0", "\ufdd1"
+_BEGIN = "\ufdd0"
+_END = "\ufdd1"
 _BEGIN_IN_URL = quote(_BEGIN)
 _MARK = re.compile(f"(?:{_BEGIN}|{_BEGIN_IN_URL})(\\d{{1,9}})(?:{_END}|{quote(_END)})")
 
@@ -39,7 +40,10 @@ ReadVariables = dict[str, set[str] | None]
 
 
 class Null:
-    """Replaces null: it is false and empty, and prints as a mark. `null_path` names its variable."""
+    """Stands in for null, to detect where it is printed: it is false and empty, and prints as a marker.
+
+    `null_path` names its variable.
+    """
 
     __slots__ = ("_number", "null_path")
 
@@ -70,7 +74,7 @@ class NullError(ValueError):
 
 
 class NullTracker:
-    """The nulls in a set of variables, each with its path: `user.name`, `items[2].title`."""
+    """Replaces nulls in variables with markers, and traces a printed one to its path, such as `user.name`."""
 
     def __init__(self, variables: Mapping[str, Any]) -> None:
         self._found = [NO_DEFAULT]
@@ -81,7 +85,7 @@ class NullTracker:
         return bool(self._marked)
 
     def marked_variables(self, watched: ReadVariables) -> dict[str, Any]:
-        """The variables with marks instead of their nulls, if one is in a place that is `watched`."""
+        """The variables in which the template can read a null, with markers instead of their nulls."""
         return {
             name: marked
             for name, marked in self._marked.items()
@@ -89,12 +93,12 @@ class NullTracker:
         }
 
     def find_printed_null(self, text: str) -> Null | None:
-        """The null of the first mark in a text."""
+        """The first null whose marker appears in a rendered text."""
         found = (_BEGIN in text or _BEGIN_IN_URL in text) and _MARK.search(text)  # the pattern is slow
         return self._found[int(found[1])] if found and int(found[1]) < len(self._found) else None
 
     def _marked_fields(self, fields: Mapping[str, Any], prefix: str, depth: int) -> dict[str, Any]:
-        """The fields that contain nulls, with marks instead."""
+        """The fields that contain nulls, with a `Null` marker instead of each null."""
         return {
             name: marked
             for name, value in fields.items()
@@ -103,6 +107,7 @@ class NullTracker:
         }
 
     def _mark_nulls(self, value: Any, path: str, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
+        """Replace each null in a value with a `Null` marker, recursively."""
         if value is None:
             self._found.append(Null(len(self._found), path))
             return self._found[-1]
@@ -116,11 +121,12 @@ class NullTracker:
 
 
 def has_truncated_marker(marked: str, text: str) -> bool:
-    """Whether filters have cut a mark, as `upper|first` does. `text` then has a part of the word "None"."""
+    """Whether filters have cut a null's marker, as `upper|first` does. `text` then has a part of "None"."""
     return any(sign in marked and sign not in text for sign in (_BEGIN, _END))
 
 
 def _has_null_in_fields(marked: object, value: object, fields: set[str] | None) -> bool:
+    """Whether one of the `fields` that a template reads contains a null. None means all fields."""
     if fields is None or not isinstance(marked, dict) or not isinstance(value, dict):
         return True
     return any(marked[field] is not value[field] for field in fields if field in value)
@@ -132,7 +138,7 @@ def find_nulls(variables: Mapping[str, Any], encoded: bytes) -> NullTracker | No
 
 
 def with_null_defaults(source: str) -> str:
-    """The source with defaults that also stand in for null."""
+    """Rewrite a template's `default` filters, so that they also replace null."""
 
     def replace_default(found: re.Match[str]) -> str:
         return f"{found[1]}{DEFAULT}" if found[1] else found[0]
@@ -143,7 +149,7 @@ def with_null_defaults(source: str) -> str:
 
 
 def find_read_variables(sources: Sequence[str]) -> ReadVariables:
-    """Everything that the sources can read, so that other nulls cost no second rendering.
+    """The variables and fields that the sources can read, so that other nulls cost no second rendering.
 
     Other words in tags count as names too.
     """
@@ -159,7 +165,7 @@ def find_read_variables(sources: Sequence[str]) -> ReadVariables:
 
 
 class Members(dict[str, Any]):
-    """A JSON object that hides its method if a field with the same name is missing."""
+    """A dict for which a template's `order.items` is undefined, not the method, if the key is missing."""
 
     __slots__ = ("_missed",)
 
@@ -181,11 +187,12 @@ def reads_method_names(source: str) -> bool:
 
 
 def hide_dict_methods(variables: Mapping[str, Any]) -> dict[str, Any]:
-    """The variables with every object in them as `Members`."""
+    """Wrap every object in the variables, so that a missing field such as `items` is not read as a method."""
     return {name: _wrap_dicts(value, 0) for name, value in variables.items()}
 
 
 def _wrap_dicts(value: Any, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
+    """Convert every dict in a value to `Members`, recursively."""
     if depth == MAX_DEPTH:
         return value
     if isinstance(value, dict):

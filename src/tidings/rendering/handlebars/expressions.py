@@ -45,7 +45,7 @@ _OFFSET = re.compile(r"([+-])(\d\d):?00\Z")
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """A helper with its arguments. Each argument is a word or another call."""
+    """A call of a Handlebars helper. Each argument is a word or another call."""
 
     name: str
     arguments: "tuple[str | Call, ...]"
@@ -68,7 +68,7 @@ def parse_tag(text: str, line: int) -> Call:
 
 
 def translate_output(call: Call, scope: NameScope, line: int, filter_: str) -> str:
-    """The expression with the same output as the tag. The filter prints a value as its service does.
+    """Translate a Handlebars tag that prints a value. `filter_` prints it as the original service does.
 
     Raises:
         ConvertError: the tag has no equivalent.
@@ -85,14 +85,15 @@ def translate_output(call: Call, scope: NameScope, line: int, filter_: str) -> s
 
 
 def translate_condition(value: Value, scope: NameScope, line: int) -> str:
-    """The expression that is true if the value is.
+    """Translate a Handlebars value or helper call into the condition of an `if`.
 
     Raises:
         ConvertError: the value has no equivalent.
     """
     if isinstance(value, str):
         return value if _is_literal(value) else scope.find(value, line).or_default()
-    name, arguments = value.name, value.arguments
+    name = value.name
+    arguments = value.arguments
     match name, len(arguments):
         case ("if", 1):
             translated = translate_condition(arguments[0], scope, line)
@@ -116,9 +117,12 @@ def translate_condition(value: Value, scope: NameScope, line: int) -> str:
 def _parse_call(words: list[str], line: int) -> tuple[Call, list[str]]:
     if not words or words[0] in "()=":
         raise ConvertError("a tag without a name", line)
-    name, rest, arguments = words[0], words[1:], list[Value]()
+    name = words[0]
+    rest = words[1:]
+    arguments = list[Value]()
     while rest and rest[0] != ")":
-        word, rest = rest[0], rest[1:]
+        word = rest[0]
+        rest = rest[1:]
         if word == "(":
             inner, rest = _parse_call(rest, line)
             if not rest:
@@ -178,7 +182,8 @@ def _translate_insert_helper(arguments: tuple[Value, ...], scope: NameScope, lin
         case (str() as path,):
             return scope.find(path, line).or_default()
         case (str() as path, str() as default) if default[0] in "\"'":
-            quote, text = default[0], default[1:-1].removeprefix("default=")
+            quote = default[0]
+            text = default[1:-1].removeprefix("default=")
             return scope.find(path, line).or_default(f"default({quote}{text}{quote}, true)")
     raise ConvertError('`insert` takes a name and "default=…"', line)
 
@@ -194,7 +199,7 @@ def _translate_format_date_helper(arguments: tuple[Value, ...], scope: NameScope
 
 
 def _translate_date_pattern(format_: str, line: int) -> str:
-    """The pattern for a date, a time or both.
+    """Translate a SendGrid date format into a CLDR pattern.
 
     Raises:
         ConvertError: it contains a token that SendGrid does not document.

@@ -17,7 +17,7 @@ _LOOP = {"@index": "loop.index0", "@first": "loop.first", "@last": "loop.last"}
 
 @dataclass(frozen=True, slots=True)
 class ValuePath:
-    """The path to a value. Its first `sure` steps always exist.
+    """The path to a template value, such as `order.total`. Its first `sure` steps always exist.
 
     `counts`: the value is a number or key that the loop provides, which is printed the same everywhere.
     """
@@ -48,6 +48,7 @@ class ValuePath:
         return shown if len(written) <= self.sure else f"{shown}|{default}"
 
     def _format_steps(self) -> Iterator[str]:
+        """Each step of the path in template syntax: `order`, `.items`, `[0]`."""
         yield self.steps[0]
         for step in self.steps[1:]:
             if step.isdigit():
@@ -60,7 +61,7 @@ class ValuePath:
 
 @dataclass(frozen=True, slots=True)
 class NameScope:
-    """The scope in which names are looked up. Without a `place`, it contains all variables."""
+    """The scope in which Handlebars names are looked up. Without a `context`, it contains all variables."""
 
     context: ValuePath | None = None
     parent: "NameScope | None" = None
@@ -70,7 +71,7 @@ class NameScope:
     nothing: str | None = None  # the value that is missing in this branch, if there is one
 
     def find(self, path: str, line: int) -> ValuePath:
-        """The path of the value for a Handlebars path.
+        """Resolve a Handlebars path, such as `../name` or `@index`, to the path of a template value.
 
         Raises:
             ConvertError: it has no equivalent.
@@ -92,15 +93,19 @@ class NameScope:
 
     def _starting_scope(self, path: str) -> "tuple[NameScope, str]":
         """The scope in which a path begins, and the rest of the path."""
-        scope, rest = self, path
+        scope = self
+        rest = path
         if path.startswith("@root"):
-            scope, rest = NameScope(), path.removeprefix("@root").lstrip("./")
+            scope = NameScope()
+            rest = path.removeprefix("@root").lstrip("./")
         while rest.startswith("../") or rest == "..":
-            scope, rest = scope.parent or scope, rest[3:]
+            scope = scope.parent or scope
+            rest = rest[3:]
         return scope, rest
 
 
 def _variable_path(path: str, steps: list[str], line: int) -> ValuePath:
+    """The path to a value in the caller's variables. Its first step must be a valid variable name."""
     if not steps:
         raise ConvertError(f"`{path}` is everything that was sent, which has no name here", line)
     if not _NAME.match(steps[0]) or steps[0] in _RESERVED:

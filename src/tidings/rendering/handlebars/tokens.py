@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 
 class ConvertError(ValueError):
-    """Something that cannot be translated, with its line."""
+    """A Handlebars construct cannot be translated. `line` is its line in the source."""
 
     def __init__(self, message: str, line: int) -> None:
         super().__init__(message)
@@ -28,22 +28,24 @@ class Token:
 
     @property
     def as_written(self) -> str:
-        """The tag as the author wrote it, for messages."""
+        """The tag as the author wrote it, for error messages."""
         return f"{{{{{self.sigil}{self.text}}}}}"
 
 
 def tokenize(source: str, *, escapes: bool) -> Iterator[Token]:
-    """Split a source. `escapes`: a backslash before a tag turns it into text.
+    """Split a Handlebars source into text and tags. `escapes`: a backslash turns the next tag into text.
 
     Raises:
         ConvertError: a tag is not closed.
     """
-    at, line = 0, 1
+    at = 0
+    line = 1
     while (begin := source.find("{{", at)) >= 0:
         before = source[at:begin]
         end = _find_tag_end(source, begin, line + before.count("\n"))
         if escapes and before.endswith("\\"):
-            before, begin = before[:-1] + source[begin:end], end
+            before = before[:-1] + source[begin:end]
+            begin = end
         if before:
             yield Token(before, line)
         line += source.count("\n", at, begin)
@@ -56,7 +58,7 @@ def tokenize(source: str, *, escapes: bool) -> Iterator[Token]:
 
 
 def strip_standalone_lines(found: list[Token]) -> list[Token]:
-    """The pieces without lines that only contain a block's tag, which Handlebars does not print."""
+    """Remove the white space of lines that only contain a block's tag, which Handlebars does not print."""
     kept = list(found)
     for at, token in enumerate(found):
         before = found[at - 1] if at else None
@@ -75,6 +77,7 @@ def _is_block_tag(token: Token) -> bool:
 
 
 def _ends_line(before: Token | None, *, first: bool) -> bool:
+    """Whether the token before a tag leaves that tag at the start of a line."""
     if before is None:
         return True
     text = before.text.rstrip(" \t")
@@ -82,6 +85,7 @@ def _ends_line(before: Token | None, *, first: bool) -> bool:
 
 
 def _begins_line(after: Token | None) -> bool:
+    """Whether the token after a tag leaves that tag at the end of a line."""
     if after is None:
         return True
     text = after.text.lstrip(" \t")

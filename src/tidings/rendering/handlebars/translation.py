@@ -66,6 +66,8 @@ class _Block:
 
 @dataclass(slots=True)
 class _Translator:
+    """Translates the tokens of one Handlebars source, and tracks its open blocks and scopes."""
+
     found: list[Token]
     dialect: Dialect
     html: bool
@@ -80,6 +82,7 @@ class _Translator:
         self.names = {name for token in self.found if token.is_tag for name in _WORD.findall(token.text)}
 
     def run(self) -> tuple[str, list[ConvertError]]:
+        """Return the translated source, and an error for each tag that cannot be translated."""
         written = "".join(self._translate_tokens())
         for block in self.blocks:
             self.errors.append(ConvertError(f"{{{{#{block.name}…}}}} is not closed", block.line))
@@ -149,6 +152,7 @@ class _Translator:
         raise self._reject_block(token, call, message)
 
     def _reject_block(self, token: Token, call: Call, message: str) -> ConvertError:
+        """Return the error for an untranslatable block, but open the block, so that its end tag matches."""
         self.blocks.append(_Block(call.name, token.line, "", self.scope))
         return ConvertError(message, token.line)
 
@@ -163,14 +167,15 @@ class _Translator:
         """
         if not isinstance(path, str) or not path:
             raise self._reject_block(token, call, f"{token.as_written} is not translated")
-        outside, value_path = self.scope, self.scope.find(path, token.line)
+        outside = self.scope
+        value_path = self.scope.find(path, token.line)
         self.blocks.append(_Block(call.name, token.line, "{% endif %}", outside))
         inverted = token.sigil == "^"
         self.scope = self._scope_inside(value_path, path, nothing=path if inverted else None)
         return f"{{% if {'not ' if inverted else ''}{value_path.or_default()} %}}"
 
     def _scope_inside(self, value_path: ValuePath, path: str, nothing: str | None = None) -> NameScope:
-        """The scope inside a value.
+        """The name scope inside a block that makes a value its context, such as `{{#with user}}`.
 
         For Postmark, `../` leaves one step of the path, otherwise the whole block.
         """
@@ -187,7 +192,9 @@ class _Translator:
     def _open_each_loop(self, at: int, token: Token, call: Call, aliases: list[str]) -> str:
         if len(call.arguments) != 1 or not isinstance(call.arguments[0], str):
             raise self._reject_block(token, call, f"{token.as_written} is not translated")
-        path, outside, taken = call.arguments[0], self.scope, set(self.names)
+        path = call.arguments[0]
+        outside = self.scope
+        taken = set(self.names)
         value_path = self.scope.find(path, token.line)
         parent = (
             self._scope_inside(value_path, path) if self.dialect == "postmark" and path != "." else outside
@@ -200,7 +207,8 @@ class _Translator:
             ),
             1,
         )
-        named, key = dict(outside.named), None
+        named = dict(outside.named)
+        key = None
         if aliases:
             named[aliases[0]] = item
         if at in self.keyed or (len(aliases) > 1 and "key" in aliases[1]):
@@ -233,7 +241,8 @@ class _Translator:
         block = self.blocks[-1]
         if block.has_else:
             raise ConvertError(f"{token.as_written} follows the last {{{{else}}}} of its block", token.line)
-        self.scope, block.has_else = block.outside, call is None
+        self.scope = block.outside
+        block.has_else = call is None
         if call is None:
             return "{% else %}"
         if block.name == "each" or call.name not in CONDITIONS:
@@ -293,7 +302,7 @@ def _guess_singular(plural: str) -> tuple[str, ...]:
 
 
 def _escape_delimiters(text: str) -> str:
-    """Text in which nothing looks like a tag. Ids in a style sheet get a space for that."""
+    """Escape `{{`, `{%` and `{#` in literal text. Before an id in a style sheet, a space does that."""
     escaped = _ID.sub("{ #", text)
     for begin in ("{{", "{%", "{#"):
         escaped = escaped.replace(begin, f'{{{{ "{begin}" }}}}')
@@ -301,13 +310,14 @@ def _escape_delimiters(text: str) -> str:
 
 
 def _add_trim_markers(tag: str, trims: tuple[bool, bool]) -> str:
+    """Add `-` on each side of a translated tag on which Handlebars' `~` trimmed white space."""
     if not tag.startswith("{") or not any(trims):
         return tag
     return f"{tag[:2]}{'-' if trims[0] else ''}{tag[2:-2]}{'-' if trims[1] else ''}{tag[-2:]}"
 
 
 def _translate_link_tag(text: str, before: str, *, html: bool) -> str | None:
-    """The link that a provider inserts for the tag; None for any other tag."""
+    """Translate a provider's tag for an unsubscribe or preferences link; None for any other tag."""
     if text in _LINKS:
         return _LINKS[text]
     found = _POSTMARK_LINK.match(text)

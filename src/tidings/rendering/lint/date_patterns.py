@@ -31,7 +31,7 @@ _OF_STRFTIME = dict(
 
 @dataclass(frozen=True, slots=True)
 class MistakenPattern:
-    """A `pattern` that is probably a mistake, with the reason (`why`) and a replacement (`instead`)."""
+    """A date `pattern` that is probably a mistake, with the reason (`why`) and a replacement (`instead`)."""
 
     pattern: str
     why: str
@@ -49,7 +49,7 @@ def mistaken_patterns(source: str) -> Iterator[MistakenPattern]:
 
 
 def fix_date_patterns(source: str) -> str:
-    """The source with all mistaken patterns replaced."""
+    """Replace date patterns that are probably mistakes, such as `YYYY-MM-DD` with `yyyy-MM-dd`."""
 
     def fix_pattern(found: re.Match[str]) -> str:
         mistaken = _check_date_pattern(found["pattern"][1:-1])
@@ -64,6 +64,7 @@ def fix_date_patterns(source: str) -> str:
 
 
 def _check_date_pattern(pattern: str) -> MistakenPattern | None:
+    """Return the probable mistakes in a date pattern with a correction, or None if there are none."""
     if pattern in _NAMED or "\\" in pattern:
         return None
     if _STRFTIME.search(pattern):
@@ -71,9 +72,12 @@ def _check_date_pattern(pattern: str) -> MistakenPattern | None:
         return MistakenPattern(pattern, "codes with a % are not supported", instead)
     pieces = [run for piece in _PIECES.findall(pattern) for run in _split_fields(piece)]
     fields = [piece for piece in pieces if piece[0] in _FIELDS and not _is_word(piece)]
-    reasons, written, at = list[str](), list[str](), 0
+    reasons = list[str]()
+    written = list[str]()
+    at = 0
     for piece in pieces:
-        why, instead = "", piece
+        why = ""
+        instead = piece
         if _is_word(piece):
             why = f"{piece} is read as a part of the date, unless it is in quotes"
             instead = "d" if piece == "Do" else f"'{piece}'"  # how Moment.js counts days
@@ -98,30 +102,38 @@ def _is_word(piece: str) -> bool:
 
 
 def _suggest_field(fields: Sequence[str], at: int) -> tuple[str, str]:
-    """The reason why a field is probably wrong here, and the field that is meant.
-
-    No reason if it is right.
-    """
-    field, letters = fields[at], [each[0] for each in fields]
-    letter, length = field[0], len(field)
+    """Return why a date field is probably wrong, and its correction. The reason is empty if it is right."""
+    field = fields[at]
+    letters = [each[0] for each in fields]
+    letter = field[0]
+    length = len(field)
     before = letters[at - 1] if at else ""
     beside = {before, *letters[at + 1 : at + 2]}
-    why, meant = "", field
+    why = ""
+    meant = field
     match letter:
         case "Y" if "w" not in letters:
-            why, meant = f"{field} is the year that the week belongs to, not the date", "y" * length
+            why = f"{field} is the year that the week belongs to, not the date"
+            meant = "y" * length
         case "D" if not {"M", "L", "m"}.isdisjoint(letters):
-            why, meant = f"{field} is the day of the year", "d" * min(length, 2)
+            why = f"{field} is the day of the year"
+            meant = "d" * min(length, 2)
         case "d" if length > 2:  # noqa: PLR2004 - a day has two digits
-            why, meant = f"{field} is not a weekday", "EEE" if length == 3 else "EEEE"  # noqa: PLR2004 - the short form
+            why = f"{field} is not a weekday"
+            meant = "EEE" if length == 3 else "EEEE"  # noqa: PLR2004 - the short form
         case "m" if before not in _HOURS and "s" not in beside and not beside.isdisjoint("dDyYE"):
-            why, meant = f"{field} is the minute", "M" * length
+            why = f"{field} is the minute"
+            meant = "M" * length
         case "M" if before in _HOURS:
-            why, meant = f"{field} is the month", "m" * length
+            why = f"{field} is the month"
+            meant = "m" * length
         case "S" if before in {"m", "M"}:
-            why, meant = f"{field} is a fraction of a second", "s" * length
+            why = f"{field} is a fraction of a second"
+            meant = "s" * length
         case "A" if not _HOURS.isdisjoint(letters):
-            why, meant = f"{field} is the millisecond of the day", "a"
+            why = f"{field} is the millisecond of the day"
+            meant = "a"
         case "h" | "K" if {"a", "b", "B", "A"}.isdisjoint(letters):
-            why, meant = f"{field} counts to 12 and does not say which half of the day", "H" * length
+            why = f"{field} counts to 12 and does not say which half of the day"
+            meant = "H" * length
     return why, meant

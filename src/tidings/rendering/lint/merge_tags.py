@@ -57,7 +57,7 @@ _OWN = re.compile(r"(\{\{[^{}]*+\}\}|\{%[^{}]*+\})")
 
 
 def find_merge_tags(source: str) -> Iterator[tuple[str, str, str]]:
-    """All such placeholders in the source, each once: the placeholder, its service, and the replacement."""
+    """Yield each placeholder of another service, such as `*|FNAME|*`, once, with service and replacement."""
     text = TAGS.sub(" ", source)
     seen = set[str]()
     for pattern, owner in _TAGS:
@@ -68,7 +68,7 @@ def find_merge_tags(source: str) -> Iterator[tuple[str, str, str]]:
 
 
 def translate_merge_tags(source: str, *, html: bool, owner: str | None = None) -> str:
-    """The source with variables and conditions in place of such placeholders, where they have equivalents.
+    """Replace other services' placeholders with variables and conditions, where they have equivalents.
 
     With an `owner`, only placeholders of that service count. Date patterns of other libraries are also
     translated.
@@ -87,7 +87,7 @@ def translate_merge_tags(source: str, *, html: bool, owner: str | None = None) -
 
 
 def format_link(address: str, source: str, at: int, label: str | None = None, *, html: bool) -> str:
-    """A link in HTML; inside a tag and in plain text only its address. `at` is the position in the source."""
+    """An unsubscribe or preferences link for position `at`; in a tag or in plain text, only its address."""
     if not html or source.rfind("<", 0, at) > source.rfind(">", 0, at):
         return address
     return f'<a href="{address}">{label or ("Preferences" if address == PREFERENCES else "Unsubscribe")}</a>'
@@ -103,20 +103,23 @@ def _translate_merge_tag(tag: str) -> str:
 
 
 def _translate_condition(text: str) -> str:
-    """The translated condition.
+    """Translate the condition of Mailchimp's `*|IF:…|*`.
 
     It also works without a value, so that callers need not send a variable that is only tested.
     """
     found = _COMPARISON.fullmatch(text)
     if found is None:
         return f'{text.lower()}|default("")'
-    name, sign, value = found[1].lower(), "==" if found[2] == "=" else found[2], found[3].strip("\"' ")
+    name = found[1].lower()
+    sign = "==" if found[2] == "=" else found[2]
+    value = found[3].strip("\"' ")
     if value.isdecimal():
         return f"{name}|default(0) {sign} {value}"
     return f'{name}|default("") {sign} "{value}"'
 
 
 def _suggest_replacement(tag: str) -> str:
+    """The template tag to write instead of another service's placeholder."""
     if _CONDITION.match(tag):
         return "{% if … %}…{% endif %}"
     lowered = tag.lower()

@@ -129,13 +129,14 @@ def find_unnoticed_mistake(source: str) -> str | None:
         else:
             continue
         return (
-            f"line {_line_number_at(source, begin)}: {what} could use too much memory. Compute the value in your "
-            "application"
+            f"line {_line_number_at(source, begin)}: {what} could use too much memory. "
+            "Compute the value in your application"
         )
     return None
 
 
 def _explain_foreign_syntax(message: str, source: str, line: int | None) -> str | None:
+    """Add advice to an error that the syntax of another template language, such as Liquid, has caused."""
     unknown = _UNKNOWN.search(message)
     if unknown:
         known = _STATEMENTS.get(unknown[1] or "") or _FILTERS.get(unknown[2] or "")
@@ -152,10 +153,10 @@ def _explain_foreign_syntax(message: str, source: str, line: int | None) -> str 
 def _explain_common_mistake(message: str, source: str) -> str | None:
     if "end of input, expected end of block" in message:
         return _describe_unclosed_block(source)
-    if "unknown statement end" in message and (
-        unclosed := _describe_unclosed_block(source, before_others=True)
-    ):
-        return unclosed
+    if "unknown statement end" in message:
+        unclosed = _describe_unclosed_block(source, before_others=True)
+        if unclosed:
+            return unclosed
     return next((f"{message}; {here}" for pattern, here in _HINTS if pattern.search(message)), None)
 
 
@@ -175,7 +176,8 @@ def _describe_unclosed_block(source: str, *, before_others: bool = False) -> str
         opened = [] if before_others else opened
     if not opened:
         return None
-    last, line = opened[-1], _line_number_at(source, opened[-1].start())
+    last = opened[-1]
+    line = _line_number_at(source, opened[-1].start())
     return f"line {line}: `{last[0][:60]}` is not closed. Write {{% end{last[2]} %}} where it ends"
 
 

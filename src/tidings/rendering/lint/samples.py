@@ -36,7 +36,7 @@ def build_sample(
 
 
 def _nest_examples(examples: Mapping[Path, Any]) -> Any:  # noqa: ANN401 - any JSON
-    """A value that contains each example at the end of its path."""
+    """Build nested objects and lists that contain each example at its path."""
     inside = dict[str, dict[Path, Any]]()
     for path, example in examples.items():
         if path:
@@ -56,6 +56,7 @@ def _choose_example(path: Path, known: object) -> object:
 
 
 def _example_by_name(path: Path) -> object:
+    """Guess an example value from a variable's name, such as an address for `email`."""
     name = next((step for step in reversed(path) if step not in {ITEM, VALUE}), _KEY)
     if path[-1] == ITEM:
         name = name.removesuffix("s")

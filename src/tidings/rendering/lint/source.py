@@ -40,7 +40,7 @@ _NUL = "it contains a NUL character, which cannot be stored"
 
 
 class _Field(NamedTuple):
-    """A field with its source.
+    """A template field, such as an email's subject in one locale, with its source.
 
     `is_generated`: it has no author. `may_be_empty`: null leaves the field out.
     """
@@ -125,7 +125,7 @@ class TemplateReader:
         return sorted([*found, *uses.keys() & {MUTE_URL}])
 
     def unfit_for_null(self) -> dict[Channel, set[str]]:
-        """For each channel, the names that a locale always prints. Null would leave an empty space."""
+        """For each channel, the variables that must not be null, because a locale always prints them."""
         names: dict[Channel, set[str]] = {channel: set() for channel in Channel}
         for field in self._fields:
             if not field.may_be_empty:
@@ -150,7 +150,7 @@ class TemplateReader:
         ]
 
     def sample(self, given: Mapping[str, Any], lacking: Collection[str] = ()) -> dict[str, Any]:
-        """The `given` values, with examples for the others that callers send, and for the `lacking`."""
+        """Sample variables: the `given` ones, and examples for others that callers send or are `lacking`."""
         left_out = PROVIDED | set(self.provided_variables()).difference(lacking, given)
         return build_sample(
             (use for use in self._all_variable_uses() if use.path[0] not in left_out), lacking, given
@@ -159,7 +159,7 @@ class TemplateReader:
     def warnings(self, locales: Mapping[Channel, str] | None = None) -> Iterator[RenderWarning]:
         """Warnings about text that was written for another service or library, and has another meaning here.
 
-        Others are about tags whose values can lose their meaning. With `locales`, only one locale of each
+        Others are about tags whose values may be coerced wrongly. With `locales`, only one locale of each
         channel is read.
         """
         for field in self._fields:
@@ -268,7 +268,7 @@ def uses_partials(source: str) -> bool:
 
 
 def _is_used_as_provided_object(name: str, uses: Collection[VariableUse]) -> bool:
-    """Whether the uses fit the object that workers provide: they read its fields, or only test it."""
+    """Whether a template uses a name such as `sender` as an object: it reads its fields, or only tests it."""
     fields = {use.path[1] for use in uses if len(use.path) > 1}
     if not uses or any(use.always_printed for use in uses):
         return False
@@ -278,6 +278,7 @@ def _is_used_as_provided_object(name: str, uses: Collection[VariableUse]) -> boo
 
 
 def _foreign_syntax_warnings(source: str) -> Iterator[str]:
+    """Warnings about placeholders and date patterns that were written for another service or library."""
     for tag, owner, instead in find_merge_tags(source):
         yield f"{tag} ({owner}), which is sent unchanged. Write {instead}"
     for mistaken in mistaken_patterns(source):

@@ -27,7 +27,7 @@ _CERTAIN, _VARIABLE, _SUM, _SUM_AS_TEXT = range(4)
 
 
 class _BracketLevel:
-    """The state of one level of brackets: the finished expressions, and the terms of the current one."""
+    """Tracks whether the expressions in one pair of brackets contain a `+` that may either add or join."""
 
     def __init__(self) -> None:
         self.worst = _CERTAIN
@@ -37,9 +37,14 @@ class _BracketLevel:
         self.has_quoted = False
 
     def end_expression(self) -> None:
-        """End the current expression."""
+        """Record the ambiguity of the current expression in `worst`, and start the next expression."""
         self.worst = _SUM_AS_TEXT if _SUM_AS_TEXT in self.terms else self.worst  # no format helps
-        known = _CERTAIN if _CERTAIN in self.terms else _SUM if len(self.terms) > 1 else self.terms[0]
+        if _CERTAIN in self.terms:
+            known = _CERTAIN
+        elif len(self.terms) > 1:
+            known = _SUM
+        else:
+            known = self.terms[0]
         if known == _SUM and self.has_quoted:
             self.worst = _SUM_AS_TEXT
         elif not self.counts and not self.is_condition:
@@ -50,6 +55,7 @@ class _BracketLevel:
 
 
 def _rate_ambiguity(code: str, names: dict[str, int]) -> int:
+    """Rate how unclear it is whether an expression's `+` adds or joins, from `_CERTAIN` to `_SUM_AS_TEXT`."""
     levels = [_BracketLevel()]
     for word in _TOKEN.findall(code):
         level = levels[-1]
@@ -77,13 +83,17 @@ def _rate_ambiguity(code: str, names: dict[str, int]) -> int:
 
 
 def _uses_ambiguous_sum(code: str, names: dict[str, int], *, is_printed: bool) -> bool:
+    """Whether a tag prints or tests the result of a `+` that may either add or join."""
     if not is_printed and not _CONDITION.match(code):
         return False
     return _rate_ambiguity(code, names) >= (_SUM if is_printed else _SUM_AS_TEXT)
 
 
 def line_of_ambiguous_sum(source: str) -> int | None:
-    """The first line that prints or tests such a result, or passes it to a macro. `set` is followed."""
+    """The first line that uses the result of a `+` that may either add or join.
+
+    A use prints it, tests it or passes it to a macro. Assignments with `set` are followed.
+    """
     names = dict[str, int]()
     for begin, written in tag_contents(source):
         code = written.strip("+-")

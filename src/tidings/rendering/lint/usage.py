@@ -13,9 +13,11 @@ Names = Mapping[str, Path | None]
 
 def find_variable_uses(source: str) -> list[VariableUse]:
     """All uses of variables, in the order of the source."""
-    names, found = _NameBindings(), list[VariableUse]()
+    names = _NameBindings()
+    found = list[VariableUse]()
     for begin, code in tag_contents(source):
-        tag, printed = ExpressionReader(code.strip("-+"), names.known), None
+        tag = ExpressionReader(code.strip("-+"), names.known)
+        printed = None
         if source.startswith("{%", begin):
             names.read_statement(tag)
         else:
@@ -28,7 +30,7 @@ def find_variable_uses(source: str) -> list[VariableUse]:
 
 @dataclass(slots=True)
 class _Block:
-    """An open block, with the meaning of its names `before` it and `after` it.
+    """An open template block, with the bindings of its names `before` it and `after` it.
 
     An `if` defines a name for the following text only if all its branches do, and one of them is an `else`.
     """
@@ -40,7 +42,7 @@ class _Block:
 
 
 class _NameBindings:
-    """Tracks the meaning of names, statement by statement."""
+    """Tracks the names that a template defines with `for`, `set` and the like, and their variables."""
 
     def __init__(self) -> None:
         self.known: dict[str, Path | None] = {"self": None}  # the blocks of the source
@@ -76,7 +78,8 @@ class _NameBindings:
             tag.read_expression(tested=True)
 
     def _read_for(self, tag: ExpressionReader) -> None:
-        names, items = tag.read_names_until("in"), tag.read_expression(ends={"if", "recursive"}).use
+        names = tag.read_names_until("in")
+        items = tag.read_expression(ends={"if", "recursive"}).use
         known = dict[str, Path | None].fromkeys((*names, "loop", "recursive"))
         if items and names and items.path[-1] == VALUE:  # `for key, value in …`
             known[names[-1]] = items.path
@@ -87,7 +90,8 @@ class _NameBindings:
         tag.read_expression(tested=True)
 
     def _read_set(self, tag: ExpressionReader) -> None:
-        is_attribute, names = tag.peek(1) == ".", tag.read_names_until("=")
+        is_attribute = tag.peek(1) == "."
+        names = tag.read_names_until("=")
         values = [value.path for value in tag.read_arguments().values()]
         known = dict(zip(names, values, strict=True)) if len(values) == len(names) else dict.fromkeys(names)
         if not values:  # `set name`, with a text that ends at `endset`
@@ -105,6 +109,7 @@ class _NameBindings:
         self.known |= names
 
     def _end_branch(self, word: str) -> None:
+        """Restore the outer bindings of names at an `elif`, an `else` or the end of a block."""
         block = self._blocks[-1]
         if block.is_condition:
             names = block.before if block.after is None else block.before.keys() & block.after.keys()

@@ -43,7 +43,7 @@ _READ = name_set("alt hidden href style")
 
 
 def text_from_html(html: str) -> tuple[str, bool]:
-    """The text that a reader of the HTML would see, as a template, and whether it is right for all values.
+    """Convert an HTML template to a text template. Also return whether that is right for all values.
 
     Paragraphs are separated, list items have a dash or their number, links become `label (url)`, and images
     become their `alt`. Expressions and statements do not change. They must not contain signs that trim white
@@ -74,13 +74,13 @@ def text_from_html(html: str) -> tuple[str, bool]:
 
 
 def text_from_rendered_html(html: str) -> str:
-    """The text that a reader of finished HTML would see. Braces in it are text."""
+    """Convert rendered HTML to the plain text that its reader would see. Braces in it are literal."""
     return text_from_html(html.replace("{", "&#123;"))[0].replace(_BRACE, "{")
 
 
 @dataclass(slots=True)
 class _Table:
-    """The columns with a heading, the `last` of them, and the `marks` of empty cells in the current row."""
+    """An open HTML table: its columns with a heading, the `last` of them, and `marks` for empty cells."""
 
     headed: set[int] = field(default_factory=set)
     last: int = 0
@@ -90,7 +90,7 @@ class _Table:
 
 @dataclass(slots=True, eq=False)
 class _Element:
-    """An open element, with what its content inherits. `selectors` are the bits of the `Sheet`."""
+    """An open HTML element, with the styles that its content inherits. `selectors`: see `StyleSheet`."""
 
     name: str
     computed: ComputedStyle
@@ -106,7 +106,7 @@ class _Element:
 
 
 class _HtmlConverter:
-    """Converts elements into white space, marks and addresses."""
+    """Converts HTML to plain text: elements become white space, list markers and link addresses."""
 
     def __init__(self, sheet: StyleSheet) -> None:
         self._out = TextWriter()
@@ -121,15 +121,18 @@ class _HtmlConverter:
         self._links: list[tuple[str, int]] = []
 
     def finish(self) -> str:
+        """Close the open lists, and return the plain text."""
         while self._lists:
             self._end_list()
         return "".join(self._out.parts).strip() + "\n"
 
     def is_exact(self) -> bool:
+        """Whether the generated text template matches the HTML for all values of its variables."""
         return self._out.exact and not self._sheet.varies
 
     def handle_text(self, source: str) -> None:
-        text, inside = unescape(source).translate(_INVISIBLE), self._open[-1]
+        text = unescape(source).translate(_INVISIBLE)
+        inside = self._open[-1]
         if inside.unseen or not text:
             return
         if inside.script:
@@ -160,6 +163,7 @@ class _HtmlConverter:
             self._write(_escape_braces(text))
 
     def _write(self, text: str) -> None:
+        """Write text to the output. If the font has changed, digits are separated from those before them."""
         if self._lettering != self._open[-1].lettering:
             self._lettering = self._open[-1].lettering
             self._out.request_gap(Gap.EDGE)
@@ -181,6 +185,7 @@ class _HtmlConverter:
             self._write(tag)
 
     def handle_statements(self, source: str) -> None:
+        """Copy only the `{% … %}` tags of a comment or other invisible markup to the output."""
         for tag in filter(is_statement, TAGS.findall(source)):
             self.handle_template_tag(tag)
 
@@ -190,7 +195,8 @@ class _HtmlConverter:
             self.handle_end_tag("head")
         while piece.name in _ENDED_BY.get(self._open[-1].name, ()):
             self._close_element()
-        parent, element = self._open[-1], self._build_element(piece.name, attributes)
+        parent = self._open[-1]
+        element = self._build_element(piece.name, attributes)
         if "{" in piece.head and not parent.unseen and _text_varies(piece.head, attributes, self._sheet):
             self._out.exact = False
         if piece.name not in VOID:
@@ -209,10 +215,8 @@ class _HtmlConverter:
         computed = self._compute_style(name, f"{style};{attributes.get('style', '')}")
         lettering = computed.lettering or attributes.get("size", "")
         outer = parent.lettering if _RELATIVE_SIZE.match(lettering) else 0
-        span, is_layout = (
-            attributes.get("colspan", "")[:3],
-            attributes.get("role") in {"presentation", "none"},
-        )
+        span = attributes.get("colspan", "")[:3]
+        is_layout = attributes.get("role") in {"presentation", "none"}
         return _Element(
             name,
             computed,
@@ -248,7 +252,8 @@ class _HtmlConverter:
             case "li":
                 self._start_list_item(attributes.get("value", ""))
             case "tr" if table := self._open[-1].table:
-                table.column, table.marks = 0, ""
+                table.column = 0
+                table.marks = ""
             case "td" | "th":
                 self._out.request_space()
 
@@ -266,7 +271,8 @@ class _HtmlConverter:
             self._break_around_block(name)
 
     def _close_element(self) -> None:
-        element, parent = self._open.pop(), self._open[-1]
+        element = self._open.pop()
+        parent = self._open[-1]
         self._open_names[element.name] -= 1
         if not element.unseen:
             if element.struck and not parent.struck:
@@ -278,7 +284,9 @@ class _HtmlConverter:
 
     def _end_cell(self, cell: _Element, table: _Table) -> None:
         """Mark empty cells below headings, so that the cells after them keep their columns."""
-        parts, column, table.column = self._out.parts, table.column, table.column + cell.span
+        parts = self._out.parts
+        column = table.column
+        table.column = table.column + cell.span
         first = next((at for at in range(cell.begin, len(parts)) if parts[at].strip()), None)
         # Layouts use `th` for their columns, and a single heading is a title.
         columns = range(column, min(table.column, table.last)) if cell.name == "td" else ()
@@ -296,9 +304,11 @@ class _HtmlConverter:
         if cell.name == "th" or self._open[-2].name == "thead":
             table.headed.add(column)
             table.last = max(table.last, column)
-        parts[first], table.marks = table.marks + parts[first], ""
+        parts[first] = table.marks + parts[first]
+        table.marks = ""
 
     def _break_around_block(self, name: str) -> None:
+        """Request the line break or blank line before or after a block element."""
         nested = name in {"ol", "ul"} and self._lists
         if name in _PARAGRAPHS or name in _ON_ITS_LINE:
             self._out.ensure_line_breaks(2 if name in _PARAGRAPHS and not nested else 1)
@@ -306,8 +316,10 @@ class _HtmlConverter:
     def _start_list_item(self, value: str) -> None:
         self._out.write_text("- ")
         if self._lists:
-            open_list, position = self._lists[-1], len(self._out.parts) - 1
-            loops, branches = self._loops - open_list.loops, self._branches - open_list.branches
+            open_list = self._lists[-1]
+            position = len(self._out.parts) - 1
+            loops = self._loops - open_list.loops
+            branches = self._branches - open_list.branches
             open_list.items.append(ListItem(position, value, loops, branched=branches > 0))
 
     def _end_list(self) -> None:
@@ -328,7 +340,7 @@ class _HtmlConverter:
 
 
 def _text_varies(head: str, attributes: Mapping[str, str], sheet: StyleSheet) -> bool:
-    """Whether the template tags in a start tag can change its look, or choose between its attributes."""
+    """Whether the template tags in a start tag can change its style, or choose between its attributes."""
     if "" in attributes and ("{{" in head or not _READ.isdisjoint(attributes)):
         return True
     chosen = (name for name, value in attributes.items() if "" in attributes or "{" in value)

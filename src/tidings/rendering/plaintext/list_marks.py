@@ -20,7 +20,7 @@ _MAX_ROMAN = 3_999
 
 @dataclass(frozen=True, slots=True)
 class ListItem:
-    """A list item: the position of its mark, its `value`, and whether it can be repeated or missing.
+    """An `<li>`: the position of its marker in the output, its `value`, and whether it may repeat or vanish.
 
     `loops`: number of loops around the item inside the list. `branched`: the item depends on a condition.
     """
@@ -33,7 +33,7 @@ class ListItem:
 
 @dataclass(frozen=True, slots=True)
 class HtmlList:
-    """A list with its attributes. `loops` and `branches` are the numbers of those around the list."""
+    """An `<ol>` or `<ul>` with its attributes. `loops` and `branches` count the template blocks around it."""
 
     ordered: bool
     attributes: Mapping[str, str]
@@ -42,7 +42,7 @@ class HtmlList:
     items: list[ListItem] = field(default_factory=list)
 
     def marks(self) -> Iterator[tuple[int, str]]:
-        """The position and the mark of each item.
+        """The output position and the marker, such as `- ` or `2. `, of each item.
 
         All marks are dashes if a number is not known before rendering.
         """
@@ -52,7 +52,9 @@ class HtmlList:
             yield item.position, "- " if number is None else f"{number}. "
 
     def _item_numbers(self) -> Iterator[str | None]:
-        write, step = _numeral_formatter(self.attributes), -1 if "reversed" in self.attributes else 1
+        """The number of each item as text; None if it is hidden, or not known before rendering."""
+        write = _numeral_formatter(self.attributes)
+        step = -1 if "reversed" in self.attributes else 1
         first = "1" if step > 0 else str(len(self.items))
         number = _parse_integer(self.attributes.get("start", first))
         for item in self.items:
@@ -72,6 +74,7 @@ class HtmlList:
 
 
 def _loop_index_tag(first: int) -> str:
+    """A template tag that numbers the items of a loop, starting at `first`."""
     return "{{ loop.index }}" if first == 1 else f"{{{{ loop.index + {first - 1} }}}}"
 
 

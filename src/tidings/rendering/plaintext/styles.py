@@ -40,7 +40,7 @@ _KEY = re.compile(r"[.#]?[\w-]++")
 
 
 class Gap(IntEnum):
-    """How far an element stands from its neighbour.
+    """The white space between an HTML element and its neighbour, as plain text must show it.
 
     `EDGE` only separates digits, as small cents from their price. `MARGIN` does not separate punctuation.
     """
@@ -54,7 +54,7 @@ class Gap(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class ComputedStyle:
-    """The appearance of an element. `between` is the gap between its children.
+    """The CSS properties of an element that affect its plain text. `between` is the gap between children.
 
     `lettering` is its own size and position of text. Digits with the same lettering read as one number.
     """
@@ -70,14 +70,15 @@ class ComputedStyle:
 
 
 def compute_style(name: str, style: str) -> ComputedStyle:
-    """The look of an element. The last declaration of a property counts, unless another is `!important`."""
+    """Compute an element's style. The last declaration of a property wins, unless another is `!important`."""
     css: dict[str, str] = {}
     found = _DECLARATION.findall(f"{_DEFAULTS.get(name, '')};{_strip_comments_and_tags(style).lower()}")
     for key, value, _ in sorted(found, key=lambda declaration: bool(declaration[2])):
         css[key] = value.strip()
         if key in {"margin", "padding"} and (sides := value.split()):
             right = sides[:2][-1]
-            css[f"{key}-right"], css[f"{key}-left"] = right, "".join(sides[3:]) or right
+            css[f"{key}-right"] = right
+            css[f"{key}-left"] = "".join(sides[3:]) or right
     between = Gap.LINE if "column" in css.get("flex-direction", "") else Gap.SPACE
     return ComputedStyle(
         hidden=_is_hidden(css),
@@ -93,13 +94,13 @@ def compute_style(name: str, style: str) -> ComputedStyle:
 
 
 def style_varies(style: str) -> bool:
-    """Whether the template tags in these declarations can change an element's look."""
+    """Whether template tags in these CSS declarations can change an element's computed style."""
     style = style.lower()
     return bool(_VARIES.search(style) or _DECLARATION.search(style.partition("{%")[2].rpartition("{%")[0]))
 
 
 class StyleSheet:
-    """The rules that select by element, class, id and ancestors. Rules inside `@media` do not count.
+    """Matches CSS rules to elements by name, class, id and ancestors. It ignores rules inside `@media`.
 
     Each part of a selector is a bit. An element passes on the bits of the parts that its children may
     match next, so no element has to look at its ancestors.
@@ -110,7 +111,8 @@ class StyleSheet:
         self.varies = bool(TAGS.search(source)) and style_varies(source)
         self._parts: list[frozenset[str]] = []
         self._rules: list[tuple[tuple[int, ...], int, str]] = []
-        self._first = self._of_children = 0
+        self._first = 0
+        self._of_children = 0
         self._known: dict[tuple[str, str, str, int], tuple[str, int]] = {}
         for selectors, style in _parse_rules(source):
             computed = compute_style("", style)
@@ -123,13 +125,15 @@ class StyleSheet:
         self._signs = {key[0] for part in self._parts for key in part}
 
     def selects_by(self, attribute: str) -> bool:
-        """Whether a rule reads this attribute."""
+        """Whether any CSS selector depends on this HTML attribute, which can be `class` or `id`."""
         return {"class": ".", "id": "#"}.get(attribute) in self._signs
 
     def match_element(self, name: str, given: Mapping[str, str], inherited: int) -> tuple[str, int]:
-        """The declarations for an element with these attributes, and the bits that its children inherit."""
-        classes, own_id = given.get("class", ""), given.get("id", "")
-        if (key := (name, classes, own_id, inherited)) not in self._known:
+        """Return the CSS declarations that match an element, and the selector bits for its children."""
+        classes = given.get("class", "")
+        own_id = given.get("id", "")
+        key = (name, classes, own_id, inherited)
+        if key not in self._known:
             keys = {name, f"#{own_id}", *(f".{one}" for one in classes.split())}
             matched = sum(1 << at for at, part in enumerate(self._parts) if part <= keys)
             matched &= inherited | self._first
@@ -150,8 +154,9 @@ class StyleSheet:
 
 
 def _parse_rules(sheet: str) -> Iterator[tuple[str, str]]:
-    """The selectors and declarations of each rule that can change a look."""
-    depth, selectors = 0, ""
+    """The selectors and declarations of each CSS rule that can affect the plain text."""
+    depth = 0
+    selectors = ""
     for text, brace in _UP_TO_BRACE.findall(_strip_comments_and_tags(sheet)):
         if not depth:
             selectors = text.rpartition(";")[2]
@@ -166,10 +171,11 @@ def _parse_rules(sheet: str) -> Iterator[tuple[str, str]]:
 
 
 def _relevant_declarations(style: str) -> str:
-    """The declarations that decide a look. The result is short, because it is read for many elements."""
+    """Keep only CSS that affects plain text. The result is short, because it is read for many elements."""
     last: dict[tuple[str, bool], str] = {}
     for name, value, important in _DECLARATION.findall(style):
-        last.pop(key := (name, bool(important)), None)
+        key = (name, bool(important))
+        last.pop(key, None)
         last[key] = f"{name}:{value.strip()[:40]}{'!important' if important else ''}"
     return ";".join(last.values())
 
@@ -191,6 +197,7 @@ def _is_hidden(css: Mapping[str, str]) -> bool:
 
 
 def _gap_on_side(css: Mapping[str, str], side: str) -> Gap:
+    """The white space that this CSS creates on the left or right of an element."""
     display = css.get("display", "")
     if display == "table-cell" or css.get("float", "none") != "none" or css.get("position") == "absolute":
         return Gap.SPACE

@@ -45,7 +45,7 @@ class TextWriter:
         self._narrow = Gap.NONE  # requested, and less than a space
 
     def request_space(self) -> None:
-        """Request a space."""
+        """Request a space before the next text."""
         self._space = True
 
     def request_line_break(self) -> None:
@@ -54,10 +54,11 @@ class TextWriter:
 
     def ensure_line_breaks(self, breaks: int) -> None:
         """Request at least this many line breaks."""
-        self._breaks, self._space = max(self._breaks, breaks), False
+        self._breaks = max(self._breaks, breaks)
+        self._space = False
 
     def request_gap(self, gap: Gap) -> None:
-        """Request the gap beside an element."""
+        """Request the white space that separates an element from its neighbour."""
         if gap is Gap.LINE:
             self.ensure_line_breaks(1)
         elif gap is Gap.SPACE:
@@ -68,7 +69,9 @@ class TextWriter:
     def write_text(self, text: str) -> None:
         """Write words or an expression."""
         self.write_statement(text)
-        self._texts, self._broken, self._gap = self._texts + 1, 0, Gap.NONE
+        self._texts += 1
+        self._broken = 0
+        self._gap = Gap.NONE
 
     def write_statement(self, tag: str) -> None:
         """Write the requested white space, and a tag that prints nothing."""
@@ -76,17 +79,23 @@ class TextWriter:
             self._widen_gap(self.parts[-1][-1:] + tag[:1])
         if self._texts and self._breaks > self._broken:
             self.parts.append("\n" * (self._breaks - self._broken))
-            self._broken, self._gap = self._breaks, Gap.LINE
+            self._broken = self._breaks
+            self._gap = Gap.LINE
         elif self._texts and self._space and not self._broken:
             self.parts.append(" ")
             self._gap = max(self._gap, Gap.SPACE)
         elif self._breaks or self._space:
             self._require_written_gap(Gap.LINE if self._breaks else Gap.SPACE)
-        self._breaks, self._space, self._narrow = 0, False, Gap.NONE
+        self._breaks = 0
+        self._space = False
+        self._narrow = Gap.NONE
         self.parts.append(tag)
 
     def track_branch(self, word: str, elements: object) -> None:
-        """Follow the statement that begins with `word`. Each branch must leave the same `elements` open."""
+        """Track white space across a statement such as `if`, `else` or `endfor`.
+
+        The text is only `exact` if each branch leaves the same HTML `elements` open.
+        """
         if word in {"if", "for"}:
             self._blocks.append(_Block(self._texts, elements, self._gap))
         elif word in {"elif", "else", "endif", "endfor"} and self._blocks:
@@ -110,6 +119,7 @@ class TextWriter:
             self._require_written_gap(Gap.SPACE)
 
     def _require_written_gap(self, gap: Gap) -> None:
+        """Mark the text as not `exact`, unless every branch has already written this much white space."""
         self.exact &= gap <= self._gap
         for block in self._blocks:
             if block.texts == self._texts:

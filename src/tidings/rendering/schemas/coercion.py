@@ -14,7 +14,10 @@ from tidings.rendering.engine.coercion import coerce_to_number
 def coerce_to_schema(
     schema: Mapping[str, Any], values: Mapping[str, Any], *, whole: bool = False
 ) -> Mapping[str, Any]:
-    """Convert values whose schema names only their other form. `whole`: only texts of whole numbers."""
+    """Convert `"7"` to `7`, or the reverse, if the schema allows only that type.
+
+    With `whole`, only strings of integers are converted.
+    """
     try:
         coerced: Mapping[str, Any] = _SchemaNode(schema, [schema]).coerce(dict(values), whole=whole)
     except RecursionError:
@@ -23,20 +26,24 @@ def coerce_to_schema(
 
 
 class _SchemaNode:
-    """The schemas for one place in the variables, with those that they refer to or combine."""
+    """All subschemas that apply at one path in the variables, including those behind `$ref` or `allOf`."""
 
     def __init__(self, root: Mapping[str, Any], given: Iterable[object]) -> None:
-        found, left = dict[int, Mapping[str, Any]](), list(given)
+        found = dict[int, Mapping[str, Any]]()
+        left = list(given)
         while left:
-            if isinstance(one := left.pop(), Mapping) and id(one) not in found:
+            one = left.pop()
+            if isinstance(one, Mapping) and id(one) not in found:
                 found[id(one)] = one
                 left += [part for word in ("allOf", "anyOf", "oneOf") for part in one.get(word, ())]
                 left += [one.get("then"), one.get("else"), _resolve_reference(root, one.get("$ref", ""))]
-        self._root, self._schemas = root, list(found.values())
+        self._root = root
+        self._schemas = list(found.values())
         self._named = {key for one in self._schemas for key in _subschemas_by_key(one)}
         self._inner: dict[str | int | None, _SchemaNode] = {}
 
     def coerce(self, value: Any, *, whole: bool) -> Any:  # noqa: ANN401 - any JSON
+        """Convert the numbers and numeric strings in a value, recursively, to the types in the schema."""
         if not self._schemas:
             return value
         if isinstance(value, dict):
@@ -51,13 +58,14 @@ class _SchemaNode:
 
     @cached_property
     def _allowed_types(self) -> set[type]:
-        """`str` if a schema names texts, and `int` if one names numbers."""
+        """A set with `str` if a subschema allows strings, and `int` if one allows numbers."""
         kinds = {"string": str, "integer": int, "number": int}
         values = [type(value) for one in self._schemas for value in one.get("enum", [one.get("const")])]
         named = [kind for one in self._schemas for name, kind in kinds.items() if name in one.get("type", ())]
         return {int if kind is float else kind for kind in (*values, *named)} & {str, int}
 
     def _child_node(self, key: str | int) -> "_SchemaNode":
+        """The schema node for a field or list index of this value."""
         known = key if key in self._named else None
         if known not in self._inner:
             parts = [part for one in self._schemas for part in _subschemas_for_key(one, known)]
@@ -66,12 +74,13 @@ class _SchemaNode:
 
 
 def _subschemas_by_key(schema: Mapping[str, Any]) -> dict[str | int | None, object]:
-    """The schemas of single fields and items."""
+    """The subschemas in `properties` and `prefixItems`, by field name or index."""
     return {**schema.get("properties", {}), **dict(enumerate(schema.get("prefixItems", ())))}
 
 
 def _subschemas_for_key(schema: Mapping[str, Any], key: str | int | None) -> list[object]:
-    if key in (own := _subschemas_by_key(schema)):
+    own = _subschemas_by_key(schema)
+    if key in own:
         return [own[key]]
     return [
         schema.get("items"),

@@ -6,7 +6,7 @@ from typing import Any
 from urllib.parse import unquote, urldefrag, urljoin
 
 MAX_COUNTED_COST = 1_000_000
-"""Loads are counted up to this number, because each level can double them."""
+"""Checks are counted up to this number, because each level can double them."""
 
 _ONE = ("not", "if", "then", "else")
 _SEVERAL = ("allOf", "anyOf", "oneOf")
@@ -18,10 +18,10 @@ _DATA = frozenset({"const", "default", "enum", "examples"})
 
 @dataclass(slots=True)
 class SchemaCost:
-    """The cost of a schema.
+    """The cost of validating a value against a JSON Schema.
 
-    `most`: how often one value may be checked in the worst case. `recursive`: the schema refers to itself, so
-    that the cost may multiply with each level of the values.
+    `max_checks`: how often one value may be checked in the worst case. `recursive`: the schema refers to
+    itself, so that the cost may multiply with each level of the values.
     """
 
     max_checks: int
@@ -41,7 +41,7 @@ def estimate_cost(schema: Mapping[str, Any]) -> SchemaCost:
 
 @dataclass(slots=True)
 class _CostEstimator:
-    """The schema, with all targets of references by absolute URI."""
+    """Counts how often a JSON Schema can check one value. `named` maps URIs to the targets of references."""
 
     whole: Mapping[str, Any]
     recursive: bool = False
@@ -53,6 +53,7 @@ class _CostEstimator:
         self._index_reference_targets(self.whole, "")
 
     def count_checks(self, schema: object, base: str) -> int:
+        """The number of checks that a subschema makes on one value in the worst case."""
         if not isinstance(schema, dict):
             return 1
         base = _base_uri(schema, base)
@@ -71,7 +72,7 @@ class _CostEstimator:
         return seen
 
     def _in_place_subschemas(self, schema: Mapping[str, Any], base: str) -> Iterator[tuple[object, str]]:
-        """The parts of the schema that check the same value."""
+        """The subschemas that check the value itself instead of its children, such as those in `allOf`."""
         yield from ((schema[word], base) for word in _ONE if word in schema)
         yield from ((each, base) for word in _SEVERAL for each in schema.get(word, ()))
         yield from ((each, base) for each in schema.get("dependentSchemas", {}).values())

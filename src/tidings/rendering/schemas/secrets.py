@@ -40,13 +40,14 @@ def may_be_secret(schema: Mapping[str, Any] | None, name: str) -> bool:
 
 
 def all_paths(variables: Mapping[str, Any]) -> list[list[str]]:
-    """The paths if all variables are secret."""
+    """The paths of all variables that are not null, for treating every one as secret."""
     return [[name] for name, value in variables.items() if value is not None]
 
 
 def _write_only_paths(
     schema: Mapping[str, Any], encoded: bytes, variables: Mapping[str, Any]
 ) -> list[Sequence[str]]:
+    """The paths of the values that the schema marks as `writeOnly`, or may mark if there is doubt."""
     text = msgspec.json.encode(variables)
     if text.count(b",") + text.count(b":") > MAX_VALUES:
         return [[name] for name in variables if _may_be_write_only(schema, name)]
@@ -64,7 +65,7 @@ def _write_only_paths(
 
 
 def _may_be_write_only(schema: Mapping[str, Any], name: str) -> bool:
-    """Whether a variable may contain marked values, without following references in the schema."""
+    """Whether a variable may contain `writeOnly` values, without following references in the schema."""
     known = schema.get("properties", {}).get(name, {})
     others = {word: one for word, one in schema.items() if word not in {"properties", "$defs"}}
     encoded = msgspec.json.encode([known, others])
@@ -72,7 +73,7 @@ def _may_be_write_only(schema: Mapping[str, Any], name: str) -> bool:
 
 
 def _leaf_paths(value: Any, steps: Sequence[str], path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:  # noqa: ANN401 - any JSON
-    """The paths of all single values at or below these steps."""
+    """The paths of all scalar values, except nulls, at or below the path `steps`."""
     inner = dict(enumerate(value)) if isinstance(value, list) else value
     if not isinstance(inner, dict):
         if value is not None:

@@ -55,6 +55,7 @@ def check_schema(schema: Mapping[str, Any], *, seconds: float = CPU_TIMEOUT) -> 
 
 
 def _exceeded_limits(cost: SchemaCost, *, slow: bool) -> Iterator[str]:
+    """An error message for each limit on a schema's cost that it exceeds."""
     if cost.max_checks > MAX_COST:
         yield f"the schema checks a value more than {MAX_COST:,} times. Refer to each definition less often"
     if slow:
@@ -81,7 +82,7 @@ def compile_validator(encoded: bytes) -> SchemaValidator:
 
 
 def json_path(root: str, steps: Sequence[str | int]) -> str:
-    """The JSONPath for these steps."""
+    """Append field names and list indexes to the JSONPath `root`."""
     return root + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in steps)
 
 

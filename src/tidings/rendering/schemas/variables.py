@@ -56,7 +56,7 @@ def check_variables(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> 
 
 
 def passes_unchanged(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> bool:
-    """Whether a cheap check shows that no number needs another form."""
+    """Whether a cheap check shows that the variables match the schema without any type coercion."""
     with suppress(ValueError):
         validator = compile_validator(msgspec.json.encode(schema))
         return validator.cost.max_checks <= SIMPLE_COST and validator.checks.is_valid(
@@ -66,6 +66,7 @@ def passes_unchanged(schema: Mapping[str, Any], variables: Mapping[str, Any]) ->
 
 
 def _list_faults(validator: SchemaValidator, variables: Mapping[str, Any]) -> list[Fault]:
+    """List the schema violations of invalid variables, with their paths if those are cheap enough to find."""
     if _count_and_depth(variables, MAX_NAMED_CHECKS)[1] > MAX_DEPTH:
         return [_TOO_DEEP]
     part, offsets = _bisect_invalid_lists(validator, variables)
@@ -78,8 +79,9 @@ def _list_faults(validator: SchemaValidator, variables: Mapping[str, Any]) -> li
 def _bisect_invalid_lists(
     validator: SchemaValidator, variables: Mapping[str, Any]
 ) -> tuple[Mapping[str, Any] | None, Mapping[str, int]]:
-    """The variables with long lists halved until they are short, and the position where each list starts."""
-    part, offsets = dict(variables), dict[str, int]()
+    """Halve long lists until a short invalid part remains. Return it, and the offset of each list."""
+    part = dict(variables)
+    offsets = dict[str, int]()
     while _cost_of_listing_faults(validator, part) > MAX_NAMED_CHECKS:
         halves = {
             name: len(value) // 2
@@ -99,24 +101,32 @@ def _bisect_invalid_lists(
 
 
 def _cost_of_listing_faults(validator: SchemaValidator, variables: Mapping[str, Any]) -> int:
+    """Estimate the number of schema checks that are needed to list the errors in these variables."""
     count, depth = _count_and_depth(variables, MAX_NAMED_CHECKS)
     cost = validator.cost
     return count * int(cost.max_checks ** (depth if cost.recursive else 1))
 
 
-def _count_and_depth(variables: Mapping[str, Any], most: int) -> tuple[int, int]:
-    """The number of values and their greatest depth. Counting stops after more than `most` values."""
-    count, depth, level = 1, 1, list[Any]([variables])
-    while count <= most and (holding := [each for each in level if isinstance(each, dict | list) and each]):
-        count, depth = count + sum(map(len, holding)), depth + 1
-        if count <= most:
+def _count_and_depth(variables: Mapping[str, Any], limit: int) -> tuple[int, int]:
+    """The number of values and their greatest depth. Counting stops after more than `limit` values."""
+    count = 1
+    depth = 1
+    level = list[Any]([variables])
+    while count <= limit:
+        containers = [each for each in level if isinstance(each, dict | list) and each]
+        if not containers:
+            break
+        count += sum(map(len, containers))
+        depth += 1
+        if count <= limit:
             level = [
-                inner for each in holding for inner in (each.values() if isinstance(each, dict) else each)
+                inner for each in containers for inner in (each.values() if isinstance(each, dict) else each)
             ]
     return count, depth
 
 
 def _faults_for_error(error: jsonschema_rs.ValidationError, offsets: Mapping[str, int]) -> list[Fault]:
+    """Convert a validation error to faults with paths. `offsets` are the starts of the shortened lists."""
     steps = list(error.instance_path)
     match steps:
         case [str() as name, int() as number, *_]:

@@ -97,18 +97,18 @@ class ExpressionReader:
         self._depth = 0
 
     def peek(self, ahead: int = 0) -> str:
-        """The next word, sign or literal; an empty text at the end."""
+        """Return the next token without consuming it; an empty string at the end."""
         at = self._at + ahead
         return self._tokens[at] if at < len(self._tokens) else ""
 
     def next(self) -> str:
-        """The same as `peek`, but continue after it."""
+        """Consume and return the next token."""
         part = self.peek()
         self._at += 1
         return part
 
     def read_names_until(self, end: str) -> list[str]:
-        """The names up to the word or sign `end`; continue after it.
+        """Consume tokens up to and including `end`, and return the names among them.
 
         Before a bracket, they are parameters, whose defaults are read as expressions.
         """
@@ -120,22 +120,27 @@ class ExpressionReader:
         return names
 
     def record_use(self, path: Path, example: object = None) -> VariableUse:
-        """Add a use."""
+        """Record that the template reads the variable at `path`."""
         self.uses.append(VariableUse(path[:MAX_DEPTH], example))
         return self.uses[-1]
 
     def read_expression(self, *, tested: bool = False, ends: Collection[str] = ()) -> Operand:
-        """Read up to a comma, a closing bracket or one of the words `ends`.
+        """Read an expression up to a comma, a closing bracket or one of the words `ends`.
 
-        Of `a or b` the answer is `a`; what is calculated is unknown. `tested`: only whether the value is true
+        Of `a or b` the result is `a`; what is calculated is unknown. `tested`: only whether the value is true
         counts.
         """
-        value, left, operator, count, is_test = _UNKNOWN, _UNKNOWN, "", 0, tested
+        value = _UNKNOWN
+        left = _UNKNOWN
+        operator = ""
+        count = 0
+        is_test = tested
         while (part := self.peek()) not in _ENDS and part not in ends:
             count += 1
             if part in _JOINING:
                 if part == "or" and left.use and count == 2:  # noqa: PLR2004 - the second part
-                    value, left.use.always_printed = left, False
+                    value = left
+                    left.use.always_printed = False
                 is_test = {"if": True, "else": tested}.get(part, is_test)
                 operator = ""
             elif part in _OPERATORS:
@@ -149,7 +154,8 @@ class ExpressionReader:
                     right.use.is_tested = is_alone and (is_test or self.peek() in {"and", "or"})
                     if is_test and right.use.example is None:
                         right.use.example = True
-                left, operator = right, ""
+                left = right
+                operator = ""
                 continue
             self._at += 1
         return left if count == 1 else value
@@ -180,7 +186,8 @@ class ExpressionReader:
 
     def _read_operand(self) -> Operand:
         """Read a value with everything that follows it: attributes, calls, filters and tests."""
-        part, value = self.next(), _UNKNOWN
+        part = self.next()
+        value = _UNKNOWN
         if part in _LITERALS:
             value = Operand(literal=_LITERALS[part])
         elif _NAME.match(part):
@@ -200,16 +207,20 @@ class ExpressionReader:
         return value
 
     def _read_index_or_call(self, value: Operand) -> Operand:
-        """The value with the index, slice or call that follows it."""
-        sign, inside, use = self.next(), self.read_arguments(), value.use
+        """Read the index, slice or call after a value, and return the resulting operand."""
+        sign = self.next()
+        inside = self.read_arguments()
+        use = value.use
         if use and ":" in inside:  # a part of a list is a list
             use.always_printed = False
             return value
         return _access_member(use, _first_literal(inside) if sign == "[" else None)
 
     def _read_postfix(self, value: Operand) -> Operand:
-        """The value with the attribute, method, filter or test that follows it."""
-        before, sign, use = self._tokens[self._at - 1], self.next(), value.use
+        """Read the attribute, method, filter or test after a value, and return the resulting operand."""
+        before = self._tokens[self._at - 1]
+        sign = self.next()
+        use = value.use
         name = self.next()
         if sign == "is" and name == "not":
             name = self.next()
@@ -235,6 +246,7 @@ class ExpressionReader:
     def _infer_from_filter(
         self, use: VariableUse, name: str, arguments: Mapping[str | int, Operand]
     ) -> Operand:
+        """Record what a filter reveals about a variable's type, and return the resulting operand."""
         use.always_printed &= name in _PRINTING
         if name in _OF_LISTS:
             attribute = arguments.get("attribute", arguments.get(0) if name in _BY_ATTRIBUTE else None)
@@ -249,10 +261,14 @@ class ExpressionReader:
 
 
 def _access_member(use: VariableUse | None, key: object) -> Operand:
-    """A member of the value by its key. Items of a list have no key: each stands for all."""
+    """Extend a variable's path by a field or index.
+
+    All indexes become `ITEM`, which stands for every item.
+    """
     if use is None or len(use.path) == MAX_DEPTH or not isinstance(key, str | int):
         return _UNKNOWN
-    use.path, use.always_printed = (*use.path, key if isinstance(key, str) else ITEM), False
+    use.path = (*use.path, key if isinstance(key, str) else ITEM)
+    use.always_printed = False
     use.has_fallback = use.is_tested = False
     return Operand(use)
 
@@ -265,6 +281,7 @@ def _infer_examples(left: Operand, operator: str, right: Operand) -> None:
 
 
 def _example_for_operand(operator: str, literal: object) -> object:
+    """An example value for a variable that the operator combines with `literal`; None if it is unknown."""
     if literal and operator in {"==", "in"}:
         return literal
     is_number = isinstance(literal, int | float) and not isinstance(literal, bool)
@@ -272,11 +289,12 @@ def _example_for_operand(operator: str, literal: object) -> object:
 
 
 def _first_literal(values: Mapping[str | int, Operand]) -> Any:  # noqa: ANN401 - any literal
+    """The value of the first positional argument, if it is a literal."""
     return values[0].literal if 0 in values else None
 
 
 def _parse_literal(part: str) -> object:
-    """A text or number; None for a sign that does not belong there."""
+    """Parse a string or number token; None for a stray symbol."""
     if not part[0].isdigit():
         return part[1:-1] if len(part) > 1 else None
     # Python refuses to read numbers of more than 4,300 digits.

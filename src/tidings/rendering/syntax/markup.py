@@ -9,7 +9,7 @@ from tidings.rendering.syntax.tags import TAG, TAGS
 
 
 def name_set(words: str) -> frozenset[str]:
-    """The names of elements in `words`, which are separated by spaces."""
+    """Split element or attribute names, which are separated by spaces, into a set."""
     return frozenset(words.split())
 
 
@@ -82,11 +82,13 @@ class Attribute:
 
 
 def scan_markup(source: str) -> Iterator[Piece]:
-    """All pieces of the source except text, in order."""
+    """Yield the HTML tags, comments and template tags of a source in order, without the text between them."""
     for found in _PIECE.finditer(source):
         begin, end = found.span()
         if found["raw"] is not None:
-            name, head, at = found["rawname"].lower(), found["rawhead"], found.start("rawhead")
+            name = found["rawname"].lower()
+            head = found["rawhead"]
+            at = found.start("rawhead")
             yield Piece("raw", begin, end, name, head, at, found["rawtext"])
         elif found["start"] is not None:
             yield Piece("start", begin, end, found["name"].lower(), found["head"], found.start("head"))

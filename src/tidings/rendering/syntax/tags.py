@@ -88,7 +88,7 @@ def is_statement(tag: str) -> bool:
 
 
 def normalize_source(source: str, *, markup: bool) -> str:
-    """The source in a form that the engine can read, with the same lines.
+    """Repair syntax that minijinja would reject, such as an editor's curly quotes. Lines keep their numbers.
 
     `markup`: it can contain a style sheet.
     """
@@ -97,6 +97,7 @@ def normalize_source(source: str, *, markup: bool) -> str:
 
 
 def _separate_css_ids(plain: str) -> str:
+    """Write `{#id` in CSS as `{ #id`, so that it does not start a template comment."""
     if "{#" not in plain:
         return plain
     if "<" not in plain:  # a partial may be a style sheet
@@ -115,22 +116,29 @@ def _clean_tags(source: str) -> str:
 
 
 def _clean_tag(tag: re.Match[str]) -> str:
+    """Remove the markup, entities and typographic characters that an editor has left in a template tag."""
     # `a <b and c> d` is a comparison, while markup is also closed.
     pattern = _MARKED if _CLOSED.search(_STRINGS.sub("", tag[0])) else _PLAIN
     return pattern.sub(_plain_replacement, tag[0])
 
 
 def _adapt_filter_arguments(found: re.Match[str]) -> str:
-    """A tag whose filters are called as in Jinja2, with the arguments in the form that the engine accepts."""
-    tag, calls, before = found[0], list[tuple[str, Iterator[str]]](), ""
+    """Rewrite a tag's filter arguments from Jinja2's form to the one that minijinja accepts."""
+    tag = found[0]
+    calls = list[tuple[str, Iterator[str]]]()
+    before = ""
     if tag.startswith("{#") or _RAW.match(tag) or not tag.endswith(("}}", "%}")):
         return tag
 
     def adapt_argument(part: re.Match[str]) -> str:
         nonlocal before
-        is_first, is_next, written, before = before.endswith("("), before == ",", part[0], part[0]
+        is_first = before.endswith("(")
+        is_next = before == ","
+        written = part[0]
+        before = part[0]
         if (is_first or is_next) and calls and written != ")":
-            name, parameter = calls[-1][0], next(calls[-1][1], None)
+            name = calls[-1][0]
+            parameter = next(calls[-1][1], None)
             if parameter and not part[2] and written != "*":
                 written = f"{parameter}={written}"
             elif name in {"default", "d"} and part[2] in {"default_value", "boolean"}:
@@ -145,4 +153,5 @@ def _adapt_filter_arguments(found: re.Match[str]) -> str:
 
 
 def _plain_replacement(found: re.Match[str]) -> str:
+    """The ASCII form of an entity or typographic character. Strings stay; markup leaves its line breaks."""
     return found[1] or _SIGNS.get(found[0], "\n" * found[0].count("\n"))
