@@ -22,7 +22,7 @@ def check_processes(
 ) -> Iterable[Finding]:
     """Findings about all processes together.
 
-    `responders` names the process of each service that was asked over HTTP: its own findings are already known.
+    `responders` names the process of each service that was asked over HTTP, whose findings are known.
     Processes of the services in `many_databases` may each have another database.
     """
     running = [one for one in reports if one.failed_start is None]
@@ -46,7 +46,8 @@ def check_processes(
 def check_outdated_processes(names: Sequence[str]) -> Iterable[Finding]:
     """The finding about processes that are older than the previous release, if there are any."""
     if names:
-        message = f"A release before the previous one is running, and can lose notifications: {_summarize_names(names)}"
+        listed = _summarize_names(names)
+        message = f"A release before the previous one is running, and can lose notifications: {listed}"
         finding = Subject(Area.SERVICES, "outdated release").error(message, STOP_OUTDATED)
         yield replace(finding, processes=list(names))
 
