@@ -1,4 +1,4 @@
-"""Gateways on real ports, so that requests take the same way as in production, with the shortcut."""
+"""Gateways on real ports, so that requests take the same way as in production, with the fast path."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -62,9 +62,9 @@ async def add_choosing_template(world: World, **choice: object) -> str:
 
 async def accepted(gateway: httpx.AsyncClient, body: dict[str, Any]) -> dict[str, Any]:
     """The response to a request that is accepted."""
-    answer = await gateway.post(PATH, json=body)
-    assert answer.status_code == 202, answer.text
-    return dict(answer.json())
+    response = await gateway.post(PATH, json=body)
+    assert response.status_code == 202, response.text
+    return dict(response.json())
 
 
 async def sent_for(gateway: httpx.AsyncClient, body: dict[str, Any]) -> list[dict[str, Any]]:

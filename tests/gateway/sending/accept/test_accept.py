@@ -26,12 +26,12 @@ async def test_accepted_notification_is_committed(
 ) -> None:
     """The 202 response has the address of the notification, and its row exists."""
     body = new_body()
-    answer = await gateway.post("/v1/notifications", json=body)
-    accepted = answer.json()
+    response = await gateway.post("/v1/notifications", json=body)
+    accepted = response.json()
 
-    assert answer.status_code == 202, answer.text
-    assert answer.headers["Location"] == f"/v1/notifications/{accepted['id']}"
-    assert "Idempotent-Replayed" not in answer.headers
+    assert response.status_code == 202, response.text
+    assert response.headers["Location"] == f"/v1/notifications/{accepted['id']}"
+    assert "Idempotent-Replayed" not in response.headers
     assert accepted["status"] == "accepted"
     assert accepted["request_id"] == body["request_id"]
     assert await admin.fetchval("select count(*) from notifications where id = $1", UUID(accepted["id"])) == 1
@@ -86,9 +86,11 @@ async def test_concurrent_requests_are_all_accepted(
     gateway: httpx.AsyncClient, new_body: NewBody, admin: asyncpg.Connection
 ) -> None:
     """300 concurrent requests, which share transactions, create 300 notifications."""
-    answers = await asyncio.gather(*(gateway.post("/v1/notifications", json=new_body()) for _ in range(300)))
-    ids = [UUID(answer.json()["id"]) for answer in answers]
-    assert {answer.status_code for answer in answers} == {202}
+    responses = await asyncio.gather(
+        *(gateway.post("/v1/notifications", json=new_body()) for _ in range(300))
+    )
+    ids = [UUID(response.json()["id"]) for response in responses]
+    assert {response.status_code for response in responses} == {202}
     assert await admin.fetchval("select count(*) from notifications where id = any($1)", ids) == 300
 
 
@@ -110,8 +112,8 @@ async def test_requests_are_accepted_without_users_or_templates_service(
     async with open_gateway(**{name: f"http://127.0.0.1:{free_port()}" for name in down}) as gateway:
         unknown = {"users_url": {"user_id": str(new_id())}, "templates_url": {"template_id": "nothing"}}
         changed = {field: value for name in down for field, value in unknown[name].items()}
-        answer = await gateway.post("/v1/notifications", json=new_body(**changed))
-    assert answer.status_code == 202, answer.text
+        response = await gateway.post("/v1/notifications", json=new_body(**changed))
+    assert response.status_code == 202, response.text
 
 
 async def test_newest_template_version_is_checked_and_pinned(
@@ -124,8 +126,8 @@ async def test_newest_template_version_is_checked_and_pinned(
     (await world.templates.http.put(f"/templates/{template_id}", json=content)).raise_for_status()
 
     async def refused() -> bool:
-        answer = await gateway.post("/v1/notifications", json=new_body(template_id=template_id))
-        return answer.status_code == 422 and answer.json()["code"] == "missing_variable"
+        response = await gateway.post("/v1/notifications", json=new_body(template_id=template_id))
+        return response.status_code == 422 and response.json()["code"] == "missing_variable"
 
     await eventually(refused)
     found = await gateway.get(first.headers["Location"])
@@ -138,8 +140,8 @@ async def test_deeply_nested_variables(gateway: httpx.AsyncClient, new_body: New
     deep = '{"a":' * levels + "1" + "}" * levels
     body = json.dumps(new_body()).replace('"Ada"', deep)
     headers = {"Content-Type": "application/json"}
-    answer = await gateway.post("/v1/notifications", content=body, headers=headers)
-    if answer.status_code == 202:
-        assert (await gateway.get(answer.headers["Location"])).json()["status"] in {"accepted", "queued"}
+    response = await gateway.post("/v1/notifications", content=body, headers=headers)
+    if response.status_code == 202:
+        assert (await gateway.get(response.headers["Location"])).json()["status"] in {"accepted", "queued"}
     else:
-        assert (answer.status_code, answer.json()["code"]) == (400, "malformed_request")
+        assert (response.status_code, response.json()["code"]) == (400, "malformed_request")

@@ -39,9 +39,9 @@ def plain(content: bytes) -> dict[str, str]:
 
 
 async def send(gateway: httpx.AsyncClient, body: dict[str, Any]) -> str:
-    answer = await gateway.post("/v1/notifications", json=body)
-    assert answer.status_code == 202, answer.text
-    return str(answer.json()["id"])
+    response = await gateway.post("/v1/notifications", json=body)
+    assert response.status_code == 202, response.text
+    return str(response.json()["id"])
 
 
 async def test_email_options_in_other_spellings(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
@@ -52,9 +52,9 @@ async def test_email_options_in_other_spellings(gateway: httpx.AsyncClient, new_
         "send_at_local": (datetime.now(UTC) + timedelta(days=3)).strftime("%Y-%m-%dT%H:%M"),
         **attached({"filename": "a.txt", "content": lines}),
     }
-    answer = await gateway.post("/v1/notifications", json=new_body(**spelled))
-    assert (answer.status_code, answer.json()["status"]) == (202, "scheduled")
-    assert (await gateway.get(f"/v1/notifications/{answer.json()['id']}")).json()["locale"] == "pt-BR"
+    response = await gateway.post("/v1/notifications", json=new_body(**spelled))
+    assert (response.status_code, response.json()["status"]) == (202, "scheduled")
+    assert (await gateway.get(f"/v1/notifications/{response.json()['id']}")).json()["locale"] == "pt-BR"
     batch = {"notifications": [new_body(**spelled)], "defaults": {"locale": "de_AT"}}
     assert (await gateway.post("/v1/notifications/batch", json=batch)).json()["accepted"] == 1
 
@@ -204,8 +204,8 @@ async def test_invalid_email_options_are_refused(
     gateway: httpx.AsyncClient, new_body: NewBody, email: dict[str, Any], fields: list[str]
 ) -> None:
     """The error names each field at fault, with the number of an attachment. Nothing is accepted."""
-    answer = await gateway.post("/v1/notifications", json=new_body(email=email))
-    assert_problem(answer, 422, "invalid_request", *fields)
+    response = await gateway.post("/v1/notifications", json=new_body(email=email))
+    assert_problem(response, 422, "invalid_request", *fields)
 
 
 async def test_email_options_are_refused_for_push(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
@@ -227,17 +227,19 @@ async def test_attachments_can_have_ten_mebibytes(
     assert sorted(row["n"] for row in lengths) == [4 * MIB, 6 * MIB]
 
     refused = attached(plain(b"a" * 6 * MIB), plain(b"b" * (4 * MIB + 1)))
-    answer = await gateway.post("/v1/notifications", json=new_body(**refused))
-    assert_problem(answer, 413, "attachments_too_large", "$.email.attachments")
-    assert "10,485,761 bytes" in answer.json()["detail"]
+    response = await gateway.post("/v1/notifications", json=new_body(**refused))
+    assert_problem(response, 413, "attachments_too_large", "$.email.attachments")
+    assert "10,485,761 bytes" in response.json()["detail"]
 
 
 async def test_attachment_of_25_mebibytes_is_refused(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
     """The request is refused before it is read. The error names its size, the limit and the alternative."""
     body = new_body(**attached(plain(b"a" * 25 * MIB)))
-    answer = await gateway.post("/v1/notifications", json=body)
-    assert_problem(answer, 413, "body_too_large")
-    assert all(message in answer.json()["detail"] for message in ("16 MiB", "10 MiB", "Link to larger files"))
+    response = await gateway.post("/v1/notifications", json=body)
+    assert_problem(response, 413, "body_too_large")
+    assert all(
+        message in response.json()["detail"] for message in ("16 MiB", "10 MiB", "Link to larger files")
+    )
 
 
 async def test_attachments_are_part_of_the_fingerprint(

@@ -54,38 +54,38 @@ async def test_busy(gateway: Gateway, world: World, admin: asyncpg.Connection) -
 
 async def test_too_many_notifications() -> None:
     """The events of a batch can create 100,000 notifications. More are rejected without waiting."""
-    turn = FairSemaphore(1)
-    with FanOutQuota(turn) as first, FanOutQuota(turn) as second:
+    semaphore = FairSemaphore(1)
+    with FanOutQuota(semaphore) as first, FanOutQuota(semaphore) as second:
         await first.reserve(80_000, 0)
         await first.reserve(20_000, 0)
-        for room, count in ((first, 1), (second, 100_001)):
+        for quota, count in ((first, 1), (second, 100_001)):
             with pytest.raises(ContentTooLarge, match="100,000 notifications") as refused:
-                await room.reserve(count, 0)
+                await quota.reserve(count, 0)
             assert refused.value.code == "event_too_large"
-    assert not turn.has_backlog()
+    assert not semaphore.has_backlog()
 
 
-async def test_large_events_take_turns() -> None:
+async def test_large_events_are_accepted_round_robin() -> None:
     """A large event passes the backlog of another API key, and an urgent one goes first."""
-    turn, order = FairSemaphore(1), []
+    semaphore, order = FairSemaphore(1), []
 
     async def enter(name):
-        with FanOutQuota(turn) as room:
-            await room.reserve(2_000, 0)
+        with FanOutQuota(semaphore) as quota:
+            await quota.reserve(2_000, 0)
             await asyncio.sleep(0)
             order.append(name)
 
-    flows = [*[TrafficClass(0, "news")] * 4, TrafficClass(0, "shop"), TrafficClass(-1, "alarm")]
-    await asyncio.gather(*(in_traffic_class(flow, enter(flow.source)) for flow in flows))
+    traffic_classes = [*[TrafficClass(0, "news")] * 4, TrafficClass(0, "shop"), TrafficClass(-1, "alarm")]
+    await asyncio.gather(*(in_traffic_class(one, enter(one.source)) for one in traffic_classes))
     assert order == ["news", "alarm", "news", "shop", "news", "news"]
 
 
 async def test_batch_waits_only_once() -> None:
     """After one event of a batch has waited in vain, the later ones get the same error."""
-    turn = FairSemaphore(1)
-    with FanOutQuota(turn) as room:
-        async with turn:
+    semaphore = FairSemaphore(1)
+    with FanOutQuota(semaphore) as quota:
+        async with semaphore:
             with pytest.raises(Overloaded):
-                await room.reserve(2_000, 0)
+                await quota.reserve(2_000, 0)
         with pytest.raises(Overloaded):
-            await room.reserve(2, 0)
+            await quota.reserve(2, 0)

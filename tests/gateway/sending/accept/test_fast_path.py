@@ -1,4 +1,4 @@
-"""Plain requests, which bypass the framework, get the same responses as all others."""
+"""Requests on the fast path, which bypass the framework, get the same responses as all others."""
 
 import asyncio
 from typing import Any
@@ -76,7 +76,7 @@ async def responses(gateway: httpx.AsyncClient, *parts: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("locale", [None, "de-DE-u-fw-mon", "de_DE"])
-async def test_plain_request_gets_the_response_of_the_framework(
+async def test_fast_path_request_gets_the_response_of_the_framework(
     gateway: httpx.AsyncClient, new_body: NewBody, locale: str | None
 ) -> None:
     """New or repeated, a request gets the same response with and without the framework, and is sent once."""
@@ -102,26 +102,26 @@ async def test_request_of_an_earlier_release_can_be_repeated(
 
 
 @pytest.mark.parametrize("changed", WRONG, ids=lambda changed: next(iter(changed)))
-async def test_plain_request_gets_the_error_of_the_framework(
+async def test_fast_path_request_gets_the_error_of_the_framework(
     gateway: httpx.AsyncClient, new_body: NewBody, changed: dict[str, Any]
 ) -> None:
     """An invalid request gets the same error with and without the framework."""
-    plain = await gateway.post("/v1/notifications", json=new_body(**changed))
+    fast = await gateway.post("/v1/notifications", json=new_body(**changed))
     usual = await gateway.post("/v1/notifications", json=new_body(**changed), params=USUAL)
-    assert meaning_of(plain) == meaning_of(usual)
-    assert plain.status_code == 422
+    assert meaning_of(fast) == meaning_of(usual)
+    assert fast.status_code == 422
 
 
-async def test_plain_request_needs_a_credential(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
+async def test_fast_path_request_needs_a_credential(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
     """A wrong key gets the same error with and without the framework."""
     wrong = {"Authorization": "Bearer tdg_live_wrong"}
-    plain = await gateway.post("/v1/notifications", json=new_body(), headers=wrong)
+    fast = await gateway.post("/v1/notifications", json=new_body(), headers=wrong)
     usual = await gateway.post("/v1/notifications", json=new_body(), headers=wrong, params=USUAL)
-    assert meaning_of(plain) == meaning_of(usual)
-    assert plain.status_code == 401
+    assert meaning_of(fast) == meaning_of(usual)
+    assert fast.status_code == 401
 
 
-async def test_plain_request_is_logged_and_measured_like_others(
+async def test_fast_path_request_is_logged_and_measured_like_others(
     gateway: httpx.AsyncClient, new_body: NewBody
 ) -> None:
     """With and without the framework, a request adds the same line to the log and counts for its route."""
@@ -137,12 +137,12 @@ async def test_plain_request_is_logged_and_measured_like_others(
     ids = {"X-Correlation-ID": "order-17"}
     with capture_logs() as lines:
         for params in (None, USUAL):
-            answer = await gateway.post("/v1/notifications", json=new_body(), headers=ids, params=params)
-            assert answer.headers["X-Correlation-ID"] == "order-17"
+            response = await gateway.post("/v1/notifications", json=new_body(), headers=ids, params=params)
+            assert response.headers["X-Correlation-ID"] == "order-17"
         # A line is written after its response.
         await eventually(lambda: [one.get("path") for one in lines].count("/v1/notifications") == 2)
-    plain, usual = [{**one, "ms": 0} for one in lines if one.get("path") == "/v1/notifications"]
-    assert plain == usual
+    fast, usual = [{**one, "ms": 0} for one in lines if one.get("path") == "/v1/notifications"]
+    assert fast == usual
     assert await measured() == before + 2
 
 

@@ -1,4 +1,4 @@
-"""Plain requests that arrive together share their transaction, and each gets its own response."""
+"""Fast-path requests that arrive together share their transaction, and each gets its own response."""
 
 import asyncio
 import json
@@ -54,10 +54,10 @@ async def test_invalid_requests_among_valid_ones(
         "invalid_request": new_body(colour="blue"),
     }
     valid = [new_body() for _ in range(TOGETHER)]
-    answers = await send_together(gateway, [*valid[:3], *wrong.values(), *valid[3:]])
-    refused = answers[3 : 3 + len(wrong)]
-    assert [answer.json()["code"] for answer in refused] == list(wrong)
-    accepted = [answer.json() for answer in answers if answer not in refused]
+    responses = await send_together(gateway, [*valid[:3], *wrong.values(), *valid[3:]])
+    refused = responses[3 : 3 + len(wrong)]
+    assert [response.json()["code"] for response in refused] == list(wrong)
+    accepted = [response.json() for response in responses if response not in refused]
     assert [one["request_id"] for one in accepted] == [body["request_id"] for body in valid]
     assert len({one["id"] for one in accepted}) == TOGETHER
     assert await stored(admin, valid) == {body["request_id"]: 1 for body in valid}
@@ -100,7 +100,7 @@ async def test_waiting_requests_hold_up_no_others(open_gateway: OpenGateway, new
         templates.close()
         for writer in hanging:
             writer.close()
-        assert {answer.status_code for answer in await asyncio.gather(*sending)} == {202}
+        assert {response.status_code for response in await asyncio.gather(*sending)} == {202}
 
 
 async def test_hanging_look_ups_hold_up_no_others(open_gateway, new_body, admin):
@@ -123,7 +123,7 @@ async def test_hanging_look_ups_hold_up_no_others(open_gateway, new_body, admin)
         assert other.json()["code"] == "unknown_template"
         assert not sending.done()
         is_over.set()
-        assert {answer.json()["code"] for answer in await sending} == {"users_unavailable"}
+        assert {response.json()["code"] for response in await sending} == {"users_unavailable"}
     assert not await stored(admin, bodies)
 
 
@@ -137,10 +137,10 @@ async def test_deeply_nested_variables(gateway: httpx.AsyncClient, new_body: New
     ]
     headers = {"Content-Type": "application/json"}
     with capture_logs() as lines:
-        answers = await asyncio.gather(
+        responses = await asyncio.gather(
             *(gateway.post("/v1/notifications", content=body, headers=headers) for body in contents)
         )
-    assert {answer.json()["code"] for answer in answers} <= {"missing_variable", "malformed_request"}
+    assert {response.json()["code"] for response in responses} <= {"missing_variable", "malformed_request"}
     assert "shortcut_failed" not in {line["event"] for line in lines}
 
 
@@ -153,8 +153,8 @@ async def test_clients_that_disconnect(
         _, writer = await asyncio.open_connection(gateway.base_url.host, gateway.base_url.port)
         writer.write(request_with(body))
         writer.close()
-    answers = await send_together(gateway, patient) + await send_together(gateway, gone)
-    assert {answer.status_code for answer in answers} == {202}
+    responses = await send_together(gateway, patient) + await send_together(gateway, gone)
+    assert {response.status_code for response in responses} == {202}
     assert await stored(admin, gone + patient) == {body["request_id"]: 1 for body in gone + patient}
 
 
@@ -168,22 +168,24 @@ async def test_database_connection_lost_during_the_commit(
         await admin.execute("lock table idempotency_keys in exclusive mode")  # commits wait for it
         sending = asyncio.create_task(send_together(gateway, bodies))
         await eventually(lambda: end_waiting(admin, "insert into idempotency_keys"))
-    answers = await sending
-    refused = [body for body, answer in zip(bodies, answers, strict=True) if answer.status_code == 503]
+    responses = await sending
+    refused = [body for body, response in zip(bodies, responses, strict=True) if response.status_code == 503]
     assert refused
-    assert {answer.json()["code"] for answer in answers if answer.is_error} == {"database_unavailable"}
+    assert {response.json()["code"] for response in responses if response.is_error} == {
+        "database_unavailable"
+    }
     taken = [body for body in bodies if body not in refused]
     assert await stored(admin, bodies) == {body["request_id"]: 1 for body in taken}
     repeated = await send_together(gateway, refused)
-    assert {answer.status_code for answer in repeated} == {202}
+    assert {response.status_code for response in repeated} == {202}
     assert await stored(admin, bodies) == {body["request_id"]: 1 for body in bodies}
 
 
 async def test_first_content_type_counts(gateway_url: str, new_body: NewBody) -> None:
-    """Of two headers `Content-Type`, the shortcut reads the first, as the framework does."""
+    """Of two headers `Content-Type`, the fast path reads the first, as the framework does."""
     kinds = [("Content-Type", "text/plain"), ("Content-Type", "application/json")]
     async with httpx.AsyncClient(
         headers=[("Authorization", f"Bearer {API_KEY}"), *kinds], timeout=TIMEOUT
     ) as client:
-        answer = await client.post(f"{gateway_url}/v1/notifications", content=json.dumps(new_body()))
-    assert answer.status_code == 415
+        response = await client.post(f"{gateway_url}/v1/notifications", content=json.dumps(new_body()))
+    assert response.status_code == 415

@@ -85,10 +85,10 @@ async def test_files_passed_until_the_commit(
             passed = FilesPassed()
             sys.setprofile(passed.record)
             try:
-                answer = await gateway.post("/v1/notifications", json=new_body())
+                response = await gateway.post("/v1/notifications", json=new_body())
             finally:
                 sys.setprofile(None)
-    assert answer.status_code == 202
+    assert response.status_code == 202
     until_the_commit = passed.files[: passed.files.index("notifications/store.py") + 1]
     assert until_the_commit == listed
     assert len(listed) == len(set(listed)) <= 12

@@ -42,8 +42,8 @@ async def test_repeated_request_with_content(gateway: httpx.AsyncClient, new_inl
 
 async def test_address_and_content_are_enough(gateway: httpx.AsyncClient, new_inline: NewBody) -> None:
     """Neither the user nor a template has to exist before."""
-    answer = await gateway.post("/v1/notifications", json=new_inline(user_id=None, to=fresh_address()))
-    assert answer.status_code == 202, answer.text
+    response = await gateway.post("/v1/notifications", json=new_inline(user_id=None, to=fresh_address()))
+    assert response.status_code == 202, response.text
 
 
 @pytest.mark.parametrize(
@@ -76,16 +76,16 @@ async def test_invalid_content_names_its_fields(
     gateway: httpx.AsyncClient, new_inline: NewBody, changed: dict[str, Any], fields: str
 ) -> None:
     """A request has either a template or content, and the content has a part for each channel."""
-    answer = await gateway.post("/v1/notifications", json=new_inline(**changed))
-    assert (answer.status_code, answer.json()["code"]) == (422, "invalid_request"), answer.text
-    assert [fault["field"] for fault in answer.json()["errors"]] == fields.split()
+    response = await gateway.post("/v1/notifications", json=new_inline(**changed))
+    assert (response.status_code, response.json()["code"]) == (422, "invalid_request"), response.text
+    assert [fault["field"] for fault in response.json()["errors"]] == fields.split()
 
 
 async def test_nul_in_content_is_refused(gateway: httpx.AsyncClient, new_inline: NewBody) -> None:
     """U+0000 cannot be stored, in a subject or elsewhere."""
     body = new_inline(content={"email": EMAIL | {"subject": "Hello\0"}})
-    answer = await gateway.post("/v1/notifications", json=body)
-    assert (answer.status_code, answer.json()["code"]) == (422, "invalid_request")
+    response = await gateway.post("/v1/notifications", json=body)
+    assert (response.status_code, response.json()["code"]) == (422, "invalid_request")
 
 
 async def test_too_long_html_does_not_delay_other_requests(
@@ -110,10 +110,10 @@ async def test_each_channel_gets_its_part_of_the_content(
     fallback = {"channel": "email", "after_seconds": 3_600}
     content = {"email": EMAIL, "push": PUSH}
     body = new_inline(channel="push", fallback=fallback, content=content, category="orders")
-    answer = await gateway.post("/v1/notifications", json=body)
-    assert answer.status_code == 202, answer.text
+    response = await gateway.post("/v1/notifications", json=body)
+    assert response.status_code == 202, response.text
     rows = await admin.fetch(
-        "select channel, message from notifications where group_id = $1", answer.json()["id"]
+        "select channel, message from notifications where group_id = $1", response.json()["id"]
     )
     contents = {row["channel"]: msgspec.json.decode(row["message"])["content"] for row in rows}
     assert contents["email"] == {"category": "orders", "email": EMAIL | {"html": None}}
@@ -136,10 +136,10 @@ async def test_batch_can_mix_templates_and_content(gateway: httpx.AsyncClient, n
         {"template_id": "welcome", "variables": {"name": "Ada"}},
     ):
         items.append({"request_id": new_inline()["request_id"], "content": {"email": EMAIL}})
-        answer = await gateway.post(
+        response = await gateway.post(
             "/v1/notifications/batch", json={"defaults": own | defaults, "notifications": items}
         )
-        assert answer.json()["refused"] == 0, answer.text
+        assert response.json()["refused"] == 0, response.text
         items = []
 
 

@@ -15,8 +15,8 @@ def with_file(content):
 
 
 @pytest.mark.parametrize("encode", [b64encode, encodebytes, urlsafe_b64encode])
-async def test_others_get_turns_while_an_attachment_is_decoded(encode):
-    """The work takes many turns of the event loop, and gives the same bytes in each spelling."""
+async def test_other_tasks_run_while_an_attachment_is_decoded(encode):
+    """The work takes many iterations of the event loop, and gives the same bytes in each spelling."""
     content = token_bytes(2_000_000)
     fields = with_file(encode(content).decode())
     decoding = asyncio.create_task(decode_files([fields]))

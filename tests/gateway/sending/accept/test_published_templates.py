@@ -38,10 +38,10 @@ async def test_template_change_applies_to_the_next_request(
 
     async def sent_with(client: httpx.AsyncClient) -> object:
         """The version, or the code of the refusal."""
-        answer = await client.post("/v1/notifications", json=new_body(template_id=template_id))
-        if not answer.is_success:
-            return answer.json()["code"]
-        return (await client.get(f"/v1/notifications/{answer.json()['id']}")).json()["template_version"]
+        response = await client.post("/v1/notifications", json=new_body(template_id=template_id))
+        if not response.is_success:
+            return response.json()["code"]
+        return (await client.get(f"/v1/notifications/{response.json()['id']}")).json()["template_version"]
 
     changes: list[tuple[Change, object]] = [
         (lambda http, path: http.put(path, json=email("v2")), 2),
@@ -52,6 +52,6 @@ async def test_template_change_applies_to_the_next_request(
     ]
     assert [await sent_with(gateway), await sent_with(second_gateway)] == [1, 1]
     for change, expected in changes:
-        answer = await change(templates, path)
-        assert answer.is_success, answer.text
+        response = await change(templates, path)
+        assert response.is_success, response.text
         assert [await sent_with(gateway), await sent_with(second_gateway)] == [expected, expected]

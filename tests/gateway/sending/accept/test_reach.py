@@ -12,9 +12,9 @@ from gateway.sending.schedules.conftest import wall
 
 async def send(client: httpx.AsyncClient, body: dict[str, Any]) -> str:
     """The id of a notification that is accepted."""
-    answer = await client.post("/v1/notifications", json=body)
-    assert answer.status_code == 202, answer.text
-    return str(answer.json()["id"])
+    response = await client.post("/v1/notifications", json=body)
+    assert response.status_code == 202, response.text
+    return str(response.json()["id"])
 
 
 async def status_of(client: httpx.AsyncClient, notification_id: str) -> str:
@@ -67,11 +67,11 @@ async def test_test_key_cancels_only_test_notifications(
 ) -> None:
     """By request id or by group, a test key only cancels notifications of test keys."""
     live, test = await send(gateway, later), await send(trying, later)
-    answers = [
+    responses = [
         (await trying.post("/v1/notifications/cancel", json=body)).json()
         for body in ({"request_ids": [later["request_id"]]}, {"group_id": live})
     ]
-    assert [[item["id"] for item in answer["items"]] for answer in answers] == [[test], []]
+    assert [[item["id"] for item in response["items"]] for response in responses] == [[test], []]
     assert (await status_of(gateway, live), await status_of(gateway, test)) == ("scheduled", "cancelled")
 
 
@@ -122,5 +122,5 @@ async def test_token_of_test_key_cannot_find_live_notification(
     """An access token of a test key does not find live notifications either."""
     live = await send(gateway, later)
     token = (await trying.post("/v1/tokens", json={"scopes": ["notifications:read"]})).json()["access_token"]
-    answer = await trying.get(f"/v1/notifications/{live}", headers={"Authorization": f"Bearer {token}"})
-    assert (answer.status_code, answer.json()["code"]) == (404, "unknown_notification")
+    response = await trying.get(f"/v1/notifications/{live}", headers={"Authorization": f"Bearer {token}"})
+    assert (response.status_code, response.json()["code"]) == (404, "unknown_notification")

@@ -69,8 +69,8 @@ async def test_recipient_by_external_id(gateway: httpx.AsyncClient, world: World
     """The external id is enough for a stored user."""
     own_id = uuid4().hex
     user_id = await world.add_user(external_id=own_id, email=fresh_address())
-    answer = await gateway.post(PATH, json=to_body(to={"external_id": own_id}))
-    assert (await recipient(gateway, answer))["id"] == user_id
+    response = await gateway.post(PATH, json=to_body(to={"external_id": own_id}))
+    assert (await recipient(gateway, response))["id"] == user_id
 
 
 async def test_recipient_with_details(gateway: httpx.AsyncClient, to_body: NewBody) -> None:
@@ -106,9 +106,9 @@ async def test_invalid_recipient_names_its_field(
     for changed, code, field in cases:
         body = to_body(**changed)
         headers = {"Idempotency-Key": body["request_id"]} if path.startswith("through") else {}
-        answer = await gateway.post(PATH, json=body, headers=headers)
-        problem = answer.json()
-        assert (answer.status_code, problem["code"]) == (422, code), answer.text
+        response = await gateway.post(PATH, json=body, headers=headers)
+        problem = response.json()
+        assert (response.status_code, problem["code"]) == (422, code), response.text
         assert [fault["field"] for fault in problem["errors"]] == [field]
 
 
@@ -137,8 +137,8 @@ async def test_other_recipient_under_used_key_is_refused(
     """The recipient is part of the request."""
     body = to_body(to=fresh_address())
     await gateway.post(PATH, json=body)
-    answer = await gateway.post(PATH, json=body | {"to": fresh_address()})
-    assert (answer.status_code, answer.json()["code"]) == (422, "idempotency_key_reused")
+    response = await gateway.post(PATH, json=body | {"to": fresh_address()})
+    assert (response.status_code, response.json()["code"]) == (422, "idempotency_key_reused")
 
 
 async def test_concurrent_requests_to_a_new_address_store_one_user(
@@ -150,10 +150,10 @@ async def test_concurrent_requests_to_a_new_address_store_one_user(
 ) -> None:
     """A hundred concurrent requests at two gateways create a hundred notifications to one user."""
     email = fresh_address()
-    answers = await asyncio.gather(
+    responses = await asyncio.gather(
         *(one.post(PATH, json=to_body(to=email)) for _ in range(50) for one in (gateway, second_gateway))
     )
-    ids = [UUID(answer.json()["id"]) for answer in answers]
+    ids = [UUID(response.json()["id"]) for response in responses]
     rows = await admin.fetch("select distinct user_id from notifications where id = any($1)", ids)
     assert len(set(ids)) == 100
     assert [row["user_id"] for row in rows] == [one["id"] for one in await people_at(world, email)]
@@ -202,8 +202,8 @@ async def test_local_time_uses_time_zone_of_new_recipient(
     day = (datetime.now(UTC) + timedelta(days=3)).date()
     body = to_body(to=to, send_at_local=f"{day}T09:00:00")
     dry = (await gateway.post(PATH, json=body, params={"dry_run": "true"})).json()
-    answer = await gateway.post(PATH, json=body)
-    found = (await gateway.get(answer.headers["Location"])).json()
+    response = await gateway.post(PATH, json=body)
+    found = (await gateway.get(response.headers["Location"])).json()
     assert found["send_at"] == f"{day}T00:00:00Z"
     assert any(step["until"] == found["send_at"] for step in dry["steps"] if "until" in step)
 
@@ -213,9 +213,9 @@ async def test_dry_run_does_not_store_the_recipient(
 ) -> None:
     """The dry run reports that the user would be stored."""
     email = fresh_address()
-    answer = await gateway.post(PATH, json=to_body(to=email), params={"dry_run": "true"})
-    steps = {step["step"]: step for step in answer.json()["steps"]}
-    assert answer.status_code == 200
+    response = await gateway.post(PATH, json=to_body(to=email), params={"dry_run": "true"})
+    steps = {step["step"]: step for step in response.json()["steps"]}
+    assert response.status_code == 200
     assert (steps["contact"]["verdict"], steps["template"]["verdict"]) == ("passed", "passed")
     assert await people_at(world, email) == []
     refused = await gateway.post(PATH, json=to_body(to="ada"), params={"dry_run": "true"})
@@ -256,9 +256,9 @@ async def test_recipients_in_a_batch(gateway: httpx.AsyncClient, to_body: NewBod
 
     async def people(items: list[dict[str, Any]], **defaults: object) -> list[str | None]:
         batch = {"notifications": items, "defaults": body | defaults}
-        answer = await gateway.post(f"{PATH}/batch", json=batch, headers={"Idempotency-Key": uuid4().hex})
-        assert answer.json()["refused"] == 0, answer.text
-        found = [(await gateway.get(f"{PATH}/{one['id']}")).json() for one in answer.json()["items"]]
+        response = await gateway.post(f"{PATH}/batch", json=batch, headers={"Idempotency-Key": uuid4().hex})
+        assert response.json()["refused"] == 0, response.text
+        found = [(await gateway.get(f"{PATH}/{one['id']}")).json() for one in response.json()["items"]]
         users = [(await gateway.get(f"/v1/users/{one['user_id']}")).json() for one in found]
         return [one["email"] or one["phone"] for one in users]
 

@@ -77,9 +77,9 @@ async def test_idempotency_key_header_replaces_request_id(
     body = new_body()
 
     async def post(key: str) -> str:
-        answer = await gateway.post("/v1/notifications", json=body, headers={"Idempotency-Key": key})
-        assert answer.json()["request_id"] == body["request_id"]
-        return str(answer.json()["id"])
+        response = await gateway.post("/v1/notifications", json=body, headers={"Idempotency-Key": key})
+        assert response.json()["request_id"] == body["request_id"]
+        return str(response.json()["id"])
 
     key = body["request_id"]
     first, quoted, other = await post(f"{key}-a"), await post(f'"{key}-a"'), await post(f"{key}-b")
@@ -94,17 +94,17 @@ async def test_invalid_idempotency_key_is_refused(
 ) -> None:
     """A key has 1 to 255 characters, as for every other write."""
     body = new_body() if path.endswith("notifications") else {"notifications": [new_body()]}
-    answer = await gateway.post(path, json=body, headers={"Idempotency-Key": key})
-    assert (answer.status_code, answer.json()["code"]) == (422, "invalid_request")
-    assert "1 to 255 printable characters" in answer.json()["detail"]
+    response = await gateway.post(path, json=body, headers={"Idempotency-Key": key})
+    assert (response.status_code, response.json()["code"]) == (422, "invalid_request")
+    assert "1 to 255 printable characters" in response.json()["detail"]
 
 
 async def test_idempotency_key_without_request_id(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
     """Without `request_id` the `Idempotency-Key` takes its place."""
     key = new_body()["request_id"]
     headers = {"Idempotency-Key": key}
-    answer = await gateway.post("/v1/notifications", json=new_body(request_id=None), headers=headers)
-    assert (answer.status_code, answer.json()["request_id"]) == (202, key)
+    response = await gateway.post("/v1/notifications", json=new_body(request_id=None), headers=headers)
+    assert (response.status_code, response.json()["request_id"]) == (202, key)
 
 
 async def test_concurrent_requests_with_one_key(
@@ -115,16 +115,16 @@ async def test_concurrent_requests_with_one_key(
 ) -> None:
     """200 concurrent requests at two gateways create one notification. All but one are marked as replayed."""
     body = new_body()
-    answers = await asyncio.gather(
+    responses = await asyncio.gather(
         *(
             which.post("/v1/notifications", json=body)
             for _ in range(100)
             for which in (gateway, second_gateway)
         )
     )
-    assert {answer.status_code for answer in answers} == {202}
-    assert len({answer.json()["id"] for answer in answers}) == 1
-    assert sum("Idempotent-Replayed" not in answer.headers for answer in answers) == 1
+    assert {response.status_code for response in responses} == {202}
+    assert len({response.json()["id"] for response in responses}) == 1
+    assert sum("Idempotent-Replayed" not in response.headers for response in responses) == 1
     assert await count_of(admin, body["request_id"]) == 1
 
 
@@ -135,15 +135,15 @@ async def test_concurrent_requests_with_common_keys_do_not_deadlock(
     bodies = [new_body() for _ in range(40)]
     requests = [body for body in bodies for _ in range(6)]
     random.Random(7).shuffle(requests)  # noqa: S311 - an order, no secret
-    answers = await asyncio.gather(
+    responses = await asyncio.gather(
         *(
             (gateway, second_gateway)[number % 2].post("/v1/notifications", json=body)
             for number, body in enumerate(requests)
         )
     )
-    assert {answer.status_code for answer in answers} == {202}
-    assert len({answer.json()["id"] for answer in answers}) == 40
-    assert sum("Idempotent-Replayed" not in answer.headers for answer in answers) == 40
+    assert {response.status_code for response in responses} == {202}
+    assert len({response.json()["id"] for response in responses}) == 40
+    assert sum("Idempotent-Replayed" not in response.headers for response in responses) == 40
 
 
 async def test_new_and_repeated_requests_in_one_transaction(
@@ -155,11 +155,11 @@ async def test_new_and_repeated_requests_in_one_transaction(
     new = [new_body(**more) for _ in range(10) for more in ({}, both)]
     earlier = [(await gateway.post("/v1/notifications", json=body)).json()["id"] for body in taken]
     mixed = [body for pair in zip(taken, new, strict=True) for body in pair]
-    answers = await asyncio.gather(*(gateway.post("/v1/notifications", json=body) for body in mixed))
-    assert {answer.status_code for answer in answers} == {202}
-    assert [answer.json()["id"] for answer in answers[::2]] == earlier
-    assert all("Idempotent-Replayed" in answer.headers for answer in answers[::2])
-    assert not any("Idempotent-Replayed" in answer.headers for answer in answers[1::2])
+    responses = await asyncio.gather(*(gateway.post("/v1/notifications", json=body) for body in mixed))
+    assert {response.status_code for response in responses} == {202}
+    assert [response.json()["id"] for response in responses[::2]] == earlier
+    assert all("Idempotent-Replayed" in response.headers for response in responses[::2])
+    assert not any("Idempotent-Replayed" in response.headers for response in responses[1::2])
     for body in mixed:
         assert await count_of(admin, body["request_id"]) == 1 + len(body.get("also", []))
 
@@ -262,10 +262,10 @@ async def test_values_of_other_types_are_another_request(
     """This includes values that programs can take for equal."""
     body = new_body(variables={"name": "Ada", "value": one})
     await gateway.post("/v1/notifications", json=body)
-    answer = await gateway.post(
+    response = await gateway.post(
         "/v1/notifications", json={**body, "variables": {"name": "Ada", "value": other}}
     )
-    assert (answer.status_code, answer.json()["code"]) == (422, "idempotency_key_reused")
+    assert (response.status_code, response.json()["code"]) == (422, "idempotency_key_reused")
 
 
 async def test_repeated_request_ignores_new_template_version(
@@ -279,8 +279,8 @@ async def test_repeated_request_ignores_new_template_version(
     (await world.templates.http.put(f"/templates/{template_id}", json=content)).raise_for_status()
 
     async def refused() -> bool:
-        answer = await gateway.post("/v1/notifications", json=new_body(template_id=template_id))
-        return answer.status_code == 422
+        response = await gateway.post("/v1/notifications", json=new_body(template_id=template_id))
+        return response.status_code == 422
 
     await eventually(refused)
     again = await gateway.post("/v1/notifications", json=body)

@@ -51,7 +51,7 @@ async def test_key_check_returns_sandbox(
     """Other services learn whether a key is a test key, and the table contains it too."""
     headers = {"Authorization": f"Bearer {service_token('gateway')}"}
     for key, marked in ((TEST_API_KEY, True), (API_KEY, False)):
-        answer = await gateway.post("/internal/api-keys/check", json={"key": key}, headers=headers)
-        assert answer.json()["sandbox"] is marked
+        response = await gateway.post("/internal/api-keys/check", json={"key": key}, headers=headers)
+        assert response.json()["sandbox"] is marked
     stored = "select sandbox from api_keys where prefix = $1"
     assert await admin.fetchval(stored, TEST_API_KEY[:13]) is True

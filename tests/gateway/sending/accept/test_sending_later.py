@@ -38,9 +38,9 @@ async def second_sweeper(open_gateway: OpenGateway) -> AsyncIterator[None]:
 
 async def accepted(gateway: httpx.AsyncClient, body: dict[str, Any]) -> dict[str, Any]:
     """The response to an accepted request."""
-    answer = await gateway.post("/v1/notifications", json=body)
-    assert answer.status_code == 202, answer.text
-    found: dict[str, Any] = answer.json()
+    response = await gateway.post("/v1/notifications", json=body)
+    assert response.status_code == 202, response.text
+    found: dict[str, Any] = response.json()
     return found
 
 
@@ -56,16 +56,16 @@ def in_a_while(**ahead: float) -> str:
 async def test_scheduled_notification_waits(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
     """Until it is due it is `scheduled`: in the response, when read, in searches and in its timeline."""
     send_at = in_a_while(hours=3)
-    answer = await accepted(gateway, body := new_body(send_at=send_at))
-    assert answer["status"] == "scheduled"
-    found = await read(gateway, answer["id"])
+    response = await accepted(gateway, body := new_body(send_at=send_at))
+    assert response["status"] == "scheduled"
+    found = await read(gateway, response["id"])
     assert (found["status"], found["settled"]) == ("scheduled", False)
     assert datetime.fromisoformat(found["send_at"]) == datetime.fromisoformat(send_at)
     steps = [(step["status"], step["next_attempt_at"]) for step in found["timeline"]]
     assert steps == [("accepted", None), ("scheduled", found["send_at"])]
     query = {"status": "scheduled", "request_id": body["request_id"]}
     page = (await gateway.get("/v1/notifications", params=query)).json()
-    assert [one["id"] for one in page["notifications"]] == [answer["id"]]
+    assert [one["id"] for one in page["notifications"]] == [response["id"]]
     assert page["notifications"][0]["send_at"] == found["send_at"]
 
 
@@ -75,14 +75,14 @@ async def test_scheduled_notification_is_queued_when_due(
 ) -> None:
     """It is queued once, with the template version of its acceptance."""
     async with taking(world.broker_url, "email.queue") as taken:
-        answer = await accepted(gateway, new_body(send_at=in_a_while(hours=1)))
-        assert answer["status"] == "scheduled"
-        send_at = await bring_forward(admin, answer["id"])
-        await eventually(lambda: answer["id"] in taken.ids)
-        await eventually(lambda: is_queued(admin, answer["id"]))
-        found = await read(gateway, answer["id"])
-    assert taken.ids[answer["id"]] == 1
-    [delivery] = taken.of(answer["id"])
+        response = await accepted(gateway, new_body(send_at=in_a_while(hours=1)))
+        assert response["status"] == "scheduled"
+        send_at = await bring_forward(admin, response["id"])
+        await eventually(lambda: response["id"] in taken.ids)
+        await eventually(lambda: is_queued(admin, response["id"]))
+        found = await read(gateway, response["id"])
+    assert taken.ids[response["id"]] == 1
+    [delivery] = taken.of(response["id"])
     assert msgspec.json.decode(delivery.message.body, type=DeliveryMessage).due_at == send_at
     assert found["template_version"] == 1
     queued = next(step["at"] for step in found["timeline"] if step["status"] == "queued")
@@ -147,9 +147,9 @@ async def test_invalid_sending_times_are_refused(
     gateway: httpx.AsyncClient, new_body: NewBody, changed: dict[str, str], code: str, field: str
 ) -> None:
     """A time without an offset, too far ahead, given twice or after the expiry is refused with its reason."""
-    answer = await gateway.post("/v1/notifications", json=new_body(**changed))
-    assert (answer.status_code, answer.json()["code"]) == (422, code)
-    assert [fault["field"] for fault in answer.json()["errors"]] == [field]
+    response = await gateway.post("/v1/notifications", json=new_body(**changed))
+    assert (response.status_code, response.json()["code"]) == (422, code)
+    assert [fault["field"] for fault in response.json()["errors"]] == [field]
 
 
 @pytest.mark.parametrize(("zone", "hours"), [("Asia/Tokyo", -9), ("America/Bogota", 5), (None, 0)])
@@ -159,8 +159,8 @@ async def test_local_time_uses_time_zone_of_recipient(
     """`send_at_local` is a time in the recipient's time zone, or in UTC if the zone is not known."""
     user_id = await world.add_user(email=fresh_address(), time_zone=zone)
     wall = (datetime.now(UTC) + 7 * DAY).replace(tzinfo=None, microsecond=0)
-    answer = await accepted(gateway, new_body(user_id=user_id, send_at_local=wall.isoformat()))
-    found = await read(gateway, answer["id"])
+    response = await accepted(gateway, new_body(user_id=user_id, send_at_local=wall.isoformat()))
+    found = await read(gateway, response["id"])
     moment = wall.replace(tzinfo=UTC) + timedelta(hours=hours)
     assert datetime.fromisoformat(found["send_at"]) == moment
 
@@ -169,9 +169,9 @@ async def test_local_time_needs_the_user_service(open_gateway: OpenGateway, new_
     """Requests that depend on the time zone are refused while the user service is down."""
     async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as gateway:
         body = new_body(send_at_local=in_a_while(days=3)[:19])
-        answer = await gateway.post("/v1/notifications", json=body)
-        assert (answer.status_code, answer.json()["code"]) == (503, "users_unavailable")
-        assert "Retry-After" in answer.headers
+        response = await gateway.post("/v1/notifications", json=body)
+        assert (response.status_code, response.json()["code"]) == (503, "users_unavailable")
+        assert "Retry-After" in response.headers
         await accepted(gateway, new_body(send_at=in_a_while(days=3)))
 
 
@@ -179,9 +179,9 @@ async def test_scheduled_batch(gateway: httpx.AsyncClient, new_body: NewBody) ->
     """A batch has one time for all notifications, or each notification has its own."""
     own, common = in_a_while(hours=1), in_a_while(hours=2)
     batch = {"defaults": {"send_at": common}, "notifications": [new_body(send_at=own), new_body()]}
-    answer = (await gateway.post("/v1/notifications/batch", json=batch)).json()
-    assert [item["status"] for item in answer["items"]] == ["scheduled", "scheduled"]
-    moments = [(await read(gateway, item["id"]))["send_at"] for item in answer["items"]]
+    response = (await gateway.post("/v1/notifications/batch", json=batch)).json()
+    assert [item["status"] for item in response["items"]] == ["scheduled", "scheduled"]
+    moments = [(await read(gateway, item["id"]))["send_at"] for item in response["items"]]
     assert [datetime.fromisoformat(one) for one in moments] == [
         datetime.fromisoformat(one) for one in (own, common)
     ]
@@ -198,8 +198,8 @@ async def test_many_notifications_due_at_one_time(
     send_at = in_a_while(hours=1)
     queues = [work_queue(Channel.EMAIL, priority) for priority in Priority]
     items = [new_body(send_at=send_at, priority=priority) for priority in Priority for _ in range(200)]
-    answer = await gateway.post("/v1/notifications/batch", json={"notifications": items})
-    ids = {item["id"] for item in answer.json()["items"]}
+    response = await gateway.post("/v1/notifications/batch", json={"notifications": items})
+    ids = {item["id"] for item in response.json()["items"]}
     assert len(ids) == len(items) > BURST
     async with (
         taking(world.broker_url, queues[0]) as critical,
@@ -224,15 +224,15 @@ async def test_notifications_due_while_the_broker_is_down(
     async with open_gateway(
         background=True, database_url=url, broker_url=f"amqp://127.0.0.1:{free_port()}/"
     ) as gateway:
-        answer = await accepted(gateway, new_body(send_at=in_a_while(hours=1)))
+        response = await accepted(gateway, new_body(send_at=in_a_while(hours=1)))
         async with schema_of(own) as admin:
-            await bring_forward(admin, answer["id"])
-            await eventually(lambda: was_put_off(admin, answer["id"]))
+            await bring_forward(admin, response["id"])
+            await eventually(lambda: was_put_off(admin, response["id"]))
     async with (
         open_gateway(background=True, database_url=url),
         taking(world.broker_url, "email.queue") as taken,
     ):
-        await eventually(lambda: answer["id"] in taken.ids)
+        await eventually(lambda: response["id"] in taken.ids)
 
 
 async def was_put_off(admin: asyncpg.Connection, notification_id: str) -> bool:

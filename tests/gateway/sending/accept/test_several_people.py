@@ -144,8 +144,8 @@ async def test_repeat(gateway: Gateway, world: World, open_gateway: OpenGateway)
     async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as alone:
         assert [*same, await accepted(gateway, body), await accepted(alone, body)] == [first] * 4
         for changed in ({}, {"to": crowd.to(1)}, {"user_id": crowd.ids[1], "actor": crowd.names[0]}):
-            answer = await alone.post(PATH, json=crowd.event(**changed))
-            assert (answer.status_code, answer.json()["code"]) == (503, "users_unavailable")
+            response = await alone.post(PATH, json=crowd.event(**changed))
+            assert (response.status_code, response.json()["code"]) == (503, "users_unavailable")
         assert (await accepted(alone, crowd.event(user_id=crowd.ids[2])))["recipients"] == 1
     assert len(await sent_for(gateway, body)) == 2
     assert (await gateway.post(PATH, json=body | {"actor": "other"})).json()[
@@ -221,8 +221,8 @@ async def test_attachments(trying: Gateway, world: World, admin: asyncpg.Connect
 async def test_invalid(gateway: Gateway, world: World, changed: dict[str, Any], field: str) -> None:
     """An invalid event names its field, and creates no notification."""
     body = (await add_crowd(world, 0)).event(**changed)
-    answer = await gateway.post(PATH, json=body)
-    assert (answer.status_code, [one["field"] for one in answer.json()["errors"]]) == (422, [field])
+    response = await gateway.post(PATH, json=body)
+    assert (response.status_code, [one["field"] for one in response.json()["errors"]]) == (422, [field])
     assert await sent_for(gateway, body) == []
 
 
@@ -239,9 +239,9 @@ async def test_too_large(gateway: Gateway, world: World) -> None:
     """The copies of the values have a limit, which the refusal names."""
     variables = {"name": "x" * 1_800_000, "link": "https://example.com"}
     large = {"to": [fresh_address() for _ in range(40)], "variables": variables}
-    answer = await gateway.post(PATH, json=(await add_crowd(world, 0)).event(also=["push"], **large))
-    assert (answer.status_code, answer.json()["code"]) == (413, "event_too_large")
-    assert "128 MiB" in answer.json()["detail"]
+    response = await gateway.post(PATH, json=(await add_crowd(world, 0)).event(also=["push"], **large))
+    assert (response.status_code, response.json()["code"]) == (413, "event_too_large")
+    assert "128 MiB" in response.json()["detail"]
 
 
 async def test_large_events(

@@ -59,8 +59,8 @@ async def test_missing_service(gateway: Gateway, world: World, new_body: NewBody
     assert (await accepted(gateway, body))["status"] == "accepted"
     assert [one["channel"] for one in await sent_for(gateway, body)] == ["email"]
     alone = await add_choosing_template(world, content=content, channels=["sms"])
-    answer = await gateway.post(PATH, json=new_body(channel=None, template_id=alone))
-    assert answer.json()["code"] == "channel_not_set_up"
+    response = await gateway.post(PATH, json=new_body(channel=None, template_id=alone))
+    assert response.json()["code"] == "channel_not_set_up"
 
 
 @pytest.mark.parametrize(
@@ -69,8 +69,8 @@ async def test_missing_service(gateway: Gateway, world: World, new_body: NewBody
 )
 async def test_no_channel(gateway: Gateway, new_body: NewBody, changed: dict[str, object]) -> None:
     """A request with further channels, or with nothing to send, needs a `channel`."""
-    answer = await gateway.post(PATH, json=new_body(channel=None, **changed))
-    assert (answer.status_code, [one["field"] for one in answer.json()["errors"]]) == (422, ["$.channel"])
+    response = await gateway.post(PATH, json=new_body(channel=None, **changed))
+    assert (response.status_code, [one["field"] for one in response.json()["errors"]]) == (422, ["$.channel"])
 
 
 async def test_template_service_is_down(

@@ -38,9 +38,9 @@ async def test_every_way_has_the_same_warnings(
         path = SEND if together is None else f"{SEND}/batch"
         sent = body if together is None else {"notifications": [body], "all_or_nothing": together}
         for dry_run in (True, False, False):
-            answer = await gateway.post(path, json=sent, params={"dry_run": dry_run})
-            assert answer.is_success, answer.text
-            results.append(answer.json().get("items", [answer.json()])[0])
+            response = await gateway.post(path, json=sent, params={"dry_run": dry_run})
+            assert response.is_success, response.text
+            results.append(response.json().get("items", [response.json()])[0])
     found = [[(one["code"], one["field"]) for one in result.get("warnings", [])] for result in results]
     assert found == [expected] * 9
 

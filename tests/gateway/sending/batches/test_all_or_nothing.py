@@ -42,9 +42,9 @@ async def test_joint_batch_stores_attachments_once(
     gateway: httpx.AsyncClient, admin: asyncpg.Connection
 ) -> None:
     """All notifications are committed, and refer to the same file."""
-    answer = await send(gateway, addressed(3))
-    assert (answer.status_code, answer.json()["accepted"]) == (202, 3), answer.text
-    (file,) = await files_of(admin, answer)
+    response = await send(gateway, addressed(3))
+    assert (response.status_code, response.json()["accepted"]) == (202, 3), response.text
+    (file,) = await files_of(admin, response)
     assert await admin.fetchval("select content from attachments where id = $1", UUID(file)) == FILE
 
 

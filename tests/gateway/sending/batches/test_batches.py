@@ -38,9 +38,9 @@ async def send(
 ) -> Answer:
     """Send a batch and return the response, after checking that it has each item in its place."""
     body = {"notifications": items} | ({} if defaults is None else {"defaults": defaults})
-    answer = await gateway.post(BATCH, json=body, headers={"Idempotency-Key": key} if key else {})
-    assert answer.status_code == 202, answer.text
-    batch: Answer = answer.json()
+    response = await gateway.post(BATCH, json=body, headers={"Idempotency-Key": key} if key else {})
+    assert response.status_code == 202, response.text
+    batch: Answer = response.json()
     assert [item["index"] for item in batch["items"]] == list(range(len(items)))
     assert batch["accepted"] == sum("id" in item for item in batch["items"])
     assert batch["refused"] == sum("problem" in item for item in batch["items"])
@@ -216,9 +216,9 @@ async def test_invalid_batch_is_refused(
 
 async def test_too_large_batch_is_refused(gateway: httpx.AsyncClient) -> None:
     """More than 16 MiB are not read."""
-    answer = await gateway.post(BATCH, content=b" " * (16 * 1024 * 1024 + 1))
-    assert_problem(answer, 413, "body_too_large")
-    assert "into several batches" in answer.json()["detail"]
+    response = await gateway.post(BATCH, content=b" " * (16 * 1024 * 1024 + 1))
+    assert_problem(response, 413, "body_too_large")
+    assert "into several batches" in response.json()["detail"]
 
 
 async def test_large_batches_are_accepted_one_after_the_other(
@@ -325,9 +325,9 @@ async def test_batch_from_python(gateway_app: Litestar, new_body: NewBody) -> No
         notifications=[{"user_id": user_id}, whole, {"user_id": "nobody"}],
     )
     async with serving(gateway_app, free_port()) as url, Tidings(url, API_KEY) as tidings:
-        answer = await tidings.notifications.send_batch(batch)
-        assert (answer.accepted, answer.refused) == (2, 1)
-        first, second, third = answer.items
+        response = await tidings.notifications.send_batch(batch)
+        assert (response.accepted, response.refused) == (2, 1)
+        first, second, third = response.items
         assert second.request_id == whole.request_id
         assert third.problem is not None
         assert third.problem.code == "unknown_user"

@@ -42,8 +42,8 @@ class Audience:
         ]
         body = b"\n".join(map(msgspec.json.encode, lines))
         headers = {"Content-Type": "application/x-ndjson"}
-        answer = await self.world.users.http.post("/users/import", content=body, headers=headers)
-        assert f'"created":{len(people)},' in answer.text, answer.text
+        response = await self.world.users.http.post("/users/import", content=body, headers=headers)
+        assert f'"created":{len(people)},' in response.text, response.text
         return lines
 
     async def join(self, *people: dict[str, Any]) -> list[str]:
@@ -66,8 +66,8 @@ async def audience(world: World) -> Audience:
     """An empty audience."""
     name = f"group-{next(_numbers)}"
     condition = {"field": "attributes.group", "is": name}
-    answer = await world.users.http.put(f"/audiences/{name}", json={"name": name, "filter": condition})
-    assert answer.is_success, answer.text
+    response = await world.users.http.put(f"/audiences/{name}", json={"name": name, "filter": condition})
+    assert response.is_success, response.text
     return Audience(world, name)
 
 
@@ -91,9 +91,9 @@ class Caster:
 
     async def send(self, audience: Audience, **changed: object) -> str:
         """Send a broadcast that must be accepted; returns its id."""
-        answer = await self.post(audience, **changed)
-        assert answer.status_code == httpx.codes.ACCEPTED, answer.text
-        return str(answer.json()["id"])
+        response = await self.post(audience, **changed)
+        assert response.status_code == httpx.codes.ACCEPTED, response.text
+        return str(response.json()["id"])
 
     async def read(self, broadcast_id: str) -> dict[str, Any]:
         """A broadcast with its progress."""
@@ -101,9 +101,9 @@ class Caster:
 
     async def change(self, broadcast_id: str, change: str) -> dict[str, Any]:
         """Pause or resume a broadcast."""
-        answer = await self.http.post(f"/v1/broadcasts/{broadcast_id}/{change}")
-        assert answer.is_success, answer.text
-        return dict(answer.json())
+        response = await self.http.post(f"/v1/broadcasts/{broadcast_id}/{change}")
+        assert response.is_success, response.text
+        return dict(response.json())
 
     async def edit(self, broadcast_id: str, **patch: object) -> httpx.Response:
         """Send a request to change a broadcast."""
@@ -163,9 +163,9 @@ class Caster:
 
     async def recipients(self, broadcast_id: str, **wanted: object) -> list[dict[str, Any]]:
         """The recipients of a broadcast."""
-        answer = await self.http.get(f"/v1/broadcasts/{broadcast_id}/recipients", params=wanted)
-        assert answer.is_success, answer.text
-        return list(answer.json()["recipients"])
+        response = await self.http.get(f"/v1/broadcasts/{broadcast_id}/recipients", params=wanted)
+        assert response.is_success, response.text
+        return list(response.json()["recipients"])
 
     async def report(
         self,

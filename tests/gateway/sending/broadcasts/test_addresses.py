@@ -33,8 +33,8 @@ async def make_due(admin: asyncpg.Connection, broadcast_id: str, *user_ids: str)
 
 
 async def move(world: World, user_id: str, address: str) -> None:
-    answer = await world.users.http.patch(f"/users/{user_id}", json={"email": address})
-    assert answer.is_success, answer.text
+    response = await world.users.http.patch(f"/users/{user_id}", json={"email": address})
+    assert response.is_success, response.text
 
 
 async def test_shared_address_goes_to_a_user_who_wants_it(caster: Caster, audience: Audience, world: World):

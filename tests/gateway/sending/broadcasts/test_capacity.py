@@ -50,8 +50,8 @@ def test_capacity_follows_the_speed_of_workers(per_second: int, capacity: int):
         pytest.param({0: 0, 60: 0, 65: 5_000}, 1_000, 0.5, id="workers are back"),
     ],
 )
-def test_wait_for_room_follows_the_speed_of_workers(seen: dict[float, int], per_second: int, wait: float):
-    """A broadcast without room looks again when the workers should have made room, within a second."""
+def test_wait_for_capacity_follows_the_speed_of_workers(seen: dict[float, int], per_second: int, wait: float):
+    """A broadcast without capacity checks again when the workers should have freed some, within a second."""
     speed = WorkerSpeed()
     for at, tried in seen.items():
         speed.add_sample(tried, at=at)

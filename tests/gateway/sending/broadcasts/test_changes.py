@@ -18,8 +18,8 @@ START = "update broadcasts set listing_at = now() where id = $1"
 
 async def add_sender(world: World, sender_id: str) -> None:
     sender = {"name": "Shop", "address": f"{sender_id}@example.com"}
-    answer = await world.users.http.put(f"/senders/{sender_id}", json=sender)
-    assert answer.is_success, answer.text
+    response = await world.users.http.put(f"/senders/{sender_id}", json=sender)
+    assert response.is_success, response.text
 
 
 async def test_filter_changes_after_the_start(caster: Caster, audience: Audience, world: World):
@@ -79,9 +79,9 @@ async def test_audience_and_sender_of_a_scheduled_broadcast_stay(
         audience, notification={"email": {"sender": audience.id}}, send_at=TOMORROW
     )
     for kind in ("audience", "sender"):
-        answer = await caster.http.delete(f"/v1/{kind}s/{audience.id}")
-        assert (answer.status_code, answer.json()["code"]) == (409, f"{kind}_in_use")
-        assert broadcast_id in answer.json()["detail"]
+        response = await caster.http.delete(f"/v1/{kind}s/{audience.id}")
+        assert (response.status_code, response.json()["code"]) == (409, f"{kind}_in_use")
+        assert broadcast_id in response.json()["detail"]
     assert (await caster.http.delete(f"/v1/broadcasts/{broadcast_id}")).is_success
     for kind in ("audience", "sender"):
         assert (await caster.http.delete(f"/v1/{kind}s/{audience.id}")).is_success
@@ -98,8 +98,8 @@ async def test_limited_key_cannot_resume_another_brand(caster: Caster, audience:
     for options in ({"sender": own}, {"sender": other}, None):
         broadcast_id = await caster.send(audience, notification={"email": options}, send_at=TOMORROW)
         await caster.change(broadcast_id, "pause")
-        answer = await caster.http.post(f"/v1/broadcasts/{broadcast_id}/resume", headers=limited)
-        results.append((answer.json().get("code"), (await caster.read(broadcast_id))["status"]))
+        response = await caster.http.post(f"/v1/broadcasts/{broadcast_id}/resume", headers=limited)
+        results.append((response.json().get("code"), (await caster.read(broadcast_id))["status"]))
     assert results == [(None, "scheduled"), *[("sender_not_allowed", "paused")] * 2]
 
 

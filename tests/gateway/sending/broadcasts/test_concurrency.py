@@ -30,8 +30,8 @@ async def test_two_gateways(
     headers = {"Content-Type": "application/x-ndjson"}
 
     async def import_all() -> None:
-        answer = await world.users.http.post("/users/import", content=body, headers=headers)
-        assert '"failed":0' in answer.text
+        response = await world.users.http.post("/users/import", content=body, headers=headers)
+        assert '"failed":0' in response.text
 
     await import_all()
     broadcast_id = await caster.send(audience)

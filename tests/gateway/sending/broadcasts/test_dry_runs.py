@@ -31,9 +31,9 @@ async def hold(admin: asyncpg.Connection) -> AsyncIterator[None]:
 
 
 async def start(http: Gateway, audience: Audience, **asked: object) -> dict:
-    answer = await http.post(PATH, json={"audience": audience.id, "notification": EMAIL, **asked})
-    assert answer.status_code == 202, answer.text
-    return answer.json()
+    response = await http.post(PATH, json={"audience": audience.id, "notification": EMAIL, **asked})
+    assert response.status_code == 202, response.text
+    return response.json()
 
 
 async def ended(http: Gateway, admin: asyncpg.Connection, dry_run: dict) -> dict:

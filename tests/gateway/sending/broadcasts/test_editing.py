@@ -79,8 +79,8 @@ async def test_version_that_adds_the_person(caster: Caster, audience: Audience, 
     await caster.change(broadcast_id, "pause")
     await caster.created(broadcast_id, 0)
     content = {"en": {"email": {"subject": "Hi", "text": "{{ person.name }}: {{ day }}"}}}
-    answer = await world.templates.http.put(f"/templates/{template_id}", json={"content": content})
-    assert answer.is_success, answer.text
+    response = await world.templates.http.put(f"/templates/{template_id}", json={"content": content})
+    assert response.is_success, response.text
     kept = await caster.edit(broadcast_id, notification={**notification, "variables": {"day": "Friday"}})
     assert kept.json()["template_version"] == 1
     unknown = (await caster.edit(broadcast_id, template_version=9)).json()
@@ -116,8 +116,8 @@ async def test_rejected_changes(caster: Caster, audience: Audience):
     ]
     assert sorted(one.status_code for one in await asyncio.gather(*both)) == [200, 409]
     for number in range(19):
-        answer = await caster.edit(broadcast_id, notification={**FIXED, "metadata": {"try": str(number)}})
-    assert answer.json()["code"] == "too_many_revisions"
+        response = await caster.edit(broadcast_id, notification={**FIXED, "metadata": {"try": str(number)}})
+    assert response.json()["code"] == "too_many_revisions"
 
 
 async def test_correction_keeps_the_limits_of_the_key(

@@ -45,8 +45,8 @@ async def test_pause_and_resume(caster: Caster, audience: Audience):
     assert {one["id"] for one in made}.isdisjoint(one["id"] for one in waiting)
     await caster.report([one for one in made if one["id"] != sent["id"]])
     await caster.wait_for(broadcast_id, "finished", sent=5, waiting=0)
-    answer = await caster.http.post(f"/v1/broadcasts/{broadcast_id}/pause")
-    assert (answer.status_code, answer.json()["code"]) == (409, "broadcast_ended")
+    response = await caster.http.post(f"/v1/broadcasts/{broadcast_id}/pause")
+    assert (response.status_code, response.json()["code"]) == (409, "broadcast_ended")
 
 
 async def test_cancel_reported_by_a_worker_after_the_pause(caster: Caster, audience: Audience, admin):
@@ -75,8 +75,8 @@ async def test_stop(caster: Caster, audience: Audience):
     sent, *_ = await caster.created(broadcast_id, 2)
     await caster.report([sent])
     await caster.wait_for(broadcast_id, sent=1)
-    answer = await caster.http.delete(f"/v1/broadcasts/{broadcast_id}")
-    assert (answer.status_code, answer.json()["status"]) == (200, "stopped")
+    response = await caster.http.delete(f"/v1/broadcasts/{broadcast_id}")
+    assert (response.status_code, response.json()["status"]) == (200, "stopped")
     found = await caster.wait_for(broadcast_id, "stopped", sent=1, skipped=3, waiting=0)
     reasons = {one["reason"]: one["count"] for one in found["progress"]["reasons"]}
     assert set(reasons) == {"stopped", "cancelled"}
@@ -97,8 +97,8 @@ async def test_one_cancelled_notification_is_not_replaced(caster: Caster, audien
     await caster.created(broadcast_id, 0)
     await caster.change(broadcast_id, "resume")
     first, second = await caster.created(broadcast_id, 2)
-    answer = await caster.http.post(f"/v1/notifications/{first['id']}/cancel")
-    assert answer.is_success, answer.text
+    response = await caster.http.post(f"/v1/notifications/{first['id']}/cancel")
+    assert response.is_success, response.text
     await caster.report([second])
     await caster.wait_for(broadcast_id, "finished", sent=1, skipped=1)
 
@@ -111,8 +111,8 @@ async def test_cancel_during_a_pause(caster: Caster, audience: Audience):
     await caster.change(broadcast_id, "pause")
     await caster.created(broadcast_id, 0)
     for _ in range(2):
-        answer = await caster.http.post(f"/v1/notifications/{first['id']}/cancel")
-        assert answer.is_success, answer.text
+        response = await caster.http.post(f"/v1/notifications/{first['id']}/cancel")
+        assert response.is_success, response.text
     found = await caster.wait_for(broadcast_id, "paused", people=2, waiting=1, skipped=1)
     assert [one["reason"] for one in found["progress"]["reasons"]] == ["cancelled"]
     (skipped,) = await caster.recipients(broadcast_id, outcome="skipped", reason="cancelled")
@@ -128,8 +128,8 @@ async def test_callbacks(caster: Caster, audience: Audience):
     """Callback endpoints of the owner get an event when a broadcast is paused, stopped or finished."""
     # Its events are kept, but never sent.
     endpoint = {"url": "https://shop.example.com/tidings", "events": ["*"], "enabled": False}
-    answer = await caster.http.post("/v1/callback-endpoints", json=endpoint)
-    path = f"/v1/callback-endpoints/{answer.json()['id']}"
+    response = await caster.http.post("/v1/callback-endpoints", json=endpoint)
+    path = f"/v1/callback-endpoints/{response.json()['id']}"
     await audience.join(*people(1))
     finished, stopped = [await caster.send(audience, name=name) for name in ("First", "Second")]
     made = await caster.created(finished, 1)
@@ -194,8 +194,8 @@ async def test_cancel_after_a_short_pause(caster: Caster, audience: Audience, ad
     (only,) = await caster.created(broadcast_id, 1)
     # As if a worker had kept the notification during the pause.
     await admin.execute("update broadcasts set round = round + 1 where id = $1", UUID(broadcast_id))
-    answer = await caster.http.post(f"/v1/notifications/{only['id']}/cancel")
-    assert answer.is_success, answer.text
+    response = await caster.http.post(f"/v1/notifications/{only['id']}/cancel")
+    assert response.is_success, response.text
     await caster.wait_for(broadcast_id, "finished", people=1, skipped=1)
 
 

@@ -33,8 +33,10 @@ async def test_those_who_got_it(caster: Caster, audience: Audience, world: World
     await caster.report([failed], Status.FAILED, Reason.CONTENT_REFUSED)
     await caster.wait_for(broadcast_id, "finished")
     name = f"{audience.id}-got"
-    answer = await caster.http.put(f"/v1/audiences/{name}", json={"name": name, "filter": got(broadcast_id)})
-    assert answer.is_success, answer.text
+    response = await caster.http.put(
+        f"/v1/audiences/{name}", json={"name": name, "filter": got(broadcast_id)}
+    )
+    assert response.is_success, response.text
     assert await members(caster, name) == set(ids) - {failed["user_id"]}
     await caster.report([late], Status.BOUNCED, Reason.HARD_BOUNCE)
     await caster.wait_for(broadcast_id, failed=3)
@@ -77,5 +79,7 @@ async def test_broadcasts_that_a_filter_cannot_name(caster: Caster, audience: Au
         (got("spring-sale"), None, "is not the id of a broadcast"),
         ({"field": "broadcast", "in": [str(uuid4()) for _ in range(21)]}, None, "up to 20 broadcasts"),
     ):
-        answer = await caster.http.post("/v1/audiences/preview", json={"filter": condition}, headers=headers)
-        assert words in answer.text
+        response = await caster.http.post(
+            "/v1/audiences/preview", json={"filter": condition}, headers=headers
+        )
+        assert words in response.text

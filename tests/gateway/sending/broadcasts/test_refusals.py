@@ -64,24 +64,24 @@ async def test_invalid_broadcasts(
     caster: Caster, audience: Audience, changed: dict[str, Any], code: str, field: str
 ):
     """The error names the field, with its path in the request."""
-    answer = await caster.post(audience, **changed)
-    assert answer.status_code == httpx.codes.UNPROCESSABLE_ENTITY, answer.text
-    assert (answer.json()["code"], answer.json()["errors"][0]["field"]) == (code, field)
+    response = await caster.post(audience, **changed)
+    assert response.status_code == httpx.codes.UNPROCESSABLE_ENTITY, response.text
+    assert (response.json()["code"], response.json()["errors"][0]["field"]) == (code, field)
 
 
 async def test_large_content(caster: Caster, audience: Audience):
     """Content that would be copied for each recipient has a limit."""
     large = {"email": {"subject": "News", "text": "x" * 40_000}}
-    answer = await caster.post(audience, notification={"content": large})
-    assert (answer.status_code, answer.json()["code"]) == (413, "body_too_large")
+    response = await caster.post(audience, notification={"content": large})
+    assert (response.status_code, response.json()["code"]) == (413, "body_too_large")
 
 
 async def test_required_category(caster: Caster, audience: Audience, world: World):
     """A category that recipients cannot turn off needs a confirmation."""
     category = {"name": "Account", "required": True}
     assert (await world.users.http.put("/categories/account", json=category)).is_success
-    answer = await caster.post(audience, notification={"category": "account"})
-    assert (answer.status_code, answer.json()["code"]) == (422, "required_category")
+    response = await caster.post(audience, notification={"category": "account"})
+    assert (response.status_code, response.json()["code"]) == (422, "required_category")
     confirmed = await caster.post(audience, notification={"category": "account"}, confirm_required=True)
     assert confirmed.status_code == httpx.codes.ACCEPTED
     await caster.wait_for(confirmed.json()["id"], "finished", people=0)
@@ -97,13 +97,13 @@ async def test_unknown_category(caster: Caster, audience: Audience, world: World
         ("template_id", {"content": None, "template_id": audience.id}),
     ):
         test = {"to": f"{audience.id}@example.com", "notification": {"channel": "email", **content}}
-        for answer in (
+        for response in (
             await caster.post(audience, notification=content),
             await caster.post(audience, notification=content, dry_run=True),
             await caster.http.post("/v1/broadcasts/test", json=test),
         ):
-            assert (answer.status_code, answer.json()["code"]) == (422, "unknown_category")
-            assert answer.json()["errors"][0]["field"] == f"$.notification.{field}"
+            assert (response.status_code, response.json()["code"]) == (422, "unknown_category")
+            assert response.json()["errors"][0]["field"] == f"$.notification.{field}"
     assert (await world.users.http.put(f"/categories/{audience.id}", json={"name": "News"})).is_success
     await caster.send(audience, notification={"category": audience.id})
 
@@ -127,11 +127,11 @@ async def test_secret_attributes(caster: Caster, audience: Audience, world: Worl
         "to": f"{audience.id}@example.com",
         "notification": {"channel": "email", "template_id": audience.id},
     }
-    for answer in (
+    for response in (
         await caster.post(audience, notification={"content": None, "template_id": audience.id}),
         await caster.http.post("/v1/broadcasts/test", json=test),
     ):
-        assert (answer.status_code, answer.json()["errors"][0]["field"]) == (
+        assert (response.status_code, response.json()["errors"][0]["field"]) == (
             422,
             "$.notification.template_id",
         )
@@ -165,9 +165,9 @@ async def test_dry_run(caster: Caster, audience: Audience, world: World):
     _, opted_out, *_ = await audience.join(*people(3), {})
     off = {"categories": {"general": {"email": False}}}
     assert (await world.users.http.put(f"/users/{opted_out}/preferences", json=off)).is_success
-    answer = await caster.post(audience, request_id=None, dry_run=True)
-    assert answer.status_code == httpx.codes.OK, answer.text
-    plan = answer.json()
+    response = await caster.post(audience, request_id=None, dry_run=True)
+    assert response.status_code == httpx.codes.OK, response.text
+    plan = response.json()
     assert (plan["recipients"], plan["skipped"], plan["exact"]) == (
         2,
         {"no_address": 1, "opted_out": 1},
@@ -181,9 +181,9 @@ async def test_test_to_yourself(caster: Caster, audience: Audience, world: World
     await world.add_template(newsletter, {"email": {"subject": "News", "text": "Hello {{ person.name }}"}})
     (user_id,) = await audience.join(*people(1, name="Ada"))
     body = {"notification": {"channel": "email", "template_id": newsletter}, "user_id": user_id}
-    answer = await caster.http.post("/v1/broadcasts/test", json=body)
-    assert answer.status_code == httpx.codes.ACCEPTED, answer.text
-    found = (await caster.http.get(f"/v1/notifications/{answer.json()['id']}")).json()
+    response = await caster.http.post("/v1/broadcasts/test", json=body)
+    assert response.status_code == httpx.codes.ACCEPTED, response.text
+    found = (await caster.http.get(f"/v1/notifications/{response.json()['id']}")).json()
     assert (found["user_id"], found["priority"], found["broadcast_id"]) == (user_id, "normal", None)
     to = {"notification": {"channel": "email", "content": NEWS}, "to": "somebody-new@example.com"}
     assert (await caster.http.post("/v1/broadcasts/test", json=to)).status_code == httpx.codes.ACCEPTED
@@ -204,11 +204,13 @@ async def test_other_api_keys_see_nothing(caster: Caster, audience: Audience):
     key = (await caster.http.post("/v1/api-keys", json=new)).json()["key"]
     other = {"Authorization": f"Bearer {key}"}
     path = f"/v1/broadcasts/{broadcast_id}"
-    answers = [
+    responses = [
         await caster.http.request(method, path + rest, headers=other)
         for method, rest in (("GET", ""), ("GET", "/recipients"), ("POST", "/pause"), ("DELETE", ""))
     ]
-    assert {(answer.status_code, answer.json()["code"]) for answer in answers} == {(404, "unknown_broadcast")}
+    assert {(response.status_code, response.json()["code"]) for response in responses} == {
+        (404, "unknown_broadcast")
+    }
     assert (await caster.http.get("/v1/broadcasts", headers=other)).json()["broadcasts"] == []
     listed = (await caster.http.get("/v1/broadcasts", params={"limit": 1})).json()
     assert [one["id"] for one in listed["broadcasts"]] == [broadcast_id]

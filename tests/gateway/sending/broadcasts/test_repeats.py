@@ -208,7 +208,7 @@ async def test_edited_dead_letter(caster: Caster, audience: Audience, admin, ent
 
 
 async def test_speed_and_warm_up(caster: Caster, audience: Audience, admin):
-    """Replays are spread at the broadcast's speed, and use up the room of its warm-up."""
+    """Replays are spread at the broadcast's speed, and use up the quota of its warm-up."""
     broadcast_id, ids = await failed(caster, audience, admin, 4, warm_up={"limit": 4})
     assert await resend(caster, "repeat", ids[0]) == "warm_up_used"
     assert (await caster.edit(broadcast_id, per_second=1, warm_up={"limit": 7})).is_success
@@ -311,8 +311,8 @@ async def test_retry_after_a_new_address(caster: Caster, audience: Audience, wor
     for one in made:
         await caster.report([one], Status.BOUNCED, Reason.HARD_BOUNCE, addresses[one["user_id"]].upper())
     await caster.wait_for(broadcast_id, "finished", failed=2)
-    answer = await world.users.http.patch(f"/users/{moved['user_id']}", json={"email": fresh_address()})
-    assert answer.is_success, answer.text
+    response = await world.users.http.patch(f"/users/{moved['user_id']}", json={"email": fresh_address()})
+    assert response.is_success, response.text
     retry = await caster.change(broadcast_id, "retry")
     assert (retry["recipients"], retry["left_out"]) == (1, {"hard_bounce": 1})
     await caster.send_all(broadcast_id)

@@ -66,8 +66,8 @@ async def test_retry(caster: Caster, audience: Audience, world: World, admin):
     await eventually(is_counted)
     assert (await caster.http.post(path, params={"dry_run": True})).json()["recipients"] == 2
     assert (await caster.read(broadcast_id))["status"] == "finished"
-    answers = await asyncio.gather(caster.http.post(path), caster.http.post(path))
-    assert [one.status_code for one in answers] == [202, 202]
+    responses = await asyncio.gather(caster.http.post(path), caster.http.post(path))
+    assert [one.status_code for one in responses] == [202, 202]
     await caster.wait_for(broadcast_id, "running", people=8, waiting=2, failed=5)
     await caster.send_all(broadcast_id)
     await caster.wait_for(broadcast_id, "finished", people=8, sent=3, failed=5)

@@ -84,10 +84,10 @@ async def test_outcomes(caster: Caster, audience: Audience):
 async def test_same_request_from_ten_processes(caster: Caster, audience: Audience):
     """Repeated requests return the same broadcast, also with a key in the header. Another one is rejected."""
     await audience.join(*people(2))
-    answers = await asyncio.gather(*(caster.post(audience, request_id=audience.id) for _ in range(10)))
-    assert {answer.status_code for answer in answers} == {202}
-    (broadcast_id,) = {answer.json()["id"] for answer in answers}
-    assert Counter("idempotent-replayed" in answer.headers for answer in answers) == {True: 9, False: 1}
+    responses = await asyncio.gather(*(caster.post(audience, request_id=audience.id) for _ in range(10)))
+    assert {response.status_code for response in responses} == {202}
+    (broadcast_id,) = {response.json()["id"] for response in responses}
+    assert Counter("idempotent-replayed" in response.headers for response in responses) == {True: 9, False: 1}
     await caster.report(await caster.created(broadcast_id, 2))
     await caster.wait_for(broadcast_id, "finished", sent=2)
     again = await caster.post(audience, request_id=audience.id)

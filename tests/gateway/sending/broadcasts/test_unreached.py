@@ -11,8 +11,10 @@ from tidings.contracts.codes import Reason, Status
 
 async def receivers(caster: Caster, audience: Audience, broadcast_id: str) -> set[str]:
     name = f"{audience.id}-got"
-    answer = await caster.http.put(f"/v1/audiences/{name}", json={"name": name, "filter": got(broadcast_id)})
-    assert answer.is_success, answer.text
+    response = await caster.http.put(
+        f"/v1/audiences/{name}", json={"name": name, "filter": got(broadcast_id)}
+    )
+    assert response.is_success, response.text
     return await members(caster, name)
 
 
@@ -88,5 +90,5 @@ async def test_broadcast_of_a_test_key(caster: Caster, audience: Audience, admin
     """A filter cannot name a broadcast that reached no real provider."""
     broadcast_id = await caster.send(audience)
     await admin.execute("update broadcasts set sandbox = true where id = $1", UUID(broadcast_id))
-    answer = await caster.http.post("/v1/audiences/preview", json={"filter": got(broadcast_id)})
-    assert (answer.status_code, "a test key sent it" in answer.text) == (422, True)
+    response = await caster.http.post("/v1/audiences/preview", json={"filter": got(broadcast_id)})
+    assert (response.status_code, "a test key sent it" in response.text) == (422, True)

@@ -62,7 +62,7 @@ async def test_limit_grows_to_its_maximum(
 
 
 async def test_only_real_sends_count(caster: Caster, audience: Audience, admin: asyncpg.Connection):
-    """Skipped and cancelled notifications leave room, and those that an outage holds count again."""
+    """Skipped and cancelled notifications leave quota, and those that an outage holds count again."""
     await audience.fill(*people(8))
     broadcast_id = await caster.send(audience, warm_up=DOUBLING)
     await waiting(caster, broadcast_id, 2)
@@ -78,7 +78,7 @@ async def test_only_real_sends_count(caster: Caster, audience: Audience, admin: 
 
 
 async def test_retry_and_new_limit(caster: Caster, audience: Audience, admin: asyncpg.Connection):
-    """A retry waits for room like any other notification, and a higher limit applies immediately."""
+    """A retry waits for quota like any other notification, and a higher limit applies immediately."""
     await audience.fill(*people(4))
     broadcast_id = await caster.send(audience, warm_up={"limit": 2})
     path = f"/v1/broadcasts/{broadcast_id}"
@@ -128,5 +128,5 @@ def test_forecast_of_periods(growth: float, periods: int):
 )
 async def test_invalid_pace(caster: Caster, audience: Audience, asked: dict, field: str):
     """An invalid warm-up or time zone is rejected with its field."""
-    answer = await caster.post(audience, **asked)
-    assert (answer.status_code, answer.json()["errors"][0]["field"]) == (422, field)
+    response = await caster.post(audience, **asked)
+    assert (response.status_code, response.json()["errors"][0]["field"]) == (422, field)

@@ -25,14 +25,14 @@ async def warnings(caster: Caster, audience: Audience, notification: dict[str, A
     """The codes and fields of the warnings, which every response about the same notification must contain."""
     wanted = {"notification": notification, "request_id": audience.id, "confirm_required": True}
     test = {"to": f"{audience.id}@example.com", "notification": {"channel": "email", **notification}}
-    answers = [
+    responses = [
         await caster.post(audience, dry_run=True, **wanted),
         await caster.http.post("/v1/broadcasts/test", json=test),
         await caster.post(audience, **wanted),
         await caster.post(audience, **wanted),
     ]
-    assert [answer.status_code for answer in answers] == [200, 202, 202, 202]
-    first, *others = [answer.json().get("warnings", []) for answer in answers]
+    assert [response.status_code for response in responses] == [200, 202, 202, 202]
+    first, *others = [response.json().get("warnings", []) for response in responses]
     assert others == [first] * 3
     return [(one["code"], one["field"].removeprefix("$.notification.")) for one in first]
 

@@ -23,12 +23,12 @@ async def test_halted_broadcast_begins_no_send(caster, audience, service_token, 
 
     async def claim(notification, target):
         wanted = {"notification_id": notification["id"], "target": target, "provider": "smtp"}
-        answer = await caster.http.post(
+        response = await caster.http.post(
             "/internal/claims",
             json={"owner": "worker", "call": 1, "claims": [wanted]},
             headers={"Authorization": f"Bearer {service_token('gateway')}"},
         )
-        return answer.json()["claims"][0]
+        return response.json()["claims"][0]
 
     await audience.join(*people(2))
     broadcast_id = await caster.send(audience)

@@ -32,9 +32,9 @@ class Caller:
 
     async def send(self, **changed: object) -> UUID:
         """Send a notification that is accepted; returns its id."""
-        answer = await self.http.post("/v1/notifications", json=self.new_body(**changed))
-        assert answer.status_code == 202, answer.text
-        return UUID(answer.json()["id"])
+        response = await self.http.post("/v1/notifications", json=self.new_body(**changed))
+        assert response.status_code == 202, response.text
+        return UUID(response.json()["id"])
 
     async def send_queued(self, **changed: object) -> UUID:
         """Send a notification and wait until it is queued."""
@@ -49,9 +49,9 @@ class Caller:
 
     async def cancel_many(self, **body: object) -> dict[str, Any]:
         """Cancel many notifications; returns the response."""
-        answer = await self.http.post("/v1/notifications/cancel", json=body)
-        assert answer.status_code == 200, answer.text
-        found: dict[str, Any] = answer.json()
+        response = await self.http.post("/v1/notifications/cancel", json=body)
+        assert response.status_code == 200, response.text
+        found: dict[str, Any] = response.json()
         return found
 
     async def read(self, notification_id: UUID) -> dict[str, Any]:

@@ -28,15 +28,20 @@ async def test_many_are_cancelled_independently(caller: Caller, ledger: Ledger) 
         await caller.send(request_id=names[2], send_at=in_a_while()),
     ]
     await ledger.claim(sent[1], "email", "smtp")
-    answer = await caller.cancel_many(request_ids=names, reason="The shop is closed")
-    assert (answer["cancelled"], answer["refused"], answer["left"], answer["unknown"]) == (2, 1, 0, names[3:])
-    assert [item["id"] for item in answer["items"]] == [str(one) for one in sent]
-    assert [item.get("problem", {}).get("code") for item in answer["items"]] == [
+    response = await caller.cancel_many(request_ids=names, reason="The shop is closed")
+    assert (response["cancelled"], response["refused"], response["left"], response["unknown"]) == (
+        2,
+        1,
+        0,
+        names[3:],
+    )
+    assert [item["id"] for item in response["items"]] == [str(one) for one in sent]
+    assert [item.get("problem", {}).get("code") for item in response["items"]] == [
         None,
         "already_sending",
         None,
     ]
-    assert [item["status"] for item in answer["items"]] == ["cancelled", "queued", "cancelled"]
+    assert [item["status"] for item in response["items"]] == ["cancelled", "queued", "cancelled"]
     found = await caller.read(sent[2])
     assert found["timeline"][-1]["detail"] == "The shop is closed"
     again = await caller.cancel_many(request_ids=names)
@@ -57,8 +62,8 @@ async def test_cancelling_a_group_with_fallback(caller: Caller, world: World) ->
         request_id = f"group-{uuid4()}"
         first = await caller.send_queued(request_id=request_id, **body)
         if whole:
-            answer = await caller.cancel_many(group_id=str(first))
-            assert (answer["cancelled"], answer["left"], len(answer["items"])) == (2, 0, 2)
+            response = await caller.cancel_many(group_id=str(first))
+            assert (response["cancelled"], response["left"], len(response["items"])) == (2, 0, 2)
         else:
             assert (await caller.cancel(first)).status_code == 200
         page = (await caller.http.get("/v1/notifications", params={"request_id": request_id})).json()
@@ -111,10 +116,10 @@ async def test_waiting_notifications_come_first(caller: Caller, admin: asyncpg.C
     name = f"many-{uuid4()}"
     waiting = [await caller.send(request_id=name, send_at=in_a_while())]
     await copy(admin, waiting[0], 2 * MAX_CANCELS, request_id=name, status=Status.DELIVERED)
-    answer = await caller.cancel_many(request_ids=[name])
-    assert (answer["cancelled"], answer["refused"], answer["left"]) == (1, MAX_CANCELS - 1, 0)
-    assert answer["items"][0]["id"] == str(waiting[0])
-    assert answer["unknown"] == []
+    response = await caller.cancel_many(request_ids=[name])
+    assert (response["cancelled"], response["refused"], response["left"]) == (1, MAX_CANCELS - 1, 0)
+    assert response["items"][0]["id"] == str(waiting[0])
+    assert response["unknown"] == []
 
 
 async def test_left_is_limited(caller: Caller, admin: asyncpg.Connection) -> None:
@@ -135,8 +140,8 @@ async def test_request_ids_belong_to_the_api_key(caller: Caller, admin: asyncpg.
     theirs = (await caller.http.post("/v1/notifications", json=body, headers=other)).json()["id"]
     mine = await caller.send(request_id=name, send_at=in_a_while())
     ask = {"request_ids": [name]}
-    answer = (await caller.http.post("/v1/notifications/cancel", json=ask, headers=other)).json()
-    assert [item["id"] for item in answer["items"]] == [theirs]
+    response = (await caller.http.post("/v1/notifications/cancel", json=ask, headers=other)).json()
+    assert [item["id"] for item in response["items"]] == [theirs]
     assert (await caller.read(mine))["status"] == Status.SCHEDULED
     everyone = await caller.cancel_many(**ask)
     assert {item["id"] for item in everyone["items"]} == {theirs, str(mine)}
@@ -152,10 +157,10 @@ async def test_cancelling_many_without_redis(gateway: httpx.AsyncClient, new_bod
     names = [f"many-{uuid4()}" for _ in range(2)]
     await caller.send_queued(request_id=names[0])
     await caller.send(request_id=names[1], send_at=in_a_while())
-    answer = await caller.cancel_many(request_ids=names)
-    assert (answer["cancelled"], answer["refused"]) == (1, 1)
-    assert answer["items"][0]["problem"]["code"] == "cache_unavailable"
-    assert answer["items"][0]["problem"]["status"] == 503
+    response = await caller.cancel_many(request_ids=names)
+    assert (response["cancelled"], response["refused"]) == (1, 1)
+    assert response["items"][0]["problem"]["code"] == "cache_unavailable"
+    assert response["items"][0]["problem"]["status"] == 503
 
 
 async def test_cancelling_many_is_audited(caller: Caller) -> None:
@@ -183,8 +188,8 @@ async def test_cancelling_many_is_audited(caller: Caller) -> None:
 )
 async def test_cancelling_needs_exactly_one_selection(caller: Caller, body: dict[str, object]) -> None:
     """Exactly one filter must be given, with up to 1,000 request ids."""
-    answer = await caller.http.post("/v1/notifications/cancel", json=body)
-    assert (answer.status_code, answer.json()["code"]) == (422, "invalid_request")
+    response = await caller.http.post("/v1/notifications/cancel", json=body)
+    assert (response.status_code, response.json()["code"]) == (422, "invalid_request")
 
 
 async def test_cancelling_by_filter(caller: Caller, world: World, ledger: Ledger) -> None:
@@ -197,10 +202,10 @@ async def test_cancelling_by_filter(caller: Caller, world: World, ledger: Ledger
     planned = await caller.cancel_many(**wanted, dry_run=True)
     assert (planned["cancelled"], planned["left"], planned["items"]) == (0, 4, [])
     none = await caller.cancel_many(filter={"user_id": user_id, "status": ["sent"]})
-    answer = await caller.cancel_many(**wanted)
-    assert (none["cancelled"], answer["cancelled"], answer["refused"], answer["left"]) == (0, 3, 1, 0)
-    assert [item["id"] for item in answer["items"]] == [str(one) for one in (begun, *reversed(waiting))]
-    rest = await caller.cancel_many(**wanted, before=answer["items"][0]["id"])
+    response = await caller.cancel_many(**wanted)
+    assert (none["cancelled"], response["cancelled"], response["refused"], response["left"]) == (0, 3, 1, 0)
+    assert [item["id"] for item in response["items"]] == [str(one) for one in (begun, *reversed(waiting))]
+    rest = await caller.cancel_many(**wanted, before=response["items"][0]["id"])
     assert rest["items"] == []
 
 
@@ -210,10 +215,10 @@ async def test_cancelling_by_filter(caller: Caller, world: World, ledger: Ledger
 )
 async def test_null_widens_no_filter(caller, path, kind):
     """A look-up that found no user must not cancel or replay the notifications of all users."""
-    answer = await caller.http.post(
+    response = await caller.http.post(
         path, json={"filter": {"user_id": None, "since": None, "channel": "email"}}
     )
-    assert [one["field"] for one in answer.json()["errors"]] == ["$.filter.user_id"]
+    assert [one["field"] for one in response.json()["errors"]] == ["$.filter.user_id"]
     serialised = dict.fromkeys(kind.__struct_fields__) | {"channel": "email"}
     assert (await caller.http.post(path, json={"filter": serialised, "dry_run": True})).is_success
 

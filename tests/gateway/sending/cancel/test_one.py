@@ -53,9 +53,9 @@ def cancels_in(found: dict[str, object]) -> list[object]:
 async def test_cancelling_queued_notification(caller: Caller, ledger: Ledger) -> None:
     """The response contains the new state and the reason, and no worker can claim the notification."""
     sent = await caller.send_queued()
-    answer = await caller.cancel(sent, reason="The order was withdrawn")
-    assert answer.status_code == 200, answer.text
-    found = answer.json()
+    response = await caller.cancel(sent, reason="The order was withdrawn")
+    assert response.status_code == 200, response.text
+    found = response.json()
     assert (found["id"], found["status"], found["settled"]) == (str(sent), "cancelled", True)
     assert [step["status"] for step in found["timeline"]] == ["accepted", "queued", "cancelled"]
     assert cancels_in(found) == ["The order was withdrawn"]
@@ -65,9 +65,9 @@ async def test_cancelling_queued_notification(caller: Caller, ledger: Ledger) ->
 async def test_cancelling_twice(caller: Caller, other_caller: Caller) -> None:
     """Every response is a 200, at any gateway, and the notification is cancelled once."""
     sent = await caller.send_queued()
-    answers = await asyncio.gather(*(one.cancel(sent) for one in (caller, other_caller) * 5))
+    responses = await asyncio.gather(*(one.cancel(sent) for one in (caller, other_caller) * 5))
     again = await caller.cancel(sent, reason="Too late to say why")
-    assert {answer.status_code for answer in (*answers, again)} == {200}
+    assert {response.status_code for response in (*responses, again)} == {200}
     assert cancels_in(again.json()) == [None]
 
 
@@ -75,9 +75,9 @@ async def test_cancelling_during_a_send(caller: Caller, ledger: Ledger) -> None:
     """Once a worker has claimed it, it is too late. If nothing was sent after all, it can be cancelled."""
     sent = await caller.send_queued()
     assert await ledger.claim(sent, "email", "smtp") is Claim.GRANTED
-    answer = await caller.cancel(sent)
-    assert (answer.status_code, answer.json()["code"]) == (409, "already_sending")
-    assert "queued" in answer.json()["detail"]
+    response = await caller.cancel(sent)
+    assert (response.status_code, response.json()["code"]) == (409, "already_sending")
+    assert "queued" in response.json()["detail"]
     await ledger.release(sent, "email")
     assert (await caller.cancel(sent)).status_code == 200
 
@@ -106,8 +106,8 @@ async def test_cancelling_just_after_a_send(caller: Caller, ledger: Ledger) -> N
     """It is rejected even before the gateway gets the worker's report."""
     sent = await caller.send_queued()
     await ledger.record(sent, "email", ProviderAccepted(provider="smtp", at=now()))
-    answer = await caller.cancel(sent)
-    assert (answer.status_code, answer.json()["code"]) == (409, "already_sending")
+    response = await caller.cancel(sent)
+    assert (response.status_code, response.json()["code"]) == (409, "already_sending")
     assert (await caller.read(sent))["status"] == "queued"
 
 
@@ -117,9 +117,9 @@ async def test_cancelling_finished_notification(caller: Caller, broker: Broker, 
     sent = await caller.send_queued()
     await report(broker, event(sent, status))
     await caller.wait_for(sent, status)
-    answer = await caller.cancel(sent)
-    assert (answer.status_code, answer.json()["code"]) == (409, "already_settled")
-    assert status in answer.json()["detail"]
+    response = await caller.cancel(sent)
+    assert (response.status_code, response.json()["code"]) == (409, "already_settled")
+    assert status in response.json()["detail"]
 
 
 @pytest.mark.parametrize("status", [Status.RETRYING, Status.PARKED])
@@ -135,9 +135,9 @@ async def test_cancelling_between_attempts(caller: Caller, broker: Broker, statu
 @pytest.mark.parametrize("reason", ["", "x" * 201, "a\0b", 7])
 async def test_invalid_reason_for_cancelling(caller: Caller, reason: object) -> None:
     """A reason is a text of 1 to 200 characters."""
-    answer = await caller.cancel(uuid4(), reason=reason)
-    assert (answer.status_code, answer.json()["code"]) == (422, "invalid_request")
-    assert answer.json()["errors"][0]["field"] == "$.reason"
+    response = await caller.cancel(uuid4(), reason=reason)
+    assert (response.status_code, response.json()["code"]) == (422, "invalid_request")
+    assert response.json()["errors"][0]["field"] == "$.reason"
 
 
 async def test_cancelling_scheduled_without_redis(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
@@ -172,9 +172,9 @@ async def test_cancelling_queued_without_redis(
         caller = Caller(http, new_body)
         sent = await caller.send_queued()
         own_valkey.stop()
-        answer = await caller.cancel(sent)
-        assert (answer.status_code, answer.json()["code"]) == (503, "cache_unavailable")
-        assert int(answer.headers["Retry-After"]) > 0
+        response = await caller.cancel(sent)
+        assert (response.status_code, response.json()["code"]) == (503, "cache_unavailable")
+        assert int(response.headers["Retry-After"]) > 0
         assert (await caller.read(sent))["status"] == "queued"
         own_valkey.start()
         # This Redis is empty, and no worker has used it yet.
@@ -189,9 +189,9 @@ async def test_cancelling_queued_without_redis(
 async def test_cancelling_without_redis_setting(gateway: Gateway, new_body: NewBody) -> None:
     """A gateway without Redis only cancels scheduled notifications, and says so."""
     caller = Caller(gateway, new_body)
-    answer = await caller.cancel(await caller.send_queued())
-    assert (answer.status_code, answer.json()["code"]) == (503, "cache_unavailable")
-    assert "TIDINGS_CACHE_URL" in answer.json()["detail"]
+    response = await caller.cancel(await caller.send_queued())
+    assert (response.status_code, response.json()["code"]) == (503, "cache_unavailable")
+    assert "TIDINGS_CACHE_URL" in response.json()["detail"]
 
 
 async def test_gateway_dies_while_cancelling(caller: Caller, world: World, broker: Broker) -> None:

@@ -13,12 +13,12 @@ async def exchange(gateway, new_body, service_token):
 
     async def exchange(owner, call, **end):
         steps = {"ended": [{**send, **end}]} if end else {"claims": [{**send, "provider": "smtp"}]}
-        answer = await gateway.post(
+        response = await gateway.post(
             "/internal/claims",
             json={"owner": owner, "call": call, **steps},
             headers={"Authorization": f"Bearer {service_token('gateway')}"},
         )
-        return next(iter(answer.raise_for_status().json()["claims"]), None)
+        return next(iter(response.raise_for_status().json()["claims"]), None)
 
     return exchange
 

@@ -52,16 +52,16 @@ class Letters:
 
     async def all(self, **asked: str) -> list[dict[str, Any]]:
         """The user's matching dead letters, newest first."""
-        answer = await self.ask(**asked)
-        return list(answer.json()["dead_letters"])
+        response = await self.ask(**asked)
+        return list(response.json()["dead_letters"])
 
     async def ask(self, path: str = "", **asked: str) -> httpx.Response:
         """GET with the user as a filter."""
-        answer = await self.gateway.get(
+        response = await self.gateway.get(
             f"{DEAD_LETTERS}{path}", params={"limit": "200", "user_id": self.user_id, **asked}
         )
-        assert answer.status_code == httpx.codes.OK, answer.text
-        return answer
+        assert response.status_code == httpx.codes.OK, response.text
+        return response
 
     async def read(self, letter: dict[str, Any]) -> dict[str, Any]:
         """A whole dead letter."""
@@ -78,9 +78,9 @@ class Letters:
     async def start(self, *, gateway: httpx.AsyncClient | None = None, **asked: Any) -> dict[str, Any]:
         """Start or plan a job for the user's dead letters; returns the response."""
         body = {"filter": {"user_id": self.user_id} | asked.pop("filter", {}), **asked}
-        answer = await (gateway or self.gateway).post(f"{DEAD_LETTERS}/replays", json=body)
-        assert answer.status_code == (200 if asked.get("dry_run") else 202), answer.text
-        return dict(answer.json())
+        response = await (gateway or self.gateway).post(f"{DEAD_LETTERS}/replays", json=body)
+        assert response.status_code == (200 if asked.get("dry_run") else 202), response.text
+        return dict(response.json())
 
     async def job(self, job: dict[str, Any]) -> dict[str, Any]:
         """The progress of a job."""
@@ -108,9 +108,9 @@ class Letters:
 
     async def _accepted(self, count: int) -> list[dict[str, Any]]:
         bodies = [self.new_body(user_id=self.user_id) for _ in range(count)]
-        answer = await self.gateway.post("/v1/notifications/batch", json={"notifications": bodies})
-        assert answer.json().get("accepted") == count, answer.text
-        return [body | item for body, item in zip(bodies, answer.json()["items"], strict=True)]
+        response = await self.gateway.post("/v1/notifications/batch", json={"notifications": bodies})
+        assert response.json().get("accepted") == count, response.text
+        return [body | item for body, item in zip(bodies, response.json()["items"], strict=True)]
 
     def _letter(
         self, accepted: dict[str, Any], reason: Reason, detail: str, changed: dict[str, Any]

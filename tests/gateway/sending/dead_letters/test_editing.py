@@ -27,8 +27,8 @@ INLINE = {
 async def test_edits_are_stored_beside_the_original(letters: Letters) -> None:
     """Edits are merged, variables can be set or removed, and the original message does not change."""
     (letter,) = await letters.die(variables={"name": "Ada", "colour": "red"})
-    answer = await letters.edit(letter, variables={"name": "Grace", "size": 3})
-    assert answer.status_code == httpx.codes.OK, answer.text
+    response = await letters.edit(letter, variables={"name": "Grace", "size": 3})
+    assert response.status_code == httpx.codes.OK, response.text
     edited = (await letters.edit(letter, variables={"colour": None}, locale="pt-BR")).json()
     assert edited["edits"] == {"variables": {"name": "Grace", "size": 3}, "locale": "pt-BR"}
     assert edited["message"]["variables"] == {"name": "Ada", "colour": "red"}
@@ -39,13 +39,18 @@ async def test_editing_shows_no_message_to_writers(letters: Letters) -> None:
     """Without `dead-letters:read`, an edit is stored, and the response has neither message nor edits."""
     (letter,) = await letters.die(variables={"name": "Ada"})
     asked = await letters.gateway.post("/v1/tokens", json={"scopes": ["dead-letters:write"]})
-    answer = await letters.gateway.patch(
+    response = await letters.gateway.patch(
         f"/v1/dead-letters/{letter['id']}",
         json={"locale": "de"},
         headers={"Authorization": f"Bearer {asked.json()['access_token']}"},
     )
-    shown = answer.json()
-    assert (answer.status_code, shown["message"], shown["edits"], shown["edited"]) == (200, None, None, True)
+    shown = response.json()
+    assert (response.status_code, shown["message"], shown["edits"], shown["edited"]) == (
+        200,
+        None,
+        None,
+        True,
+    )
 
 
 async def test_edited_expiry_is_listed(letters: Letters) -> None:
@@ -72,8 +77,8 @@ async def test_edited_expiry_is_listed(letters: Letters) -> None:
 async def test_undeliverable_edit_is_rejected(letters: Letters, changes: dict[str, Any], code: str) -> None:
     """An edit is checked like a new request; a rejected one changes nothing."""
     (letter,) = await letters.die()
-    answer = await letters.edit(letter, **changes)
-    assert (answer.status_code, answer.json()["code"]) == (422, code)
+    response = await letters.edit(letter, **changes)
+    assert (response.status_code, response.json()["code"]) == (422, code)
     assert not (await letters.all())[0]["edited"]
 
 
@@ -134,5 +139,5 @@ async def test_content_or_variables_can_be_edited(
 ) -> None:
     """Content can be edited if there is no template, and variables if there is one."""
     (letter,) = await letters.die(**died)
-    answer = await letters.edit(letter, **changes)
-    assert (answer.status_code, answer.json()["errors"][0]["field"]) == (422, field), answer.text
+    response = await letters.edit(letter, **changes)
+    assert (response.status_code, response.json()["errors"][0]["field"]) == (422, field), response.text

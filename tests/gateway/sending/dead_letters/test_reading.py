@@ -64,8 +64,8 @@ async def test_invalid_filters_for_dead_letters(letters: Letters) -> None:
         ({"until": "0001-01-01T00:00:00+14:00"}, 422, "invalid_request"),
         ({"group": "everything"}, 422, "invalid_request"),
     ):
-        answer = await letters.gateway.get(DEAD_LETTERS, params=asked)
-        assert (answer.status_code, answer.json()["code"]) == (status, code), asked
+        response = await letters.gateway.get(DEAD_LETTERS, params=asked)
+        assert (response.status_code, response.json()["code"]) == (status, code), asked
 
 
 async def test_groups_of_dead_letters(letters: Letters) -> None:
@@ -140,8 +140,8 @@ async def test_discarding_by_filter(letters: Letters, admin: asyncpg.Connection)
     (gone,) = await letters.die(reason=Reason.CONTENT_REFUSED)
     (kept,) = await letters.die()
     params = {"user_id": letters.user_id, "reason": "content_refused"}
-    answer = await letters.gateway.delete(DEAD_LETTERS, params=params)
-    assert answer.json() == {"discarded": 1}
+    response = await letters.gateway.delete(DEAD_LETTERS, params=params)
+    assert response.json() == {"discarded": 1}
     assert await letters.all() == [kept]
     assert (await letters.gateway.get(f"{DEAD_LETTERS}/{gone['id']}")).json()["code"] == "unknown_dead_letter"
     entry = await admin.fetchval(
@@ -152,5 +152,5 @@ async def test_discarding_by_filter(letters: Letters, admin: asyncpg.Connection)
 
 async def test_deleting_all_needs_confirmation(letters: Letters) -> None:
     """Without a filter, nothing is deleted."""
-    answer = await letters.gateway.delete(DEAD_LETTERS)
-    assert (answer.status_code, answer.json()["code"]) == (422, "filter_required")
+    response = await letters.gateway.delete(DEAD_LETTERS)
+    assert (response.status_code, response.json()["code"]) == (422, "filter_required")

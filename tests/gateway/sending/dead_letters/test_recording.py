@@ -23,10 +23,10 @@ pytestmark = pytest.mark.background_jobs
 
 
 async def accepted(gateway: httpx.AsyncClient, body: dict[str, Any]) -> DeliveryMessage:
-    answer = (await gateway.post("/v1/notifications", json=body)).json()
+    response = (await gateway.post("/v1/notifications", json=body)).json()
     return DeliveryMessage(
-        notification_id=answer["id"],
-        request_id=answer["request_id"],
+        notification_id=response["id"],
+        request_id=response["request_id"],
         channel=Channel.EMAIL,
         user_id=body["user_id"],
         template_id="welcome",

@@ -22,11 +22,11 @@ async def test_replay_is_a_new_notification(letters: Letters) -> None:
     """It has the original content, is queued immediately, and both notifications link to each other."""
     (letter,) = await letters.die(metadata={"order": "17"})
     async with taking(letters.world.broker_url, "email.queue") as taken:
-        answer = await letters.replay(letter)
-        made = answer.json()["notification_id"]
+        response = await letters.replay(letter)
+        made = response.json()["notification_id"]
         await eventually(lambda: made in taken.ids)
-    assert answer.status_code == httpx.codes.ACCEPTED
-    assert answer.headers["Location"] == f"/v1/notifications/{made}"
+    assert response.status_code == httpx.codes.ACCEPTED
+    assert response.headers["Location"] == f"/v1/notifications/{made}"
     sent = msgspec.json.decode(taken.of(made)[0].message.body, type=DeliveryMessage)
     assert (sent.variables, sent.metadata, sent.template_version) == ({"name": "Ada"}, {"order": "17"}, 1)
     (replay,) = await letters.notifications()
@@ -37,8 +37,8 @@ async def test_replay_is_a_new_notification(letters: Letters) -> None:
 async def test_replaying_twice_needs_again(letters: Letters) -> None:
     """A dead letter is replayed once, however many concurrent requests there are."""
     (letter,) = await letters.die()
-    answers = await asyncio.gather(*(letters.replay(letter) for _ in range(5)))
-    assert sorted(one.status_code for one in answers) == [202, 409, 409, 409, 409]
+    responses = await asyncio.gather(*(letters.replay(letter) for _ in range(5)))
+    assert sorted(one.status_code for one in responses) == [202, 409, 409, 409, 409]
     refused = await letters.replay(letter)
     assert refused.json()["code"] == "already_replayed"
     assert len(await letters.notifications()) == 1
@@ -88,8 +88,8 @@ async def test_replay_uses_the_newest_template_version(letters: Letters) -> None
     content = {"email": {"subject": "One", "text": "One"}}
     template_id = await letters.world.add_template(f"template-{letters.user_id}", content)
     second = {"content": {"en": {"email": {"subject": "Two", "text": "Two"}}}}
-    answer = await letters.world.templates.http.put(f"/templates/{template_id}", json=second)
-    assert answer.is_success, answer.text
+    response = await letters.world.templates.http.put(f"/templates/{template_id}", json=second)
+    assert response.is_success, response.text
     newest, pinned = await letters.die(2, template_id=template_id)
     await letters.edit(pinned, template_version=1)
     for letter in (newest, pinned):

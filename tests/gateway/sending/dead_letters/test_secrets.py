@@ -50,9 +50,9 @@ async def letter(letters: Letters, template: str) -> dict[str, Any]:
 async def replayed(letters: Letters, letter: dict[str, Any]) -> DeliveryMessage:
     """The message that a replay sends."""
     async with taking(letters.world.broker_url, "email.queue") as taken:
-        answer = await letters.replay(letter)
-        assert answer.status_code == httpx.codes.ACCEPTED, answer.text
-        made = answer.json()["notification_id"]
+        response = await letters.replay(letter)
+        assert response.status_code == httpx.codes.ACCEPTED, response.text
+        made = response.json()["notification_id"]
         await eventually(lambda: made in taken.ids)
     return msgspec.json.decode(taken.of(made)[0].message.body, type=DeliveryMessage)
 
@@ -60,9 +60,9 @@ async def replayed(letters: Letters, letter: dict[str, Any]) -> DeliveryMessage:
 async def test_secrets_of_a_dead_letter_are_hidden(letters: Letters, letter: dict[str, Any]) -> None:
     """Neither lists nor the dead letter show the code, even if an error quotes it. A replay sends it."""
     one = await letters.gateway.get(f"/v1/dead-letters/{letter['id']}")
-    answers = [await letters.ask(), await letters.ask("/groups"), one]
-    assert not [answer.url for answer in answers if CODE in answer.text]
-    shown = answers[-1].json()
+    responses = [await letters.ask(), await letters.ask("/groups"), one]
+    assert not [response.url for response in responses if CODE in response.text]
+    shown = responses[-1].json()
     assert shown["message"]["variables"] == {"name": "Ada", "code": HIDDEN}
     assert shown["detail"] == f"{HIDDEN} is refused"
     assert (await replayed(letters, letter)).variables == {"name": "Ada", "code": CODE}
@@ -71,9 +71,9 @@ async def test_secrets_of_a_dead_letter_are_hidden(letters: Letters, letter: dic
 async def test_dots_keep_a_secret(letters: Letters, letter: dict[str, Any]) -> None:
     """Variables can be sent back as they were read: dots stand for the stored value."""
     shown = (await letters.read(letter))["message"]["variables"]
-    answer = await letters.edit(letter, variables=shown | {"name": "Grace"})
-    assert answer.status_code == httpx.codes.OK, answer.text
-    assert answer.json()["edits"]["variables"] == {"name": "Grace", "code": HIDDEN}
+    response = await letters.edit(letter, variables=shown | {"name": "Grace"})
+    assert response.status_code == httpx.codes.OK, response.text
+    assert response.json()["edits"]["variables"] == {"name": "Grace", "code": HIDDEN}
     message = await replayed(letters, letter)
     assert (message.variables, message.secrets) == (
         {"name": "Grace", "code": CODE},
@@ -85,8 +85,8 @@ async def test_dots_are_rejected_as_a_secret(letters: Letters, template: str) ->
     """A new request with dots instead of a code is rejected, because the dots would be sent."""
     variables = {"name": "Ada", "code": HIDDEN}
     body = letters.new_body(template_id=template, variables=variables)
-    answer = await letters.gateway.post("/v1/notifications", json=body)
-    assert (answer.status_code, answer.json()["errors"][0]["field"]) == (422, "$.variables.code")
+    response = await letters.gateway.post("/v1/notifications", json=body)
+    assert (response.status_code, response.json()["errors"][0]["field"]) == (422, "$.variables.code")
 
 
 @pytest.mark.parametrize("why", ["replayed", "expired"])

@@ -102,8 +102,8 @@ class Comments:
 
     async def change_user(self, path: str = "", **fields: object) -> None:
         """Change the user, or what is below `path`."""
-        answer = await self.site.world.users.http.patch(f"/users/{self.user_id}{path}", json=fields)
-        answer.raise_for_status()
+        response = await self.site.world.users.http.patch(f"/users/{self.user_id}{path}", json=fields)
+        response.raise_for_status()
 
     async def choose(self, **choice: object) -> None:
         """Change the user's choice about the category."""
@@ -119,9 +119,9 @@ class Comments:
             **({} if "to" in changed else {"user_id": self.user_id}),
             **changed,
         }
-        answer = await (client or self.site.gateway).post("/v1/notifications", json=body)
-        assert answer.status_code == 202, answer.text
-        return [one["id"] for one in (answer.json(), *answer.json().get("others", []))]
+        response = await (client or self.site.gateway).post("/v1/notifications", json=body)
+        assert response.status_code == 202, response.text
+        return [one["id"] for one in (response.json(), *response.json().get("others", []))]
 
     async def send(self, count: int = 1, client: Gateway | None = None, **changed: object) -> list[str]:
         """Send comments one after the other; returns their ids."""

@@ -48,8 +48,8 @@ async def test_digest_that_cannot_be_rendered_is_replayed(caller, admin, world, 
     [letter] = letters
     fixed = {"email": {"subject": "From {{ actors | length }} people", "text": DIGEST["email"]["text"]}}
     if content:
-        answer = await caller.put(f"/v1/templates/{name}-digest", json={"content": {"en": fixed}})
-        answer.raise_for_status()
+        response = await caller.put(f"/v1/templates/{name}-digest", json={"content": {"en": fixed}})
+        response.raise_for_status()
     else:
         await world.add_template(f"{name}-digest", fixed)
     replay = await caller.post(f"/v1/dead-letters/{letter['id']}/replay")

@@ -16,9 +16,9 @@ PATH = "/v1/notifications/lookup"
 async def look_up(comments, key=None, **wanted):
     """The notifications that a lookup finds."""
     headers = {"Authorization": f"Bearer {key}"} if key else {}
-    answer = await comments.site.gateway.post(PATH, json=wanted, headers=headers)
-    assert answer.status_code == 200, answer.text
-    return answer.json()["notifications"]
+    response = await comments.site.gateway.post(PATH, json=wanted, headers=headers)
+    assert response.status_code == 200, response.text
+    return response.json()["notifications"]
 
 
 def counts(found):
@@ -77,8 +77,8 @@ async def test_lookup_keeps_tests_apart(comments):
     body = {"request_id": test, "user_id": comments.user_id, "template_id": comments.name}
     body |= {"channel": "email", "variables": {"text": "Hello"}}
     headers = {"Authorization": f"Bearer {TEST_API_KEY}"}
-    answer = await comments.site.gateway.post("/v1/notifications", json=body, headers=headers)
-    ids.append(answer.json()["id"])
+    response = await comments.site.gateway.post("/v1/notifications", json=body, headers=headers)
+    ids.append(response.json()["id"])
     for key, wanted, names in [
         (None, {"ids": ids}, [live, test]),
         (None, {"request_ids": [live, test]}, [live]),
@@ -93,8 +93,8 @@ async def test_lookup_stores_no_response(comments):
     [sent] = await comments.send()
     headers = {"Idempotency-Key": str(uuid4())}
     for _ in range(2):
-        answer = await comments.site.gateway.post(PATH, json={"ids": [sent]}, headers=headers)
-        assert (answer.status_code, answer.headers.get("Idempotent-Replayed")) == (200, None)
+        response = await comments.site.gateway.post(PATH, json={"ids": [sent]}, headers=headers)
+        assert (response.status_code, response.headers.get("Idempotent-Replayed")) == (200, None)
 
 
 @pytest.mark.parametrize(
@@ -102,8 +102,8 @@ async def test_lookup_stores_no_response(comments):
 )
 async def test_invalid_lookup(site, body):
     """A lookup needs exactly one list, with 1 to 1,000 entries."""
-    answer = await site.gateway.post(PATH, json=body)
-    assert (answer.status_code, answer.json()["code"]) == (422, "invalid_request")
+    response = await site.gateway.post(PATH, json=body)
+    assert (response.status_code, response.json()["code"]) == (422, "invalid_request")
 
 
 @pytest.mark.long
@@ -122,5 +122,5 @@ async def test_lookup_of_too_many(comments):
     )
     [found] = await look_up(comments, ids=[first])
     assert counts(found)[0] == ("sent", None, MAX_COUNTED - 1)
-    answer = await comments.site.gateway.post(PATH, json={"ids": [first, single]})
-    assert (answer.status_code, answer.json()["code"]) == (422, "lookup_too_large")
+    response = await comments.site.gateway.post(PATH, json={"ids": [first, single]})
+    assert (response.status_code, response.json()["code"]) == (422, "lookup_too_large")

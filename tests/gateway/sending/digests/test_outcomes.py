@@ -192,8 +192,8 @@ async def test_fallbacks_after_an_unknown_outcome(comments, world, open_quiet, a
         digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
         await ledger.release(UUID(digest), "device", UnconfirmedSend("fcm", 1))
         if action == "cancel":
-            answer = await gateway.post(f"/v1/notifications/{digest}/cancel", json={})
-            assert answer.json()["code"] == "already_sending"
+            response = await gateway.post(f"/v1/notifications/{digest}/cancel", json={})
+            assert response.json()["code"] == "already_sending"
         else:
             await remove(comments, "1", gateway)
     await comments.report(digest, Status.FAILED, Reason.OUTCOME_UNKNOWN)
@@ -245,5 +245,5 @@ async def test_cancel_digests_by_prefix(comments):
         await comments.close(*events)
         digests.append((await comments.read(events[0]))["digest_id"])
     wanted = {"filter": {"user_id": comments.user_id, "topic": "acme/"}}
-    answer = await comments.site.gateway.post("/v1/notifications/cancel", json=wanted)
-    assert [one["id"] for one in answer.json()["items"]] == digests[:1]
+    response = await comments.site.gateway.post("/v1/notifications/cancel", json=wanted)
+    assert [one["id"] for one in response.json()["items"]] == digests[:1]

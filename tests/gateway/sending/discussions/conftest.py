@@ -44,9 +44,9 @@ class Discussion:
     prefix: str = field(default_factory=lambda: f"workspace:{uuid4()}/")
 
     async def call(self, method: str, path: str, body: object = None, **query: Any) -> Any:
-        answer = await self.gateway.request(method, f"/v1/{path}", json=body, params=query)
-        assert answer.is_success, answer.text
-        return answer.json() if answer.content else None
+        response = await self.gateway.request(method, f"/v1/{path}", json=body, params=query)
+        assert response.is_success, response.text
+        return response.json() if response.content else None
 
     async def person(self, *topics: str) -> str:
         """A new user who follows these topics."""

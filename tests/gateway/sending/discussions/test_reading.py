@@ -34,8 +34,8 @@ async def test_cancelling_a_large_group(discussion, admin):
         """,
         first,
     )
-    answers = [await discussion.call("POST", "notifications/cancel", {"group_id": first}) for _ in range(3)]
-    assert [(one["cancelled"], one["left"]) for one in answers] == [(1000, 1101), (1000, 101), (101, 0)]
+    responses = [await discussion.call("POST", "notifications/cancel", {"group_id": first}) for _ in range(3)]
+    assert [(one["cancelled"], one["left"]) for one in responses] == [(1000, 1101), (1000, 101), (101, 0)]
 
 
 async def test_held_event(discussion, admin):
@@ -104,8 +104,8 @@ async def test_skipped_channel(discussion):
     await discussion.world.add_device(ada, f"token-{ada}")
     request = {"request_id": "anywhere", "template_id": "anywhere", "user_id": ada}
     email, push = (
-        (answer := await discussion.call("POST", "notifications", request))["id"],
-        answer["others"][0]["id"],
+        (response := await discussion.call("POST", "notifications", request))["id"],
+        response["others"][0]["id"],
     )
     await discussion.call("POST", f"notifications/{push}/cancel")
     await discussion.wait_for(email, "suppressed")

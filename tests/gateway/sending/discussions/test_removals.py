@@ -53,8 +53,8 @@ async def test_removal_is_repeated_after_a_crash(discussion):
     event = await discussion.comment("1")
     path = f"topics/{discussion.prefix}1/followers"
     (await discussion.world.users.http.post(f"/{path}", json={"remove": [ada]})).raise_for_status()
-    answers = [await discussion.call("POST", path, {"remove": [ada]}) for _ in range(2)]
-    assert [(one["removed"], one["cancelled"]) for one in answers] == [(0, 1), (0, 0)]
+    responses = [await discussion.call("POST", path, {"remove": [ada]}) for _ in range(2)]
+    assert [(one["removed"], one["cancelled"]) for one in responses] == [(0, 1), (0, 0)]
     assert await discussion.states(event) == ["cancelled"]
 
 

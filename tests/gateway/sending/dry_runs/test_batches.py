@@ -41,9 +41,9 @@ async def dry_batch(
     """Dry-run a batch and return the response, after checking that it has each item in its place."""
     body = {"notifications": items} | ({} if defaults is None else {"defaults": defaults})
     headers = {"Idempotency-Key": key} if key else {}
-    answer = await client.post(BATCH, params={"dry_run": True}, json=body, headers=headers)
-    assert answer.status_code == 200, answer.text
-    dry_run: dict[str, Any] = answer.json()
+    response = await client.post(BATCH, params={"dry_run": True}, json=body, headers=headers)
+    assert response.status_code == 200, response.text
+    dry_run: dict[str, Any] = response.json()
     assert [item["index"] for item in dry_run["items"]] == list(range(len(items)))
     for would in ("send", "wait", "not_send", "unknown"):
         assert dry_run[would] == sum(item["would"] == would for item in dry_run["items"])
@@ -160,8 +160,8 @@ async def test_dry_run_of_batch_while_a_channel_service_is_down(
 @pytest.mark.parametrize("batch", [{"notifications": []}, {"notifications": [{}], "other": 1}])
 async def test_dry_run_of_invalid_batch(caller: httpx.AsyncClient, batch: dict[str, Any]) -> None:
     """It is refused as a whole, as without `dry_run`."""
-    answer = await caller.post(BATCH, params={"dry_run": True}, json=batch)
-    assert_problem(answer, 422, "invalid_request", *(fault["field"] for fault in answer.json()["errors"]))
+    response = await caller.post(BATCH, params={"dry_run": True}, json=batch)
+    assert_problem(response, 422, "invalid_request", *(fault["field"] for fault in response.json()["errors"]))
 
 
 async def test_dry_run_of_batch_from_python(

@@ -33,9 +33,9 @@ WOULD = {"sent": "send", "parked": "wait"}
 
 async def dry(client: httpx.AsyncClient, body: dict[str, Any], **headers: str) -> dict[str, Any]:
     """Dry-run a notification and return the response."""
-    answer = await client.post("/v1/notifications", params={"dry_run": True}, json=body, headers=headers)
-    assert answer.status_code == 200, answer.text
-    dry_run: dict[str, Any] = answer.json()
+    response = await client.post("/v1/notifications", params={"dry_run": True}, json=body, headers=headers)
+    assert response.status_code == 200, response.text
+    dry_run: dict[str, Any] = response.json()
     return dry_run
 
 
@@ -88,12 +88,12 @@ async def test_dry_run_predicts_the_outcome(
     dry_run = await dry(caller, body)
     assert (await kept(admin, engines, body), await unknown_deliveries(admin, engines)) == before
 
-    answer = await caller.post("/v1/notifications", json=body)
-    if answer.status_code != 202:
-        assert (dry_run["would"], dry_run["code"]) == ("not_send", answer.json()["code"])
+    response = await caller.post("/v1/notifications", json=body)
+    if response.status_code != 202:
+        assert (dry_run["would"], dry_run["code"]) == ("not_send", response.json()["code"])
         assert dry_run["steps"][-1]["verdict"] == "stopped"
         return
-    happened = await explained(caller, answer.json()["id"])
+    happened = await explained(caller, response.json()["id"])
     assert (happened["status"], happened["reason"]) == situation.ends
     assert (dry_run["would"], dry_run["reason"]) == (
         WOULD.get(happened["status"], "not_send"),

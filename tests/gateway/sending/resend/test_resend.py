@@ -40,9 +40,9 @@ async def plain(world: World, new_body: NewBody, address: str) -> dict[str, Any]
 
 async def sent(caller: httpx.AsyncClient, explained: Followed, body: dict[str, Any]) -> dict[str, Any]:
     """The result of `explain` for a finished notification."""
-    answer = await caller.post("/v1/notifications", json=body)
-    assert answer.status_code == 202, answer.text
-    return await explained(caller, answer.json()["id"], lambda found: found["settled"])
+    response = await caller.post("/v1/notifications", json=body)
+    assert response.status_code == 202, response.text
+    return await explained(caller, response.json()["id"], lambda found: found["settled"])
 
 
 async def sent_id(caller: httpx.AsyncClient, explained: Followed, body: dict[str, Any]) -> str:
@@ -71,9 +71,9 @@ async def test_content_equals_the_sent_email(
     """Subject, bodies and headers are those of the email that has arrived."""
     one = await sent_id(caller, explained, body | {"email": {"reply_to": "shop@example.com"}})
     [email] = await emails_to(email_service.simulator, address)
-    answer = await caller.get(f"/v1/notifications/{one}/content")
-    assert answer.status_code == 200, answer.text
-    content = answer.json()
+    response = await caller.get(f"/v1/notifications/{one}/content")
+    assert response.status_code == 200, response.text
+    content = response.json()
     assert content["email"]["subject"] == email["subject"]
     assert content["email"]["text"].split() == email["text"].split()
     headers = {one["name"]: one["value"] for one in content["headers"]}
@@ -94,11 +94,11 @@ async def test_notification_is_sent_again_once(
     one = await sent_id(caller, explained, body)
     headers = {"Idempotency-Key": str(uuid4())}
     asked = {"reason": "She deleted the first one"}
-    answers = [
+    responses = [
         await caller.post(f"/v1/notifications/{one}/repeat", json=asked, headers=headers) for _ in range(2)
     ]
-    assert [answer.status_code for answer in answers] == [202, 202]
-    made = {answer.json()["id"] for answer in answers}
+    assert [response.status_code for response in responses] == [202, 202]
+    made = {response.json()["id"] for response in responses}
     again = await explained(caller, made.pop(), lambda found: found["settled"])
     assert (made, again["status"], again["replay_of"]) == (set(), "sent", one)
     assert len(await emails_to(email_service.simulator, address)) == 2
@@ -118,10 +118,10 @@ async def test_repeat_has_copies_of_attachments(
 ) -> None:
     """The content lists the files. A repeat has its own copies, and is refused once the files are deleted."""
     later = (now() + timedelta(hours=1)).isoformat()
-    answer = await caller.post(
+    response = await caller.post(
         "/v1/notifications", json=body | {"send_at": later, "email": {"attachments": [FILE]}}
     )
-    one = answer.json()["id"]
+    one = response.json()["id"]
     content = (await caller.get(f"/v1/notifications/{one}/content")).json()
     assert [(file["filename"], file["size"]) for file in content["files"]] == [("terms.txt", 19)]
     again = (await caller.post(f"/v1/notifications/{one}/repeat")).json()["id"]
@@ -147,11 +147,11 @@ async def test_content_that_is_lost_or_redacted(
     assert (content["headers"], content["email"]["subject"] != "") == ([], True)
     async with admin.transaction():
         await redact(admin, [UUID(one)], erased=False)
-    for answer in (
+    for response in (
         await caller.get(f"/v1/notifications/{one}/content"),
         await caller.post(f"/v1/notifications/{one}/repeat"),
     ):
-        assert (answer.status_code, answer.json()["code"]) == (410, "redacted_notification")
+        assert (response.status_code, response.json()["code"]) == (410, "redacted_notification")
 
 
 async def test_inline_email_is_sent_unchanged(
@@ -240,16 +240,16 @@ async def test_category_of_inline_email_can_be_turned_off(
 ) -> None:
     """The `category` of the request decides which preference applies."""
     wishes = {"categories": {"news": {"email": False}}}
-    answer = await world.users.http.put(f"/users/{plain['user_id']}/preferences", json=wishes)
-    assert answer.status_code == 200, answer.text
+    response = await world.users.http.put(f"/users/{plain['user_id']}/preferences", json=wishes)
+    assert response.status_code == 200, response.text
     refused = await sent(caller, explained, plain | {"category": "news"})
     assert (refused["status"], refused["reason"]) == ("suppressed", "category_switched_off")
 
 
 async def test_dry_run_of_inline_email(caller: httpx.AsyncClient, plain: dict[str, Any]) -> None:
     """The result has each decision, and no template is looked up."""
-    answer = await caller.post("/v1/notifications", params={"dry_run": "true"}, json=plain)
-    result = answer.json()
+    response = await caller.post("/v1/notifications", params={"dry_run": "true"}, json=plain)
+    result = response.json()
     assert result["would"] == "send", result
     assert [step["verdict"] for step in result["steps"] if step["step"] == "template"] == ["skipped"]
 
@@ -282,10 +282,10 @@ async def test_secrets_are_sent_and_not_shown(
     await explained(caller, one, lambda found: found["settled"])
     [email] = await emails_to(email_service.simulator, address)
     assert email["subject"] == f"{CODE} is your code"
-    answer = await caller.get(f"/v1/notifications/{one}/content")
-    assert CODE not in answer.text
-    assert address not in answer.text
-    shown = answer.json()["email"]
+    response = await caller.get(f"/v1/notifications/{one}/content")
+    assert CODE not in response.text
+    assert address not in response.text
+    shown = response.json()["email"]
     assert shown["subject"] == f"{HIDDEN} is your code"
     for text, found in (("your code", [one]), (CODE, []), (f"{CODE[:2]} code", [])):
         search = {"text": text, "filter": {"user_id": coded["user_id"]}}
@@ -374,5 +374,5 @@ async def test_confidential_is_refused_for_templates(
     caller: httpx.AsyncClient, coded: dict[str, Any]
 ) -> None:
     """A template marks its own secret variables."""
-    answer = await caller.post("/v1/notifications", json=coded | {"confidential": True})
-    assert (answer.status_code, answer.json()["errors"][0]["field"]) == (422, "$.confidential")
+    response = await caller.post("/v1/notifications", json=coded | {"confidential": True})
+    assert (response.status_code, response.json()["errors"][0]["field"]) == (422, "$.confidential")

@@ -56,9 +56,9 @@ def add(gateway: httpx.AsyncClient, new_schedule: NewSchedule) -> Add:
     """Adds a schedule and returns it."""
 
     async def add_it(**changed: object) -> dict[str, Any]:
-        answer = await gateway.post("/v1/schedules", json=new_schedule(**changed))
-        assert answer.status_code == 201, answer.text
-        added: dict[str, Any] = answer.json()
+        response = await gateway.post("/v1/schedules", json=new_schedule(**changed))
+        assert response.status_code == 201, response.text
+        added: dict[str, Any] = response.json()
         return added
 
     return add_it

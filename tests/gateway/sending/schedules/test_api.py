@@ -30,12 +30,12 @@ async def actions(admin: asyncpg.Connection, schedule_id: str) -> list[str]:
 async def test_adding_a_schedule(gateway: httpx.AsyncClient, new_schedule: NewSchedule) -> None:
     """The response contains the next time, and equals what is read later."""
     body = new_schedule(name="Report", rrule="FREQ=DAILY", start_at_local=wall(days=2))
-    answer = await gateway.post("/v1/schedules", json=body)
-    schedule = answer.json()
-    assert (answer.status_code, schedule["status"], schedule["name"]) == (201, "active", "Report")
+    response = await gateway.post("/v1/schedules", json=body)
+    schedule = response.json()
+    assert (response.status_code, schedule["status"], schedule["name"]) == (201, "active", "Report")
     first = datetime.fromisoformat(body["start_at_local"]).replace(tzinfo=UTC)
     assert moments(schedule) == [first + timedelta(days=days) for days in range(5)]
-    assert (await gateway.get(answer.headers["Location"])).json() == schedule
+    assert (await gateway.get(response.headers["Location"])).json() == schedule
 
 
 async def test_omitted_fields_are_not_stored(add: Add, admin: asyncpg.Connection) -> None:
@@ -112,9 +112,9 @@ async def test_invalid_schedules(
     field: str | None,
 ) -> None:
     """A schedule that can never be sent, or has no occurrence, is rejected with the field."""
-    answer = await gateway.post("/v1/schedules", json=new_schedule(**changed))
-    assert (answer.status_code, answer.json()["code"]) == (422, code)
-    assert [fault["field"] for fault in answer.json().get("errors", [])] == ([field] if field else [])
+    response = await gateway.post("/v1/schedules", json=new_schedule(**changed))
+    assert (response.status_code, response.json()["code"]) == (422, code)
+    assert [fault["field"] for fault in response.json().get("errors", [])] == ([field] if field else [])
 
 
 async def test_listing_schedules(
@@ -147,8 +147,8 @@ async def test_schedules_belong_to_the_api_key(
     path = f"/v1/schedules/{(await add())['id']}"
     headers = {"Authorization": f"Bearer {await add_key(admin, *SCOPES)}"}
     for method, end in (("GET", ""), ("POST", "/pause"), ("POST", "/resume"), ("DELETE", "")):
-        answer = await gateway.request(method, path + end, headers=headers)
-        assert (answer.status_code, answer.json()["code"]) == (404, "unknown_schedule")
+        response = await gateway.request(method, path + end, headers=headers)
+        assert (response.status_code, response.json()["code"]) == (404, "unknown_schedule")
     assert (await gateway.get(path)).json()["status"] == "active"
 
 
@@ -184,8 +184,8 @@ async def test_ending_a_schedule(gateway: httpx.AsyncClient, add: Add, admin: as
     for _ in range(2):
         assert (await gateway.delete(path)).status_code == 204
     for change in ("pause", "resume"):
-        answer = await gateway.post(f"{path}/{change}")
-        assert (answer.status_code, answer.json()["code"]) == (409, "schedule_ended")
+        response = await gateway.post(f"{path}/{change}")
+        assert (response.status_code, response.json()["code"]) == (409, "schedule_ended")
     ended = (await gateway.get(path)).json()
     assert (ended["status"], ended["next_at"]) == ("ended", [])
     assert await actions(admin, schedule_id) == ["schedule.created", "schedule.ended"]
@@ -198,8 +198,8 @@ async def test_resuming_after_the_last_occurrence(
     schedule_id = (await add())["id"]
     await gateway.post(f"/v1/schedules/{schedule_id}/pause")
     await admin.execute("update schedules set rrule = 'FREQ=HOURLY;COUNT=1' where id = $1", schedule_id)
-    answer = await gateway.post(f"/v1/schedules/{schedule_id}/resume")
-    assert (answer.status_code, answer.json()["code"]) == (422, "no_occurrence")
+    response = await gateway.post(f"/v1/schedules/{schedule_id}/resume")
+    assert (response.status_code, response.json()["code"]) == (422, "no_occurrence")
 
 
 async def test_unknown_time_zone_of_recipient(open_gateway: OpenGateway, new_schedule: NewSchedule) -> None:
@@ -223,9 +223,11 @@ async def test_secrets_of_a_schedule_are_hidden(
     body["notification"] |= {"template_id": "gate", "variables": {"name": "Ada", "pin": 4711}}
     added = await gateway.post("/v1/schedules", json=body)
     path = added.headers["Location"]
-    answers = [added, await gateway.get(path), await gateway.post(f"{path}/pause")]
+    responses = [added, await gateway.get(path), await gateway.post(f"{path}/pause")]
     listed = (await gateway.get("/v1/schedules", params={"template_id": "gate"})).json()["schedules"]
-    shown = [one["notification"]["variables"] for one in (*(answer.json() for answer in answers), *listed)]
+    shown = [
+        one["notification"]["variables"] for one in (*(response.json() for response in responses), *listed)
+    ]
     assert shown == [{"name": "Ada", "pin": "••••••"}] * 4
     kept = await admin.fetchval("select notification from schedules where id = $1", added.json()["id"])
     assert "4711" in str(kept)

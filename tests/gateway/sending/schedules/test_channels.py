@@ -77,10 +77,10 @@ async def test_schedule_with_a_topic(
 
 async def test_schedule_for_followers(gateway: httpx.AsyncClient, new_schedule: NewSchedule) -> None:
     """A schedule needs its one recipient."""
-    answer = await gateway.post(
+    response = await gateway.post(
         "/v1/schedules", json=new_schedule(notification={"user_id": None, "topic": "a"})
     )
-    assert (answer.status_code, answer.json()["errors"][0]["field"]) == (422, "$.notification.to")
+    assert (response.status_code, response.json()["errors"][0]["field"]) == (422, "$.notification.to")
 
 
 async def stands(gateway: httpx.AsyncClient, notification_id: str, status: str) -> bool:

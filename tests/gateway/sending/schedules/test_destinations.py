@@ -10,7 +10,7 @@ async def test_the_gateway_keeps_no_address_of_a_destination(gateway, new_body, 
     to = {"external_id": external_id, "email": f"{external_id}@example.com", "destinations": [room]}
     schedule = new_schedule(notification={"to": to, "user_id": None})
 
-    answers = [
+    responses = [
         await gateway.post("/v1/notifications", json=new_body(user_id=None, to=to)),
         await gateway.post("/v1/schedules", json=schedule),
         await gateway.post(
@@ -18,9 +18,9 @@ async def test_the_gateway_keeps_no_address_of_a_destination(gateway, new_body, 
         ),
     ]
 
-    assert [answer.status_code for answer in answers] == [202, 201, 200]
-    seen = [answer.text for answer in answers]
+    assert [response.status_code for response in responses] == [202, 201, 200]
+    seen = [response.text for response in responses]
     for table in await admin.fetch("select tablename from pg_tables where schemaname = 'gateway'"):
         seen += map(str, map(tuple, await admin.fetch(f"select * from {table[0]}")))  # noqa: S608 - our tables
     assert not [text for text in seen if token in text]
-    await gateway.delete(f"/v1/schedules/{answers[1].json()['id']}")
+    await gateway.delete(f"/v1/schedules/{responses[1].json()['id']}")

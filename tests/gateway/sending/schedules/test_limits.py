@@ -39,9 +39,9 @@ class Alone:
 
     async def add(self, gateway: Gateway, body: dict[str, Any]) -> str:
         """The id of a new schedule."""
-        answer = await gateway.post("/v1/schedules", json=body)
-        assert answer.status_code == 201, answer.text
-        return str(answer.json()["id"])
+        response = await gateway.post("/v1/schedules", json=body)
+        assert response.status_code == 201, response.text
+        return str(response.json()["id"])
 
     async def becomes(self, gateway: Gateway, schedule_id: str, **expected: object) -> None:
         """Process an occurrence, after which the schedule must have these values."""
@@ -120,8 +120,8 @@ async def test_failed_occurrence_is_refunded(
         await eventually(partial(tried, alone.admin))
 
         async def is_given_back() -> bool:
-            answer = await gateway.post("/v1/notifications?dry_run=true", json=new_body())
-            return bool(answer.json()["code"] is None)
+            response = await gateway.post("/v1/notifications?dry_run=true", json=new_body())
+            return bool(response.json()["code"] is None)
 
         await eventually(is_given_back)
         await alone.admin.execute(_TAKE_ROWS)

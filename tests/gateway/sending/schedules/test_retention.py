@@ -42,5 +42,5 @@ async def known(gateway: httpx.AsyncClient) -> list[str]:
 
 
 async def is_unknown(gateway: httpx.AsyncClient, schedule_id: str) -> bool:
-    answer = await gateway.get(f"/v1/schedules/{schedule_id}")
-    return bool(answer.status_code == 404 and answer.json()["code"] == "unknown_schedule")
+    response = await gateway.get(f"/v1/schedules/{schedule_id}")
+    return bool(response.status_code == 404 and response.json()["code"] == "unknown_schedule")

@@ -60,5 +60,5 @@ async def brands(
 
 async def put(client: httpx.AsyncClient, path: str, body: dict[str, Any]) -> None:
     """Create something that does not exist yet."""
-    answer = await client.put(path, json=body)
-    assert answer.status_code == 201, answer.text
+    response = await client.put(path, json=body)
+    assert response.status_code == 201, response.text

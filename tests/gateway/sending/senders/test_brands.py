@@ -73,7 +73,7 @@ async def test_foreign_sender_is_rejected(brands: Brands, news: NewBody, changed
         SEND, json=news(**changed), headers={"Authorization": f"Bearer {token}"}
     )
     unlimited = await brands.admin.post(SEND, json=news(**changed))
-    assert [result(answer) for answer in (single, joint, with_token)] == [NOT_ALLOWED] * 3
+    assert [result(response) for response in (single, joint, with_token)] == [NOT_ALLOWED] * 3
     assert (dry.json()["would"], dry.json()["code"]) == ("not_send", "sender_not_allowed")
     foreign, own = batch.json()["items"]
     assert (foreign["problem"]["code"], own["status"]) == ("sender_not_allowed", "accepted")
@@ -83,8 +83,8 @@ async def test_foreign_sender_is_rejected(brands: Brands, news: NewBody, changed
 @pytest.mark.parametrize("changed", OWN.values(), ids=OWN)
 async def test_own_sender_is_accepted(brands: Brands, news: NewBody, changed: dict[str, Any]) -> None:
     """The request's sender comes first, then the category's, then the API key's."""
-    answer = await brands.shop.post(SEND, json=news(**changed))
-    assert answer.status_code == 202, answer.text
+    response = await brands.shop.post(SEND, json=news(**changed))
+    assert response.status_code == 202, response.text
 
 
 async def test_unknown_sender(brands: Brands, news: NewBody) -> None:
@@ -102,7 +102,7 @@ async def test_sender_is_part_of_the_request(brands: Brands, news: NewBody) -> N
     """The same `request_id` with another sender is another request."""
     body = news(email={"sender": "shop"})
     sent = [await brands.admin.post(SEND, json=body | {"email": {"sender": one}}) for one in ("shop", "club")]
-    assert [result(answer) for answer in sent] == [(202, None), (422, "idempotency_key_reused")]
+    assert [result(response) for response in sent] == [(202, None), (422, "idempotency_key_reused")]
 
 
 @pytest.mark.parametrize("channel", Channel)
@@ -110,11 +110,11 @@ async def test_foreign_notification_cannot_be_sent_again(
     brands: Brands, news: NewBody, channel: Channel
 ) -> None:
     """A limited key can send notifications of others again only if they come from one of its senders."""
-    answers = []
+    responses = []
     for changed in ({"category": "club"}, {}, {"category": "shop"}):
         sent = (await brands.admin.post(SEND, json=news(**ON_CHANNEL[channel], **changed))).json()["id"]
-        answers.append(await brands.shop.post(f"{SEND}/{sent}/repeat", json={}))
-    assert [result(answer) for answer in answers] == [NOT_ALLOWED] * 2 + [(202, None)]
+        responses.append(await brands.shop.post(f"{SEND}/{sent}/repeat", json={}))
+    assert [result(response) for response in responses] == [NOT_ALLOWED] * 2 + [(202, None)]
 
 
 async def test_schedule_keeps_the_limit_of_its_key(
@@ -133,8 +133,8 @@ async def test_schedule_keeps_the_limit_of_its_key(
     await brands.admin.put("/v1/categories/moving", json={"name": "Moving", "sender": "club"})
 
     async def is_known() -> bool:
-        answer = await brands.shop.post(SEND, json=news(category="moving"), params={"dry_run": "true"})
-        return bool(answer.json().get("code") == "sender_not_allowed")
+        response = await brands.shop.post(SEND, json=news(category="moving"), params={"dry_run": "true"})
+        return bool(response.json().get("code") == "sender_not_allowed")
 
     async def is_refused() -> bool:
         found = await read_schedule(brands.shop, added.json()["id"])
@@ -148,14 +148,14 @@ async def test_schedule_keeps_the_limit_of_its_key(
 
 async def test_foreign_schedule_cannot_be_resumed(brands: Brands, user_id: str) -> None:
     """A limited key resumes the schedules of other keys only if they send as one of its senders."""
-    answers = []
+    responses = []
     for category in ("club", "general", "shop"):
         notification = {"channel": "email", "user_id": user_id, "content": TEXT, "category": category}
         schedule = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=1), "notification": notification}
         path = (await brands.admin.post("/v1/schedules", json=schedule)).headers["Location"]
         await brands.admin.post(f"{path}/pause")
-        answers.append(await brands.shop.post(f"{path}/resume"))
-    assert [result(answer) for answer in answers] == [NOT_ALLOWED, NOT_ALLOWED, (200, None)]
+        responses.append(await brands.shop.post(f"{path}/resume"))
+    assert [result(response) for response in responses] == [NOT_ALLOWED, NOT_ALLOWED, (200, None)]
 
 
 async def test_keys_pass_on_their_limit(brands: Brands) -> None:
@@ -168,7 +168,7 @@ async def test_keys_pass_on_their_limit(brands: Brands) -> None:
     assert unlimited["senders"] is None
     assert result(unknown) == (422, "unknown_sender")
     assert inherited.json()["senders"] == ["shop"]
-    assert [result(answer) for answer in (foreign, rotated)] == [(403, "cannot_grant")] * 2
+    assert [result(response) for response in (foreign, rotated)] == [(403, "cannot_grant")] * 2
 
 
 async def test_limited_key_cannot_change_senders(brands: Brands) -> None:
@@ -183,7 +183,7 @@ async def test_limited_key_cannot_change_senders(brands: Brands) -> None:
         await brands.shop.get("/v1/senders", params={"address": f"{name}@mail.example.com"})
         for name in ("Shop", "club")
     ]
-    assert [result(answer) for answer in changes] == [NOT_ALLOWED] * 3
+    assert [result(response) for response in changes] == [NOT_ALLOWED] * 3
     assert [[one["id"] for one in page.json()["senders"]] for page in found] == [["shop"], []]
 
 
@@ -192,12 +192,12 @@ async def test_limited_key_changes_only_its_own_categories(brands: Brands) -> No
     for category in ("club", "marketing"):
         path = f"/v1/categories/{category}"
         before = (await brands.admin.get(path)).json()
-        answers = [
+        responses = [
             await brands.shop.put(path, json={"name": "Mine", "sender": "shop"}),
             await brands.shop.put(path, json={"name": "Mine"}),
             await brands.shop.delete(path),
         ]
-        assert [result(answer) for answer in answers] == [NOT_ALLOWED] * 3
+        assert [result(response) for response in responses] == [NOT_ALLOWED] * 3
         assert (await brands.admin.get(path)).json() == before
     built_in = {"name": "Mine", "required": True, "sender": "shop"}
     assert result(await brands.shop.put("/v1/categories/transactional", json=built_in)) == NOT_ALLOWED
@@ -208,17 +208,17 @@ async def test_limited_key_changes_only_its_own_categories(brands: Brands) -> No
         await brands.shop.put("/v1/categories/tips", json={"name": "Tips"}),
         await brands.shop.put("/v1/categories/tips", json={"name": "Tips"}),
     ]
-    assert [answer.status_code for answer in allowed] == [201, 200, 204, 201, 200]
+    assert [response.status_code for response in allowed] == [201, 200, 204, 201, 200]
 
 
 async def test_sender_with_unknown_domain(brands: Brands) -> None:
     """The response says where to add the domain. Subdomains are domains of their own."""
-    answers = [
+    responses = [
         await brands.admin.put("/v1/senders/other", json={"address": f"hello@{domain}", "name": "Other"})
         for domain in ("other.example", "sub.mail.example.com", "MAIL.example.com")
     ]
-    assert [result(answer) for answer in answers] == [(422, "unknown_domain")] * 2 + [(201, None)]
-    assert '[domains."other.example"]' in answers[0].json()["detail"].partition("TIDINGS_EMAIL_SENDER")[2]
+    assert [result(response) for response in responses] == [(422, "unknown_domain")] * 2 + [(201, None)]
+    assert '[domains."other.example"]' in responses[0].json()["detail"].partition("TIDINGS_EMAIL_SENDER")[2]
 
 
 async def test_sender_whose_domain_was_removed(brands: Brands, written_world: World) -> None:
@@ -240,8 +240,8 @@ async def test_sender_that_is_too_long(brands: Brands) -> None:
         for _ in range(100):
             yield b" " * 1024
 
-    answer = await brands.admin.put("/v1/senders/long", content=endless())
-    assert result(answer) == (413, "body_too_large")
+    response = await brands.admin.put("/v1/senders/long", content=endless())
+    assert result(response) == (413, "body_too_large")
 
 
 async def test_used_sender_cannot_be_deleted(brands: Brands) -> None:
@@ -254,7 +254,7 @@ async def test_used_sender_cannot_be_deleted(brands: Brands) -> None:
     by_category = await brands.admin.delete("/v1/senders/short-lived")
     await brands.admin.delete("/v1/categories/news-of-a")
     deleted = await brands.admin.delete("/v1/senders/short-lived")
-    assert [result(answer) for answer in (by_both, by_category)] == [(409, "sender_in_use")] * 2
+    assert [result(response) for response in (by_both, by_category)] == [(409, "sender_in_use")] * 2
     assert [name in by_both.json()["detail"] for name in ("the key of A", "news-of-a")] == [True, True]
     assert "news-of-a" in by_category.json()["detail"]
     assert deleted.status_code == 204, deleted.text
@@ -285,8 +285,8 @@ async def test_domain_cannot_be_checked_without_the_email_service(
     gateway: httpx.AsyncClient,
 ) -> None:
     """A gateway that cannot ask the email service stores no sender."""
-    answer = await gateway.put("/v1/senders/unchecked", json={"address": "a@b.example", "name": "A"})
-    assert result(answer) == (503, "email_unavailable")
+    response = await gateway.put("/v1/senders/unchecked", json={"address": "a@b.example", "name": "A"})
+    assert result(response) == (503, "email_unavailable")
 
 
 async def test_foreign_dead_letter_cannot_be_replayed(
@@ -300,8 +300,8 @@ async def test_foreign_dead_letter_cannot_be_replayed(
     letters: list[dict[str, Any]] = []
 
     async def are_dead() -> bool:
-        answer = await brands.shop.get("/v1/dead-letters", params={"user_id": nobody})
-        letters[:] = answer.json()["dead_letters"]
+        response = await brands.shop.get("/v1/dead-letters", params={"user_id": nobody})
+        letters[:] = response.json()["dead_letters"]
         return len(letters) == 2
 
     await eventually(are_dead)
@@ -314,8 +314,8 @@ async def test_foreign_dead_letter_cannot_be_replayed(
         return outcome == ("completed", 1, {"sender_not_allowed": 1})
 
     await eventually(is_completed)
-    answers = [
+    responses = [
         await brands.shop.post(f"/v1/dead-letters/{one['id']}/replay", json={"again": True})
         for one in letters
     ]
-    assert sorted(map(result, answers), key=str) == [(202, None), NOT_ALLOWED]
+    assert sorted(map(result, responses), key=str) == [(202, None), NOT_ALLOWED]

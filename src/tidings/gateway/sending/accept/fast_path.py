@@ -38,7 +38,7 @@ limit of each group before theirs."""
 BUSY_GROUP: Final = 8
 GATHER_SECONDS: Final = 0.01
 """After a group with so many look-ups, the next one waits at most so long for the same callers to return."""
-MAX_FLOWS: Final = 500
+MAX_QUEUES: Final = 500
 
 _UNSUPPORTED_HEADERS = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
 _HOST = re.compile(rb"[\w.:\[\]-]+")
@@ -52,8 +52,8 @@ class AcceptFastPath:
         self._acceptor = acceptor
         self._limits = limits
         self._admitting: set[asyncio.Task[None]] = set()
-        self._queue_of = lru_cache(MAX_FLOWS)(
-            lambda *flow: Batcher(partial(self._accept_group, *flow), max_size=MAX_GROUP_SIZE)
+        self._queue_of = lru_cache(MAX_QUEUES)(
+            lambda *queue_key: Batcher(partial(self._accept_group, *queue_key), max_size=MAX_GROUP_SIZE)
         )
 
     def accepts(self, scope: HTTPScope) -> bool:
@@ -150,9 +150,9 @@ def _accepted_response(outcome: tuple[Accepted, bool], usage: RateLimitUsage) ->
     return FastPathResponse(202, headers + rate_limit_headers(usage), content)
 
 
-def _error_response(plain: FastPathRequest, error: Exception, usage: RateLimitUsage) -> FastPathResponse:
-    set_log_ids(plain.log_ids)
-    request: Request[Any, Any, Any] = Request(plain.scope)
+def _error_response(original: FastPathRequest, error: Exception, usage: RateLimitUsage) -> FastPathResponse:
+    set_log_ids(original.log_ids)
+    request: Request[Any, Any, Any] = Request(original.scope)
     response = render_problem(request, error).to_asgi_response(None, request)
     return FastPathResponse(
         response.status_code, [*response.encode_headers(), *rate_limit_headers(usage)], response.body

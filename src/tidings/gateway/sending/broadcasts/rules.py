@@ -43,7 +43,7 @@ RESERVE_SECONDS: Final = 1.5
 """The work that is left when a step adds more. Notifications that wait long need a mark (`QueuedMarks`)."""
 MAX_HELD: Final = 10_000
 """If more notifications than this are retried, and more than 5 % of all, a provider is probably down."""
-MAX_ASLEEP: Final = 100_000
+MAX_IN_QUIET_HOURS: Final = 100_000
 """The number of notifications that can wait for quiet hours to end: half of what a waiting queue accepts.
 
 Broadcasts with only a few of them continue anyway.
@@ -155,7 +155,7 @@ def free_capacity(counts: Counts, *, in_quiet_hours: int, per_second: float) -> 
     troubled = count_on_hold(counts) - own_in_quiet_hours
     if troubled > max(MAX_HELD, counts.get((CREATED, ""), 0) // 20):
         return 0
-    if in_quiet_hours > MAX_ASLEEP and own_in_quiet_hours > MAX_UNTRIED:
+    if in_quiet_hours > MAX_IN_QUIET_HOURS and own_in_quiet_hours > MAX_UNTRIED:
         return 0
     wanted = MAX_AT_ONCE + round(per_second * RESERVE_SECONDS)
     return min(MAX_UNTRIED, max(FEW_UNTRIED, wanted)) - count_untried(counts)
