@@ -55,6 +55,8 @@ AUDIENCE_TIMEOUT = 5.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendingParts(Parts):
+    """The collaborators, jobs and consumers that send, cancel and repeat notifications."""
+
     accept_fast_path: AcceptFastPath
     broadcasts: BroadcastParts
 
@@ -62,7 +64,7 @@ class SendingParts(Parts):
 def build_sending(
     connections: Connections, access: AccessParts, notifications: NotificationParts, ledger: CancelLedger
 ) -> SendingParts:
-    """The parts of this group. `ledger` decides the cancels of notifications that a worker may have."""
+    """Build all parts that send. `ledger` decides the cancels of notifications that a worker may have."""
     settings, database = connections.settings, connections.database
     store, states, dispatcher = notifications.store, notifications.states, notifications.dispatcher
     resolver = _build_resolver(connections)

@@ -50,7 +50,7 @@ LOOK_UP_WAIT_SECONDS = 0.05
 """How many seconds requests wait for the look-ups of others that arrived with them, to share their commit."""
 
 RANKS: Mapping[str, int] = {Priority.CRITICAL: URGENT, Priority.NORMAL: 0, Priority.BULK: 1}
-"""The rank of each priority's flows. Work for no caller has 0."""
+"""The rank of each priority's traffic classes. Background work has 0."""
 
 Outcome = tuple[Accepted, bool] | Exception
 """The response to a request and whether it repeats an earlier one, or the error."""
@@ -58,10 +58,10 @@ Outcome = tuple[Accepted, bool] | Exception
 
 @dataclass(slots=True, eq=False)
 class Submission:
-    """A request on its way to a receipt or an error.
+    """A request to notify, with the results of the steps that accept it: finally a receipt or an error.
 
     `log_ids` are added to log lines about it. `batch_keys` are the idempotency keys of its batch, and
-    `shared_email` the checked email options that it shares with others. `body` is the JSON of a small request.
+    `shared_email` the checked options that it shares with others. `body` is the JSON of a small request.
     A request for several people needs a `quota`.
     """
 
@@ -84,16 +84,19 @@ class Submission:
 
     @property
     def is_pending(self) -> bool:
-        """Whether it has neither a receipt nor an error yet."""
+        """Whether the request has neither a receipt nor an error yet."""
         return self.receipt is None and self.error is None
 
     @property
     def traffic_class(self) -> TrafficClass:
-        """Its flow as a single request."""
+        """The traffic class of a single request: its priority and its API key."""
         return TrafficClass(RANKS[self.request.priority], self.caller.owner)
 
     def rate_limit_charge(self) -> tuple[RateLimitUsage, str | None, Sequence[Channel]]:
-        """The recipient and the channels. The recipient is None before the look-up, or among several."""
+        """The usage, recipient and channels to charge to the rate limits.
+
+        The recipient is None before the look-up, or if there are several.
+        """
         if self.resolved is None:
             user_id = self.request.user_id if self.request.is_explicit else None
             return self.usage, user_id and normalize_id(user_id), self.request.channels
@@ -102,7 +105,7 @@ class Submission:
         return self.usage, user_id, self.resolved.channels
 
     def set_key_and_fingerprint(self, digests: msgspec.Raw | None = None) -> None:
-        """Set the key and the fingerprint. `digests` are those of shared email options.
+        """Set the idempotency key and the fingerprint. `digests` are those of shared email options.
 
         Raises:
             ProblemError: the request has no channel or no key, or cannot be stored.
@@ -118,12 +121,13 @@ Respond = Callable[[Mapping[Submission, Outcome]], Awaitable[None]]
 
 
 class RequestAcceptor:
-    """Admits, resolves and commits requests, and hands what is due now to the dispatcher.
+    """Rate-limits, resolves and commits requests, and passes due notifications to the dispatcher.
 
     Requests that take a step together share its round trips. Each has its own outcome, and a common key goes
     to the earliest. `removals` cancels committed events for followers who were removed meanwhile.
 
-    Wherever requests wait, higher priorities go first, and callers take turns (`kit/concurrency/fair_queuing.py`).
+    Wherever requests wait, higher priorities go first, and callers are served round robin
+    (`kit/concurrency/fair_queuing.py`).
     """
 
     def __init__(
@@ -162,17 +166,17 @@ class RequestAcceptor:
         return outcome
 
     async def accept_each(self, submissions: Sequence[Submission]) -> list[Outcome]:
-        """Take requests through all steps together. If one waits for another service, all others wait too."""
+        """Accept requests together, each with its own outcome. A slow look-up for one delays all of them."""
         await self._admit_requests(submissions)
         await self._find_repeated_requests(submissions)
         await self.resolve_all(submissions)
         return await self._finish_requests(submissions)
 
     async def accept_and_respond(self, submissions: Sequence[Submission], respond: Respond) -> int:
-        """Accept requests of one flow together, and return how many had to wait for a look-up.
+        """Accept requests of one traffic class together, and return how many had to wait for a look-up.
 
         Those that take too long finish after this has returned.
-        One task resolves the requests in turn, because a task for each would cost as much as resolving. If it
+        One task resolves the requests in order, because a task for each costs as much as resolving. If it
         has to wait for one request, the remaining requests get a task each, and share their look-ups.
         """
         current_traffic_class.set(submissions[0].traffic_class)
@@ -221,7 +225,7 @@ class RequestAcceptor:
         await respond(dict(zip(submissions, outcomes, strict=True)))
 
     async def _admit_requests(self, submissions: Sequence[Submission]) -> None:
-        """Identify requests, and count them against their callers' limits."""
+        """Compute the keys and fingerprints of requests, and charge them to their callers' rate limits."""
         # Before the recipients are looked up, so that a repeated request stays the same whatever has
         # happened to the user.
         await _set_keys_and_fingerprints(submissions)
@@ -233,7 +237,7 @@ class RequestAcceptor:
             await self.find_earlier_receipts(named)
 
     async def _resolve_request(self, one: Submission) -> None:
-        """Resolve a request, unless it has its receipt or an error already."""
+        """Build the notifications of a request, unless it already has a receipt or an error."""
         if not one.is_pending:
             return
         add_log_ids(**one.log_ids)
@@ -251,7 +255,7 @@ class RequestAcceptor:
             one.error = error
 
     async def resolve_all(self, submissions: Sequence[Submission]) -> None:
-        """Resolve requests at the same time, so that they share look-ups."""
+        """Build the notifications of several requests concurrently, so that they share look-ups."""
         unresolved = _pending_submissions(submissions)
         if len(unresolved) == 1:
             await self._resolve_request(unresolved[0])
@@ -272,7 +276,7 @@ class RequestAcceptor:
         return [await self.build_outcome(one) for one in submissions]
 
     async def commit(self, submissions: Sequence[Submission], *, all_or_nothing: bool = False) -> None:
-        """Commit resolved requests. Their notifications are published, and all others are refunded."""
+        """Commit and dispatch resolved requests. Those that store nothing are refunded to the rate limits."""
         try:
             await self._charge_rate_limits(submissions)
             for one in submissions:
@@ -300,7 +304,7 @@ class RequestAcceptor:
     async def _dispatch_and_refund_event(
         self, one: Submission, counted: CountedEvent, made: ResolvedRequest | None
     ) -> None:
-        """Publish what was committed for several people, and refund the rest."""
+        """Dispatch the committed notifications of an event, and refund the others to the rate limits."""
         rows = made.rows if made else ()
         for start in range(0, len(rows), ROWS_AT_ONCE):
             self.dispatch_rows(rows[start : start + ROWS_AT_ONCE])
@@ -320,7 +324,7 @@ class RequestAcceptor:
             one.receipt = receipt
 
     async def _charge_rate_limits(self, submissions: Sequence[Submission]) -> None:
-        """Count requests, and their notifications as soon as the recipient is known. Both count only once."""
+        """Charge each request once, and its notifications as soon as the recipient is known."""
         uncounted = [one for one in submissions if one.counted is None and one.is_pending]
         if not uncounted:
             return
@@ -360,7 +364,7 @@ class RequestAcceptor:
         )
 
     async def build_outcome(self, one: Submission) -> Outcome:
-        """The outcome of a request that has taken all steps."""
+        """The response or the error for a request that has passed through all steps."""
         if one.receipt is None:
             return one.error or AssertionError("A request has neither a receipt nor an error")
         one.log_ids["notification_id"] = str(one.receipt.notification_id)
@@ -376,7 +380,7 @@ class RequestAcceptor:
         return _build_response(one.request, one.receipt, warnings), not one.receipt.fresh
 
     def dispatch_rows(self, rows: Sequence[NewRow]) -> None:
-        """Publish committed notifications soon. Later ones are published when they are due."""
+        """Pass committed notifications to the dispatcher. Scheduled ones are published when they are due."""
         for row in rows:
             _ACCEPTED_ON[row.message.channel].inc()
             if row.send_at is None:
@@ -386,6 +390,7 @@ class RequestAcceptor:
 async def _await_receipts(
     submissions: Sequence[Submission], receipts: Sequence[Awaitable[AcceptReceipt | None]]
 ) -> None:
+    """Wait for the store's result for each request, and set it as the request's receipt or error."""
     for one, receipt in zip(submissions, receipts, strict=True):
         try:
             one.receipt = await receipt
@@ -394,7 +399,7 @@ async def _await_receipts(
 
 
 async def _charge_event(one: Submission, resolved: ResolvedRequest) -> None:
-    """Count the notifications to several people, and leave out those whose own limit is used up."""
+    """Charge an event to the rate limits, and leave out the recipients whose own limit is used up."""
     try:
         one.counted_event = await one.usage.count_event(resolved.user_ids, resolved.channels)
     except (TooManyRequests, ContentTooLarge) as error:
@@ -423,6 +428,7 @@ async def _set_keys_and_fingerprints(submissions: Sequence[Submission]) -> None:
 
 
 def _may_be_repeated_request(error: Exception | None) -> bool:
+    """Whether a request with this error may have been accepted before, so that its key is worth a query."""
     if isinstance(error, Unavailable):
         return error.code == "templates_unavailable"
     return isinstance(error, Unprocessable | TooManyRequests) and error.limit != "requests"

@@ -59,7 +59,7 @@ SERVICE_DOWN = (
     "Send the same request again after `Retry-After`"
 )
 MAX_BODY_BYTES = 16 * 1024 * 1024
-"""Room for 10 MiB of attachments in base64, and 2 MiB besides."""
+"""Enough for 10 MiB of attachments in base64, and 2 MiB besides."""
 
 
 def render_body_too_large(

@@ -13,7 +13,7 @@ from tidings.kit.errors import Conflict, Unavailable
 
 
 class ChannelServices:
-    """The services that deliver, by channel."""
+    """An HTTP client for the services of the channels, such as email and push."""
 
     def __init__(self, services: Mapping[str, ServiceHttp]) -> None:
         self._services = services

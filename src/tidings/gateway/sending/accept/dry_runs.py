@@ -62,14 +62,14 @@ _STEPS = {
 
 
 def rejected_dry_run(before: Sequence[ExplainedStep], error: ProblemError) -> DryRun:
-    """The response if the request would be refused with `error`."""
+    """The result of a dry run whose request would be rejected with `error`."""
     name = _STEPS.get(error.code, Step.REQUEST)
     step = ExplainedStep(step=name, verdict=Verdict.STOPPED, detail=f"{error.code}: {error.detail}")
     return DryRun(would=Would.NOT_SEND, code=error.code, detail=error.detail, steps=[*before, step])
 
 
 def accepted_dry_run(steps: list[ExplainedStep], channels: list[ChannelOutlook]) -> DryRun:
-    """The response if the request would be accepted: the best outcome of its channels."""
+    """The result of a dry run whose request would be accepted: the best outcome of its channels."""
     best = min(channels, key=_outcome_sort_key)
     return DryRun(
         would=best.would,
@@ -87,7 +87,7 @@ def _outcome_sort_key(outcome: ChannelOutlook | DryRun) -> tuple[int, datetime]:
 
 @dataclass(frozen=True, slots=True)
 class DryRunner:
-    """Runs requests dry. A dry run counts against the limits on requests, and not on notifications."""
+    """Predicts the outcomes of requests. A dry run is rate-limited as a request, not as notifications."""
 
     resolver: RequestResolver
     keys: NotificationStore
@@ -138,7 +138,7 @@ class DryRunner:
         quota: FanOutQuota,
         max_checked: int,
     ) -> DryRun:
-        """The outcome after the steps of `Acceptance`, in the same order."""
+        """Predict the outcome with the steps of `RequestAcceptor`, in the same order."""
         fingerprint = await asyncio.to_thread(fingerprint_of, request, key)
         earlier = await self.keys.receipt(caller.owner, key)
         if earlier is not None:
@@ -180,7 +180,7 @@ class DryRunner:
     async def _simulate_delivery(
         self, resolved: ResolvedRequest, steps: list[ExplainedStep], max_checked: int
     ) -> DryRun:
-        """The outcome from the commit on. The channels are asked about `max_checked` recipients at most."""
+        """Predict the outcome from the commit on, asking the channels about up to `max_checked` users."""
         if not resolved.is_event:
             steps += _waiting_steps(resolved.first_row)
         if resolved.claims:
@@ -270,6 +270,7 @@ def _can_skip_recipient(outcome: DryRun, recipient: ResolvedRecipient) -> bool:
 
 
 def _waiting_steps(row: NewRow) -> list[ExplainedStep]:
+    """The step that tells that a notification would wait for its digest or its `send_at`, if it would."""
     name = Step.DIGEST if row.digest_key else Step.SCHEDULE
     return [ExplainedStep(step=name, verdict=Verdict.WAITS, until=row.send_at)] if row.send_at else []
 

@@ -50,14 +50,14 @@ Check = tuple[str, Callable[[str], object], str]
 
 
 class ResolvedEmailOptions(msgspec.Struct, frozen=True):
-    """The additions to one email: `parts` in the broker's message, and the files that these refer to."""
+    """Validated email options: the `parts` for the broker's message, and the attached files to store."""
 
     parts: EmailParts | None = None
     files: tuple[AttachmentFile, ...] = ()
 
 
 def resolve_email_options(options: EmailOptions, channels: Collection[Channel]) -> ResolvedEmailOptions:
-    """The additions to the email of a request for these channels.
+    """Validate the email options of a request for these channels, and separate the files from the rest.
 
     Raises:
         Unprocessable: options are not valid, or no channel is email.
@@ -126,6 +126,7 @@ def _find_invalid_fields(options: EmailOptions) -> Iterator[FieldFault]:
 
 
 def _address_checks(options: EmailOptions) -> Iterator[Check]:
+    """The path, the validator and the value of each address in the options."""
     if isinstance(options.reply_to, str):
         yield ".reply_to", _validate_address, options.reply_to
     if options.from_name_for:
@@ -141,6 +142,7 @@ def _address_checks(options: EmailOptions) -> Iterator[Check]:
 
 
 def _attachment_checks(options: EmailOptions) -> Iterator[Check]:
+    """The path, the validator and the value of each file name, content type and content id."""
     for number, one in enumerate(options.attachments):
         path = f".attachments[{number}]"
         yield f"{path}.filename", check_filename, one.filename

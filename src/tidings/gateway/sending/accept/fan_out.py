@@ -30,7 +30,7 @@ class RecipientCopy(NamedTuple):
 
 
 class FanOut:
-    """One event on its way from its `common` messages to a copy for each recipient.
+    """Expands one event into a copy of its `common` messages for each recipient.
 
     `everyone` is without the actor, repeats and the unknown users of a list. They are the first entries
     of `left_out`.
@@ -63,7 +63,7 @@ class FanOut:
         self.everyone, self.left_out = leave_out(people.named, reason_to_leave_out)
 
     async def reserve_quota(self, quota: FanOutQuota) -> None:
-        """Take room for the copies for everyone.
+        """Charge the copies for all recipients to the request's quota of notifications and bytes.
 
         Raises:
             ProblemError: as `FanOutQuota.reserve`.
@@ -97,7 +97,7 @@ class FanOut:
     async def build_copies(
         self, part: Sequence[ResolvedRecipient], contacts: Mapping[str, Contact]
     ) -> list[RecipientCopy]:
-        """The copies for the next recipients.
+        """Copy the event's messages for some recipients, each with their own ids, address and send time.
 
         Raises:
             ProblemError: the times do not fit, or cannot be found.
@@ -120,7 +120,7 @@ class FanOut:
         return copies
 
     async def build_unsent_message(self) -> DeliveryMessage:
-        """The message that records the event if no one is left.
+        """The placeholder message that records the event if all its recipients were left out.
 
         Raises:
             Unprocessable: the times do not fit.

@@ -1,8 +1,8 @@
 """`POST /v1/notifications` without the web framework, which costs as much as all other steps together.
 
-Plain requests of one flow that arrive at the same time are accepted together, in the steps of `api.py`.
-Requests that are not plain, or are for several people, go to the framework. So do those that cannot be read
-or lack a valid credential, because it explains the error.
+Concurrent requests of one traffic class are accepted together, in the steps of `api.py`.
+Requests with a query, special headers, a large body or several recipients go to the framework. So do those
+that cannot be read or lack a valid credential, because it explains the error.
 """
 
 import asyncio
@@ -45,7 +45,7 @@ _HOST = re.compile(rb"[\w.:\[\]-]+")
 
 
 class AcceptFastPath:
-    """The shortcut of the gateway. It gives the responses that `send_notification` gives."""
+    """Handles simple requests to notify without the web framework, exactly as `send_notification` would."""
 
     def __init__(self, authenticator: Authenticator, acceptor: RequestAcceptor, limits: CallerLimits) -> None:
         self._authenticator = authenticator
@@ -57,7 +57,7 @@ class AcceptFastPath:
         )
 
     def accepts(self, scope: HTTPScope) -> bool:
-        """Whether the head of a request is plain."""
+        """Whether the method, the URL and the headers of a request allow the fast path."""
         if scope["path"] != PATH or scope["method"] != "POST" or scope["query_string"]:
             return False
         headers = dict(reversed(list(scope["headers"])))  # the framework reads the first of two with one name
@@ -80,7 +80,7 @@ class AcceptFastPath:
             task.add_done_callback(self._admitting.discard)
 
     async def _enqueue_requests(self, credential: str, requests: Sequence[FastPathRequest]) -> None:
-        """Let the valid requests of a caller who may send wait in the lines of their flows.
+        """Authenticate a caller, and add its valid requests to the queues of their traffic classes.
 
         The others are left to the framework.
         """
@@ -98,6 +98,7 @@ class AcceptFastPath:
     async def _accept_group(
         self, owner: str, priority: Priority, group: list[tuple[Submission, FastPathRequest]]
     ) -> Sequence[None]:
+        """Accept the queued requests of one API key and priority together, and write their responses."""
         arrived = dict(group)
 
         async def respond(outcomes: Mapping[Submission, Outcome]) -> None:
@@ -130,6 +131,7 @@ class AcceptFastPath:
         return caller if caller.may(SCOPE) else None
 
     def _parse_submission(self, request: FastPathRequest, caller: Principal) -> Submission | None:
+        """Parse a request. None leaves it to the framework: it is invalid, or has several recipients."""
         body = request.body
         try:
             notification = read_as(BaseNotification, decode_json(body))

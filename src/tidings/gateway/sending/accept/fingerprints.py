@@ -44,7 +44,7 @@ _EMAIL_ENDINGS = (b',"sender":null', b',"shown_to":[]', b',"shown_cc":[]')
 
 
 def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | None = None) -> bytes:
-    """The fingerprint. It is equal for requests that differ only in the order of fields and in white space.
+    """Hash a request. The order of its fields and its white space make no difference.
 
     Attachments cost about 3 ms per MiB: call this from a thread if there are any. If several requests share
     their email options, give the `digests` of these.
@@ -78,7 +78,7 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
 
 
 def legacy_fingerprint_of(body: bytes, key: str) -> bytes | None:
-    """The fingerprint that builds before 1.0 gave a plain request: they kept the extensions of its locale."""
+    """The fingerprint that builds before 1.0 computed on the fast path, with the extensions of the locale."""
     try:
         return fingerprint_of(msgspec.json.decode(body, type=NewNotification), key)
     except (ValueError, RecursionError):
@@ -86,7 +86,7 @@ def legacy_fingerprint_of(body: bytes, key: str) -> bytes | None:
 
 
 def encode_storable(request: msgspec.Struct) -> bytes:
-    """The JSON of a request or message, which can be stored.
+    """Encode a request or message as JSON, and check that PostgreSQL and the broker can store it.
 
     Raises:
         ContentTooLarge: `body_too_large`.

@@ -21,7 +21,7 @@ def new_ids(count: int) -> list[UUID]:
 
 
 def group_id_of(unused: UUID) -> UUID:
-    """The first id of an event. It has the time of an `unused` id, and room for all recipients after it."""
+    """The first id of an event: an `unused` id, with the bits cleared that number its notifications."""
     return UUID(int=unused.int & ~GROUP_BITS)
 
 

@@ -1,4 +1,4 @@
-"""Limits what one HTTP request can create with lists and followers, and lets large ones take turns."""
+"""Limits what one HTTP request can create with lists and followers, and runs large ones one at a time."""
 
 import asyncio
 from typing import Final, Self
@@ -14,9 +14,9 @@ WAIT_FOR_OTHERS_SECONDS: Final = 15  # the outbox and the intake give up after 2
 
 
 class FanOutQuota:
-    """The notifications that one request or batch has in memory.
+    """Limits the number and the size of the notifications that one request or batch has in memory.
 
-    Once they are many, it holds `semaphore` until the end of its `with` block. All requests share its one place.
+    A large request holds `semaphore` until the end of its `with` block. All requests share its one slot.
     """
 
     def __init__(self, semaphore: FairSemaphore) -> None:
@@ -35,7 +35,7 @@ class FanOutQuota:
             self._semaphore.release()
 
     async def reserve(self, count: int, size: int) -> None:
-        """Make room for `count` notifications, whose messages have `size` bytes together.
+        """Reserve `count` notifications with `size` bytes in all. A large request waits for earlier ones.
 
         Raises:
             ContentTooLarge: `event_too_large`.
@@ -55,6 +55,7 @@ class FanOutQuota:
             await self._acquiring  # the events of a batch share one wait, and its error
 
     async def _acquire_slot(self) -> None:
+        """Wait, with a timeout, until no other large request is being accepted."""
         is_behind_own = self._semaphore.has_backlog()
         seconds = WAIT_SECONDS if is_behind_own else WAIT_FOR_OTHERS_SECONDS
         try:

@@ -24,7 +24,7 @@ class ToFollowers(BaseNotification):  # type: ignore[misc, valid-type] # it is a
 
 
 async def decode_files(requests: list[Any]) -> None:
-    """Replace the base64 of large attachments with their bytes, while other requests get turns."""
+    """Replace the base64 of large attachments with their bytes, without blocking the event loop."""
     for fields in requests:
         # `read_notification` explains what is not valid.
         with suppress(KeyError, TypeError, AttributeError, msgspec.ValidationError):
@@ -38,7 +38,7 @@ async def decode_files(requests: list[Any]) -> None:
 
 
 def read_notification(fields: object, *, subject: str = "request") -> NewNotification:
-    """The request in decoded JSON. `subject` names it in errors. A request to followers has no `to`.
+    """Parse a request from decoded JSON. `subject` names it in errors. One to followers has no `to`.
 
     Raises:
         Unprocessable: it is not valid, or a null recipient would send it to all followers of its topic.
@@ -67,7 +67,7 @@ def names_followers(fields: dict[str, Any]) -> bool:
 
 
 def drop_redundant_fields(fields: dict[str, Any], path: str = "$") -> dict[str, Any]:
-    """The fields without those that mean the same as leaving them out. `path` is their JSONPath.
+    """Remove the fields that mean the same as leaving them out. `path` is their JSONPath.
 
     Raises:
         Unprocessable: `to` has the field `followers`, but is not exactly `{"followers": true}`.

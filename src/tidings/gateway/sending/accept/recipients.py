@@ -99,7 +99,7 @@ class RecipientFinder:
     async def find_participants(
         self, request: NewNotification, caller: Principal, *, dry_run: bool
     ) -> EventParticipants:
-        """The people of an event. No one is left out yet.
+        """Look up the recipients and the actor of an event. Muted users and duplicates are still included.
 
         Raises:
             ProblemError: as `find`.
@@ -285,7 +285,7 @@ def _unstored_actor(request: NewNotification, named: Sequence[ResolvedRecipient]
 
 
 def _build_recipient_queries(request: NewNotification, caller: Principal) -> list[WantedRecipient]:
-    """The entries of `to`, as the user service takes them."""
+    """Convert the entries of `to` to queries for the user service, and check the caller's scope."""
     if request.user_id is not None:
         raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
     entries = request.to if isinstance(request.to, list) else [request.to or ""]
@@ -317,6 +317,7 @@ def _may_be_external_id(name: str) -> bool:
 
 
 async def _await_user_service(look_up: Awaitable[T], what: str) -> T:
+    """Wait for a look-up in the user service. An outage becomes a 503 that names `what` was needed."""
     with requiring_service("users", to=f"look up {what}"):
         return await look_up
 

@@ -53,7 +53,7 @@ from tidings.rendering.schemas.secrets import all_paths
 DEDUPE_SECONDS = 3_600
 """How long a business key applies, unless the request says otherwise."""
 FAN_OUT_BATCH_SIZE = 200
-"""How many people get their notifications before other requests get a turn: that takes about 5 ms."""
+"""How many people get their notifications before other requests can run: that takes about 5 ms."""
 
 
 class _CheckedContent(NamedTuple):
@@ -102,7 +102,7 @@ class RequestResolver:
         self._large_event = FairSemaphore(1)
 
     def new_quota(self) -> FanOutQuota:
-        """The room of one HTTP request, for a `with` block that lasts as long as it has notifications."""
+        """The fan-out quota of one HTTP request. Use it in a `with` block around all its notifications."""
         return FanOutQuota(self._large_event)
 
     async def resolve(
@@ -118,16 +118,16 @@ class RequestResolver:
         quota: FanOutQuota | None = None,
         dry_run: bool = False,
     ) -> ResolvedRequest:
-        """The notifications of a request. A new recipient in `to` is stored, except in a `dry_run`.
+        """Validate a request and build its notifications. A new recipient is stored, unless `dry_run`.
 
-        `shared_email` are the request's email options, if several requests share them and they were checked before.
+        `shared_email` are email options that several requests share, and that were checked before.
         `batch_keys` are the idempotency keys of its batch. `quota` limits a request for several people.
 
         Raises:
             Unprocessable: the request could never be delivered.
             ContentTooLarge: the attachments are too large, or the notifications for the `quota`.
             Forbidden: the caller may not store the recipient, or not use the sender.
-            Unavailable: only the user service or the template service can answer, and it is not responding.
+            Unavailable: only the user service or the template service has the data, and it is not responding.
         """
         if self.recipients.gate.is_closed and (request.written_at or isinstance(request, ToFollowers)):
             self.recipients.gate.require("`written_at`" if request.written_at else "`followers` in `to`")
@@ -221,7 +221,7 @@ class RequestResolver:
     async def _find_digest_policy(
         self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin
     ) -> DigestPolicy | None:
-        """The digest for a request. Occurrences of schedules and content with secrets never wait for one."""
+        """The digest that a request may wait for. Occurrences of schedules and secrets never wait."""
         if origin.schedule_id is None and content.template.secrets == []:
             return await self._digest_scheduler.policy_for_request(request, content.template.compiled)
         return None
@@ -302,6 +302,7 @@ class RequestResolver:
         policy: DigestPolicy | None,
         recipients: Sequence[ResolvedRecipient],
     ) -> list[RequestWarning]:
+        """Warn if an email skips its digest, a channel lacks an address, or a fallback is always sent."""
         skips = policy and Channel.EMAIL in policy.channels and not has_only_sender(content.email.parts)
         delivery_warnings = [SKIPS_DIGEST] if skips else []
         if request.to is not None or request.fallback is not None:

@@ -25,7 +25,7 @@ class SenderChecks:
         self._users = users
 
     async def check(self, requested: str | None, category_id: str | None, key_senders: Sequence[str]) -> str:
-        """The id of the sender of a notification. `category_id` is None if the template is not known.
+        """Choose and check a notification's sender, and return its id. An unknown `category_id` is None.
 
         Raises:
             Forbidden: `sender_not_allowed`.
@@ -44,7 +44,7 @@ class SenderChecks:
     async def check_resend(
         self, message: DeliveryMessage, category_id: str | None, key_senders: Sequence[str]
     ) -> DeliveryMessage:
-        """A stored message that a caller with these `key_senders` sends, limited to the senders of both keys.
+        """Check that a caller may resend a stored message, and limit it to the senders of both API keys.
 
         The API key that sent it first must be able to use the sender, and the caller as well.
 

@@ -21,7 +21,7 @@ async def revalidate_message(
     key_senders: Sequence[str],
     fresh: bool = False,
 ) -> DeliveryMessage:
-    """A stored message, checked like a new request, with the `version` of its template that is sent.
+    """Check a stored message like a new request, and set the `version` of its template that is sent.
 
     Without a `version`, that is the newest. `key_senders` are those of the caller.
 

@@ -87,7 +87,7 @@ class TemplateChecks:
         )
 
     async def require_newest(self, template_id: str) -> CompiledTemplate:
-        """The newest version of a template, which has to choose the channels of a request.
+        """Fetch the newest version of a template, for a request that leaves the choice of channels to it.
 
         Raises:
             Unprocessable: there is no such template.

@@ -17,7 +17,7 @@ FindZone = Callable[[], Awaitable[tzinfo]]
 
 
 async def resolve_send_time(request: NewNotification, find_zone: FindZone) -> datetime | None:
-    """The checked time of a request in UTC. None means now, also for a time that has passed.
+    """Check a request's times, and return its send time in UTC. None means now, also for a past time.
 
     `find_zone` is asked for the recipient's time zone, if the request needs it.
 

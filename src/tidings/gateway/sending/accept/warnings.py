@@ -49,7 +49,7 @@ def content_warnings(request: NewNotification, unknown: str | None) -> list[Requ
 
 
 def nested_field_path(field: str) -> str:
-    """The path of a field of a single request in the request for a broadcast or a schedule."""
+    """Prefix a field's path with `notification`, where broadcasts and schedules have their request."""
     return f"$.notification{field.removeprefix('$')}"
 
 
@@ -125,7 +125,7 @@ def _missing_address_warnings(
 
 
 def _reason_never_reported(channel: Channel, unless: Reached, contact: Contact | None) -> str | None:
-    """The reason why a notification can never be known to get as far as `unless`; None if it can."""
+    """Why a channel never reports the state in a fallback's `unless`; None if it can report it."""
     definition = CHANNELS[channel]
     if Reaction.SEEN not in definition.reactions:
         is_reported = unless is Reached.DELIVERED and definition.has_webhooks

@@ -23,7 +23,7 @@ from tidings.kit.errors import FieldFault, ProblemError, Unavailable
 from tidings.kit.security.auth import Principal
 
 ITEMS_PER_TASK = 25
-"""How many notifications are started before other requests get a turn: 25 take about 2 ms."""
+"""How many notifications are started before other requests can run: 25 take about 2 ms."""
 
 MAX_IN_FLIGHT = 200
 """How many notifications of a batch are on their way at a time. They fill one call to the user service."""
@@ -171,7 +171,7 @@ async def accept_all_or_nothing(
 
 
 def _read_submissions(batch: Batch, caller: Principal, usage: RateLimitUsage) -> list[Submission]:
-    """The notifications with their keys and fingerprints."""
+    """Parse the notifications of a batch, and compute their idempotency keys and fingerprints."""
     digests = None if batch.email is None else encode_with_file_digests(batch.email)
     submissions = []
     for index in range(len(batch.items)):

@@ -21,7 +21,7 @@ CONCURRENCY = 8
 
 
 class BatchDryRunner:
-    """Runs batches dry. A batch counts as one request against the limits, and not as notifications."""
+    """Predicts the outcomes of batches. Each is rate-limited as one request, not as notifications."""
 
     def __init__(self, dry_runs: DryRunner) -> None:
         self._dry_runs = dry_runs

@@ -83,7 +83,7 @@ class Batch:
         return any(count > 1 and (kind != "user" or name in stored) for (kind, name), count in names.items())
 
     def traffic_class_of(self, caller: Principal) -> TrafficClass:
-        """The flow for the lowest priority among the items. The caller's single requests pass it."""
+        """The traffic class for the items' lowest priority. The caller's single requests can overtake it."""
         common = self.defaults.get("priority")
         named = {str(item.get("priority", common)) for item in self.items if isinstance(item, dict)}
         return TrafficClass(
@@ -115,7 +115,7 @@ class Batch:
 
 
 async def read_batch(fields: object, idempotency_key: str | None) -> Batch:
-    """The batch in decoded JSON.
+    """Parse a batch from decoded JSON. Its notifications are parsed later, one by one.
 
     Raises:
         Unprocessable: the batch as a whole is not valid.

@@ -1,7 +1,7 @@
 """Gives each address of a broadcast to one recipient who can get the notification there.
 
 The first user with an address holds it, and the others are skipped. Addresses and opt-outs change while a
-broadcast runs, so this is checked again when it is a recipient's turn, and at the end (ending.py).
+broadcast runs, so this is checked again when a recipient is due, and at the end (ending.py).
 """
 
 from collections import Counter
@@ -17,7 +17,7 @@ from tidings.kit.postgres.database import Connection
 async def deduplicate_addresses(
     connection: Connection, broadcast_id: UUID, due: Sequence[DueRecipient], present: Mapping[UUID, UUID]
 ) -> list[DueRecipient]:
-    """The recipients among those `due` who get a notification. The others are skipped as `same_address`.
+    """Reserve the addresses of `due` recipients, and return all who are not skipped as `same_address`.
 
     `present` has the digest of the address of each user who can get the notification now. Other users hold no
     address, but get a notification, for which the worker reports why it is not sent. The transaction of
@@ -44,7 +44,7 @@ async def deduplicate_addresses(
 async def release_unused_addresses(
     connection: Connection, broadcast_id: UUID, used: Mapping[UUID, UUID | None]
 ) -> None:
-    """Pass on addresses that got no notification from their holders.
+    """Release addresses that a broadcast reserved but did not use. Skipped duplicates become due again.
 
     `used` has the address that each holder's notification went to instead, if any. The holder then holds that
     one, so that it gets no second notification.
@@ -58,7 +58,7 @@ async def release_unused_addresses(
 async def requeue_skipped_duplicates(
     connection: Connection, broadcast_id: UUID, addresses: Sequence[UUID]
 ) -> None:
-    """Make the users due who were skipped for addresses that their holders have released."""
+    """Make users due again who were skipped as duplicates of these addresses, which are free now."""
     again = await connection.fetchval(_MAKE_DUE, broadcast_id, addresses)
     await _count_skipped(connection, broadcast_id, -again)
 

@@ -36,7 +36,7 @@ from tidings.kit.postgres.database import Database
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BroadcastParts(Parts):
-    """The parts of broadcasts. Changes of audiences and senders use `needs` and `receivers`."""
+    """The collaborators and jobs of broadcasts. Changes of audiences and senders use the two fields."""
 
     needs: DeletionGuard
     receivers: ReceiverCopier
@@ -52,7 +52,7 @@ def build_broadcasts(
     users: UsersClient,
     providers: ProviderReader,
 ) -> BroadcastParts:
-    """All parts of broadcasts. Any gateway can do the work that is due."""
+    """Build the collaborators and jobs of broadcasts. Any gateway can do the work that is due."""
     states = BroadcastStates(database, recorder)
     planner = BroadcastPlanner(resolver, users)
     counter = AudienceCounter(users, resolver.templates, providers)

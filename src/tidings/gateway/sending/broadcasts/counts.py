@@ -26,14 +26,14 @@ async def counts_of(connection: Connection, broadcast_id: UUID) -> Counts:
 
 
 async def change_counts(connection: Connection, broadcast_id: UUID, changes: Counts) -> None:
-    """Add to the numbers of a broadcast in the transaction of `connection`."""
+    """Add to a broadcast's recipient counts, in the transaction of `connection`."""
     changed = [(status, reason, count) for (status, reason), count in changes.items() if count]
     if changed:
         await connection.execute(_CHANGE, broadcast_id, *map(list, zip(*changed, strict=True)))
 
 
 async def add_up_counts(database: Database) -> None:
-    """Add recent changes to the numbers. If another gateway is doing it, this does nothing."""
+    """Merge recent changes into the recipient counts of broadcasts, unless another gateway is doing it."""
     await add_up_in_steps(database, "broadcast_changes", _ADD_UP, lock="broadcast_counts")
 
 

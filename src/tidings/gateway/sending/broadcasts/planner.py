@@ -204,7 +204,7 @@ class BroadcastPlanner:
 
 
 async def await_audience_response(response: Awaitable[T]) -> T:
-    """The response of the user service, with its errors as those of a broadcast."""
+    """Wait for a response of the user service, and convert its errors to those of the broadcast API."""
     try:
         return await response
     except RemoteProblem as refused:
@@ -314,6 +314,7 @@ def _check_category(new: NewBroadcast, category: Category) -> None:
 
 
 def _nest_field_error(fault: FieldFault) -> FieldFault:
+    """Move the path of a field's error below `$.notification`."""
     if fault.field == "$.template_version":  # a field of the correction itself
         return fault
     return FieldFault(field=nested_field_path(fault.field), message=fault.message)

@@ -108,7 +108,7 @@ class RecipientStore(SqlStore):
 
 
 async def peek_due(connection: Connection, broadcast_id: UUID, *, limit: int) -> list[UUID]:
-    """The users whom `take_due` would take now."""
+    """The next due recipients of a broadcast. Unlike `take_due`, this changes nothing."""
     await connection.execute(BY_KEY)
     return [row["user_id"] for row in await connection.fetch(_NEXT, broadcast_id, limit)]
 
@@ -116,7 +116,7 @@ async def peek_due(connection: Connection, broadcast_id: UUID, *, limit: int) ->
 async def find_recipients_without_details(
     connection: Connection, broadcast_id: UUID, user_ids: Sequence[UUID]
 ) -> list[str]:
-    """Those of these recipients who have no `person`: they are retried, or a correction has added it."""
+    """The recipients without stored values for `person`: they are retried, or an edit has added it."""
     rows = await connection.fetch(_WITHOUT_DETAILS, broadcast_id, [str(one) for one in user_ids])
     return [row["user_id"] for row in rows]
 

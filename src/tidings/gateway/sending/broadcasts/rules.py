@@ -100,7 +100,7 @@ def recipient_lister(
 
 
 def hash_address(address_key: str) -> UUID:
-    """The form in which an address is stored. It takes a third of the space that the key would take."""
+    """Hash an address for storage. The digest takes a third of the space that the key would take."""
     return UUID(bytes=sha256(address_key.encode()).digest()[:16])
 
 
@@ -148,7 +148,7 @@ def count_unfinished(counts: Counts) -> int:
 def free_capacity(counts: Counts, *, in_quiet_hours: int, per_second: float) -> int:
     """The number of notifications of a broadcast that can be created now.
 
-    `in_quiet_hours` is the number of those that wait for quiet hours to end, in all broadcasts on the channel.
+    `in_quiet_hours` counts those that wait for quiet hours to end, in all broadcasts on the channel.
     `per_second` is the recent speed of the workers.
     """
     own_in_quiet_hours = counts.get((Status.PARKED, Reason.QUIET_HOURS), 0)

@@ -76,12 +76,12 @@ class BroadcastStates:
         self._wakeups: list[Wakeup] = []
 
     def add_wakeup(self) -> Wakeup:
-        """The wake-up for one more job that a new or changed broadcast may need."""
+        """Create a signal with which `wake` starts a background job when a broadcast is new or changed."""
         self._wakeups.append(wakeup := Wakeup())
         return wakeup
 
     def wake(self) -> None:
-        """Start the work on a request's broadcast, which any gateway would otherwise find a moment later."""
+        """Wake the jobs of broadcasts after a change, which they would otherwise find a moment later."""
         for wakeup in self._wakeups:
             wakeup.wake()
 

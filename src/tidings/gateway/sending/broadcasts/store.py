@@ -54,7 +54,7 @@ class StoredBroadcast:
 
 
 class _BroadcastRow(msgspec.Struct, frozen=True):
-    """The columns in `SHOWN`."""
+    """A row of the table `broadcasts`, with the columns in `SHOWN`."""
 
     id: UUID
     owner: str

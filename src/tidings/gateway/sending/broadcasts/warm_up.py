@@ -45,7 +45,7 @@ class WarmUpStep(msgspec.Struct, frozen=True, kw_only=True):
         return self.began_at + LENGTHS[self.per]
 
     def remaining_quota(self, counts: Counts) -> int:
-        """How many more notifications it allows. Those that still wait from earlier periods count too."""
+        """How many more notifications the period allows. Those that wait from earlier periods count too."""
         return max(0, round(self.limit) - (_count_not_skipped(counts) - self.before))
 
 
@@ -83,7 +83,7 @@ async def read_warm_up_quota(
 
 
 async def keep_quota_used(connection: Connection, broadcast_id: UUID, *, removed: int) -> None:
-    """Keep the room of the latest period unchanged, although failed notifications leave the broadcast."""
+    """Keep failed notifications charged to the warm-up's latest period when they leave the broadcast."""
     await connection.execute(_KEEP_USED, broadcast_id, removed)
 
 

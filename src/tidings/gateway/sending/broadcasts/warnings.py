@@ -143,7 +143,7 @@ def _broken_link_warnings(field: str, text: str) -> Iterator[RequestWarning]:
 def find_person_fields(
     template: CompiledTemplate, channel: Channel
 ) -> tuple[dict[str, bool], list[RequestWarning]]:
-    """The details that a template reads, and whether it needs each: some field has no fallback for it.
+    """The fields of `person` that a template reads, and whether each is used without a default.
 
     There is a warning if the template may read others.
     """

@@ -87,6 +87,7 @@ class Canceller:
     async def _try_cancel(
         self, ids: Sequence[UUID], terms: CancelTerms
     ) -> list[tuple[LockedNotification, ProblemError | None]]:
+        """Cancel notifications where possible; returns the state of each, with an error if that failed."""
         states = await self._store.cancel(ids, (), terms)
         waiting = {one.id: one.due_at for one in states.values() if not one.status.settled}
         decisions = await self._ledger.bar(list(waiting), waiting)

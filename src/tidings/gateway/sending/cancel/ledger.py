@@ -74,7 +74,7 @@ return answers
 
 
 class CancelLedger:
-    """The delivery ledger, as gateways use it. Without Redis, it cannot decide anything."""
+    """Marks notifications as cancelled in the delivery ledger. Without Redis, it decides nothing."""
 
     def __init__(self, redis: Redis | None) -> None:
         self._redis = redis
@@ -110,6 +110,7 @@ class CancelLedger:
     async def _run_in_batches(
         self, decide: Callable[[Redis, list[str]], Awaitable[Sequence[int]]], ids: Sequence[UUID]
     ) -> dict[UUID, bool]:
+        """Run a script on the ledger entries of `ids`. Ids are missing if Redis could not decide."""
         decisions: dict[UUID, bool] = {}
         if (redis := self._redis) is None:
             return decisions

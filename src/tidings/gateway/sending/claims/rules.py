@@ -22,7 +22,7 @@ BUSY: Final = "busy"
 
 @dataclass(slots=True)
 class StoredClaim:
-    """A row of `send_claims`. If it `is_stale`, its owner may have died."""
+    """A worker's claim of a send, as a row of `send_claims`. If it `is_stale`, the worker may have died."""
 
     owner: str
     call: int
@@ -36,7 +36,7 @@ class StoredClaim:
 
     @property
     def known_entry(self) -> str | None:
-        """The entry for other workers. A send that has not ended has an unknown outcome."""
+        """The ledger entry that other workers see. A send that has not ended has an unknown outcome."""
         return f"unsure 0 {self.provider}{IN_BATCH}" if self.provider and not self.is_sent else self.entry
 
     def is_newer_than(self, request: ClaimsRequest) -> bool:
@@ -118,13 +118,13 @@ class NotificationSends:
         return bool(self.history() or self._sent_entry(self.steps) or _unconfirmed_entry(self.steps))
 
     def _steps_of(self, target: str) -> list[ReportedStep]:
-        """The steps of a user's address, and those of a user's only device, name no target."""
+        """The timeline steps of a target. Those of a user's address or only device name no target."""
         is_address = self.notification is not None and target == self.notification.channel
         named = None if is_address or not any(step.target for step in self.steps) else target
         return [step for step in self.steps if step.target == named]
 
     def _sent_entry(self, steps: Sequence[ReportedStep]) -> str | None:
-        """The entry of a send that the timeline shows, with the copies of an email that still wait."""
+        """The ledger entry of a send that the timeline shows, with the copies of an email that still wait."""
         sent = next((step for step in steps if step.status == Status.SENT and step.provider), None)
         if sent is None:
             return None
@@ -140,7 +140,7 @@ class NotificationSends:
 
 
 def _unconfirmed_entry(steps: Sequence[ReportedStep]) -> str | None:
-    """The entry of the last send that a provider has not confirmed."""
+    """The ledger entry of the last send in a timeline that a provider has not confirmed."""
     for step in reversed(steps):
         if step.reason == Reason.OUTCOME_UNKNOWN and step.provider:
             return f"unsure {step.attempt} {step.provider}{IN_BATCH}"

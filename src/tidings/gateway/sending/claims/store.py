@@ -25,7 +25,7 @@ class ClaimStore(SqlStore):
     """The sends that workers have claimed in PostgreSQL."""
 
     async def exchange(self, request: ClaimsRequest) -> ClaimsResponse:
-        """Apply the steps of a worker in one transaction."""
+        """Record a worker's finished sends, decide its new claims and read old ones, in one transaction."""
         claimed = {one.notification_id for one in request.claims}
         changing = claimed | {one.notification_id for one in request.ended}
         async with self._database.transaction(limit=CLAIMS_TIMEOUT) as connection:

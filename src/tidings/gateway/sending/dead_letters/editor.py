@@ -70,7 +70,7 @@ def edited_message_of(letter: StoredDeadLetter) -> DeliveryMessage:
 
 
 def edited_part(letter: StoredDeadLetter) -> Edited | None:
-    """What its edits change. A new expiry does not count."""
+    """Whether a dead letter's edits change only its text, or also `person`. A new expiry is no edit here."""
     if msgspec.structs.replace(letter.edits or NO_EDITS, expires_at=UNSET) == NO_EDITS:
         return None
     is_same = edited_message_of(letter).variables.get(PERSON) == original_message_of(letter).variables.get(
@@ -80,7 +80,7 @@ def edited_part(letter: StoredDeadLetter) -> Edited | None:
 
 
 class DeadLetterEditor:
-    """Stores edits of dead letters that would be accepted."""
+    """Validates and stores edits of dead letters."""
 
     def __init__(self, store: DeadLetterStore, resolver: RequestResolver) -> None:
         self._store = store
@@ -122,7 +122,7 @@ def concurrent_change_error(letter_id: UUID) -> Conflict:
 async def require_dead_letter(
     store: DeadLetterStore, letter_id: UUID, *, only_tests: bool
 ) -> StoredDeadLetter:
-    """A dead letter.
+    """Read a dead letter that must exist.
 
     Raises:
         NotFound: `unknown_dead_letter`.

@@ -60,7 +60,7 @@ async def next_changes(database: Database) -> list[asyncpg.Record]:
 async def take_primary_outcomes(
     connection: Connection, changes: Sequence[asyncpg.Record]
 ) -> list[PrimaryNotification]:
-    """Delete changes; returns the events of their digests that have fallbacks, each with its outcome."""
+    """Consume changes of digests; returns the outcomes of their events that have a fallback to decide."""
     await connection.execute(_FORGET_CHANGES, [one["number"] for one in changes])
     rows = await connection.fetch(_FIRSTS, list({one["digest_id"] for one in changes}))
     return [
@@ -105,7 +105,7 @@ async def withdraw(connection: Connection, digest_id: UUID) -> ClosedDigest | No
 
 
 async def move_events(connection: Connection, digests: Mapping[UUID, UUID]) -> None:
-    """Give events the ids of other `digests`, unless their present digest was sent or still waits."""
+    """Move events to other `digests`, unless their present digest was sent or still waits."""
     span = span_of(digests)
     await connection.execute(_MOVE, *span, [digests[one] for one in span.ids], _UNSENT)
 

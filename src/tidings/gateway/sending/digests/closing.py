@@ -56,7 +56,7 @@ class _ClosingPlan:
         contact: Contact | None,
         read: Container[UUID],
     ) -> None:
-        """Decide about the events with one key and one address."""
+        """Decide whether the events of one digest are left out, postponed, combined or sent singly."""
         channel, rest = Channel(events[0].channel), []
         for event in events:
             if contact is None:
@@ -79,7 +79,7 @@ class _ClosingPlan:
 
 @dataclass(frozen=True, slots=True)
 class DigestCloser:
-    """Closes digests. While the user service is down, they wait, because only it knows what was muted."""
+    """Combines due events into digests. They wait while the user service, which has the mutes, is down."""
 
     database: Database
     users: UsersClient
@@ -143,7 +143,7 @@ class DigestCloser:
 def group_by_address(
     events: Sequence[HeldNotification], contact: Contact | None
 ) -> list[list[HeldNotification]]:
-    """The events of a key for each address. Those that name none go to the user's own."""
+    """Group the events of a digest by address. Those that name none go to the user's own."""
     kind = CHANNELS[Channel(events[0].channel)].single_kind
     own = (getattr(contact, kind.name) or "") if kind and contact else ""
     groups = defaultdict(list)

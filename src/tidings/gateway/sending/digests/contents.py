@@ -41,7 +41,7 @@ _NEW: Final = DigestOrigin()
 async def add_digests(
     connection: Connection, digests: Sequence[tuple[str, list[HeldNotification]]], origin: DigestOrigin = _NEW
 ) -> Sequence[NewRow | None]:
-    """Store digests. None stands for one that its events make impossible. It must not stop all others."""
+    """Build and store digests. One that cannot be built is None, so that it does not stop the others."""
     if not digests:
         return []
     wanted = [(template_id, [one.id for one in events]) for template_id, events in digests]
@@ -60,7 +60,7 @@ async def add_digests(
 async def add_single_notifications(
     connection: Connection, events: Sequence[HeldNotification], origin: DigestOrigin
 ) -> dict[HeldNotification, NewRow]:
-    """Store a copy of each event of a closed digest. The events are finished, so they cannot be sent."""
+    """Store a copy of each event of a closed digest, to send singly. The events themselves are finished."""
     by_id, rows = {one.id: one for one in events}, {}
     for found in await connection.fetch(_SINGLES, *span_of(by_id)):
         event, copy_id = by_id[found["id"]], new_id()
@@ -87,7 +87,7 @@ async def add_single_notifications(
 async def build_digests(
     connection: Connection, wanted: Sequence[tuple[str, Sequence[UUID]]], origin: DigestOrigin = _NEW
 ) -> list[NewRow]:
-    """A new digest for each pair of a template's id and the ids of locked events for one digest."""
+    """Build a digest for each pair of a template's id and the ids of its locked events."""
     indexes = {one: index for index, (_, ids) in enumerate(wanted) for one in ids}
     span = span_of(indexes)
     rows = await connection.fetch(_SUMMARIES, *span, [indexes[one] for one in span.ids], MAX_LISTED)
@@ -111,7 +111,7 @@ def _build_row(message: DeliveryMessage, event: asyncpg.Record, origin: DigestOr
 def _build_digest_message(
     template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.Record]
 ) -> DeliveryMessage:
-    """The digest has what its events have in common. Otherwise it is like the newest."""
+    """Build a digest's message from the values that its events share, otherwise from the newest event."""
     messages = [decode_message(event["message"]) for event in listed]
     newest, last, digest_id = messages[-1], listed[-1], new_id()
     sender = newest.variables.get(BRAND, msgspec.UNSET)

@@ -1,4 +1,4 @@
-"""Follows closed digests: replaces those that are out of date, and decides about their events' fallbacks."""
+"""Replaces closed digests that are out of date, and decides about their events' fallbacks."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -24,7 +24,10 @@ from tidings.kit.postgres.database import Connection, Database
 
 @dataclass(frozen=True, slots=True)
 class DigestReconciler:
-    """Acts on the outcomes of digests. Every step can be repeated, by several gateways at once."""
+    """Rebuilds outdated digests, and decides the fallbacks of their events.
+
+    Every step can be repeated, by several gateways at once.
+    """
 
     database: Database
     users: UsersClient
@@ -32,7 +35,7 @@ class DigestReconciler:
     hand_over: Callable[[Dispatch], None]
 
     async def process_changes(self) -> bool:
-        """Act on the next changes of digests; returns whether there were any."""
+        """Handle the next digests whose state has changed; returns whether there were any."""
         changes = await closed_store.next_changes(self.database)
         if changes:
             # Replacing comes first, because the fallbacks of events that move follow their new digest.

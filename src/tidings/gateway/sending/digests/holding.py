@@ -37,7 +37,7 @@ log = structlog.get_logger(__name__)
 
 
 class DigestPolicy(NamedTuple):
-    """The digest that the notifications of a request can wait for.
+    """The digest settings of a category, which decide which notifications are combined.
 
     `channels` are those that have digests, each with the variables that the digest's template needs.
     """
@@ -52,7 +52,10 @@ class DigestPolicy(NamedTuple):
         return message.channel in self.channels and has_only_sender(message.email)
 
     def digest_key_of(self, owner: str, message: DeliveryMessage) -> bytes:
-        """The address is not part of a key, because the user's own can change while events wait."""
+        """The key that all notifications of one digest share.
+
+        The address is not part of it, because the user's own can change while events wait.
+        """
         parts, sender = message.email or _NO_PARTS, message.variables.get(BRAND)
         is_brand = isinstance(sender, dict) and "id" in sender
         is_needed = BRAND in message.variables and BRAND in self.channels[message.channel]
@@ -67,7 +70,10 @@ class DigestPolicy(NamedTuple):
 
 
 class DigestScheduler:
-    """Holds notifications. If the user service is down, the last known default of their category counts."""
+    """Delays notifications until their digest is due.
+
+    If the user service is down, the last known default of their category counts.
+    """
 
     def __init__(self, users: UsersClient, templates: TemplatesClient) -> None:
         self._users = users
@@ -91,7 +97,7 @@ class DigestScheduler:
         )
 
     async def policy_for_category(self, category_id: str) -> DigestPolicy | None:
-        """The digest of a category, if it has one."""
+        """The digest settings of a category, if it has a digest."""
         if monotonic() >= self._fresh_until:
             await self._refresh_categories()
         category = self._users.categories.get(category_id) or await self._fetch_uncached_category(category_id)
@@ -145,7 +151,7 @@ class DigestScheduler:
 
 
 def _may_wait_for_digest(request: NewNotification) -> bool:
-    """Whether a request leaves the time to Tidings, and has a template. A time that has passed counts too."""
+    """Whether a request has a template, is not critical, and names no time, not even a past one."""
     has_time = request.send_at or request.send_at_local or request.expires_at
     return not (has_time or request.content or request.priority is Priority.CRITICAL)
 
@@ -176,7 +182,7 @@ def category_of(key: bytes) -> str:
 
 
 def _hold_rows(rows: Sequence[NewRow], contact: Contact | None, policy: DigestPolicy) -> list[NewRow]:
-    """The rows of one recipient. Those on the digest's channels wait, if the recipient wants that."""
+    """Schedule one recipient's rows for a digest, on its channels and if the recipient wants digests."""
     category = policy.category
     period = period_of(category, contact)
     held: list[NewRow] = []

@@ -22,7 +22,10 @@ PROPAGATION_TIME: Final = timedelta(seconds=10)
 
 
 class DigestRescheduler:
-    """Follows changes. If this fails, a digest comes at its earlier time. Repeating it changes nothing."""
+    """Reschedules waiting digests after the settings of their user or category have changed.
+
+    If this fails, a digest comes at its earlier time. Repeating it changes nothing.
+    """
 
     def __init__(self, database: Database, users: UsersClient) -> None:
         self._database = database
@@ -74,7 +77,7 @@ class DigestRescheduler:
 def find_premature_events(
     events: Sequence[HeldNotification], category: Category | None, contact: Contact | None
 ) -> dict[HeldNotification, datetime]:
-    """The user's own times for events that are only due by the category's default.
+    """The events that are only due by the category's default, each with the user's own, later time.
 
     Events get that default while the user service is down.
     """

@@ -62,7 +62,7 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def has_fixed_time(self) -> bool:
-        """Whether it is the fallback of a digest's event. It only joins those that are due with it."""
+        """Whether it is the fallback of a digest's event, which only joins others that are due with it."""
         return self.fallback_of is not None and self.earliest is None
 
 
@@ -129,7 +129,7 @@ async def find_seen_events(connection: Connection, events: Sequence[HeldNotifica
 
 
 async def release_singly(connection: Connection, events: Sequence[HeldNotification]) -> list[Dispatch]:
-    """Have locked events sent as themselves; returns those to publish after the commit.
+    """Release locked events to be sent without a digest; returns those to publish after the commit.
 
     A fallback whose own time has not come waits for that time.
     """
@@ -153,7 +153,7 @@ async def reschedule(connection: Connection, times: Mapping[HeldNotification, da
 async def hold_fallbacks(
     connection: Connection, events: Iterable[HeldNotification], policies: Mapping[str, DigestPolicy | None]
 ) -> None:
-    """Hold the fallbacks of locked events, if their channel has a digest. `policies` are by category."""
+    """Let the fallbacks of locked events wait for a digest, if possible. `policies` are by category."""
     wanted = {one.fallback_id: policies[category_of(one.key)] for one in events if one.fallback_id}
     keys = {}
     for row in await connection.fetch(_FALLBACKS, *span_of(wanted), BRAND) if wanted else ():

@@ -35,4 +35,5 @@ def is_stricter_about_duplicates(event: CompiledTemplate, digest: CompiledTempla
 
 
 def _sms_ambiguity_policies(template: CompiledTemplate) -> set[WhenAmbiguous]:
+    """The `when_ambiguous` settings of a template's text messages, in all locales."""
     return {local.sms.manner.when_ambiguous for local in template.forms.values() if local.sms}

@@ -15,7 +15,7 @@ _QUARTER: Final = timedelta(minutes=15)
 
 
 def period_of(category: Category | None, contact: Contact | None) -> timedelta | Frequency:
-    """The user's choice for a category, or its default. Without a digest, it is `now`."""
+    """How often a user gets a category's digest: their choice, or the default. Without a digest, `now`."""
     if category is None or category.digest is None or category.required:
         return Frequency.NOW
     choice = contact.preferences.categories.get(category.id) if contact else None

@@ -31,17 +31,18 @@ class FollowerRemoval:
 
 
 class RemovalStore(SqlStore):
-    """Keeps removals, so that any gateway can finish them."""
+    """Stores the removals of followers from topics, so that any gateway can cancel their notifications."""
 
     async def add(self, removal: FollowerRemoval) -> None:
         await self._database.execute(_ADD, *astuple(removal), removal.removed_at + FIRST_PAUSE)
 
     async def take_due(self) -> FollowerRemoval | None:
-        """The next removal to look at again. Its pauses double."""
+        """Take the next removal that is due for another check. The delay between its checks doubles."""
         row = await self._database.fetchrow(_TAKE, now(), FIRST_PAUSE, LONGEST_PAUSE)
         return FollowerRemoval(**row) if row else None
 
     async def since(self, moment: datetime) -> list[FollowerRemoval]:
+        """The removals at or after a time."""
         return [FollowerRemoval(**row) for row in await self._database.fetch(_SINCE, moment)]
 
     async def delete(self, removal: FollowerRemoval) -> None:
@@ -83,7 +84,8 @@ with of_users as (
         when accepted_at <= $3 and {covers_sql("$2::text", "topic")} then true
         when starts_with(request_id, 'digest-') then exists (
             select from notifications e
-            where {is_event_of_sql("n")} and e.accepted_at <= $3 and {covers_sql("$2::text", "e.topic")} offset 0
+            where {is_event_of_sql("n")} and e.accepted_at <= $3
+              and {covers_sql("$2::text", "e.topic")} offset 0
         )
     end
     limit $6

@@ -1,7 +1,7 @@
 """Cancels the notifications that wait for users who were removed from a topic.
 
 An event may read the followers before a removal, and be committed after it. Each side therefore commits first
-and then looks for the other, so at least one of them finds it. If that gateway dies, a job looks again.
+and then looks for the other, so at least one of them finds it. If that gateway dies, a job checks again.
 """
 
 from collections.abc import Sequence
@@ -26,7 +26,10 @@ WATCHED: Final = timedelta(minutes=1)
 
 
 class RemovalCanceller:
-    """Applies removals. Every step can be repeated, by several gateways at once."""
+    """Cancels the waiting notifications of users who were removed from a topic.
+
+    Every step can be repeated, by several gateways at once.
+    """
 
     def __init__(self, store: RemovalStore, canceller: Canceller, digests: DigestReconciler) -> None:
         self._store = store
@@ -44,7 +47,7 @@ class RemovalCanceller:
         return sum(item.problem is None for item in await self._cancel_waiting(removal))
 
     async def apply_missed_removals(self, events: Sequence[DeliveryMessage]) -> None:
-        """Apply the removals that events have missed. Call it between their commit and their publishing.
+        """Cancel new events for users who were just removed. Call it between the commit and the publishing.
 
         It raises nothing during an outage, because the events are accepted. The job then applies them.
         """
@@ -54,12 +57,12 @@ class RemovalCanceller:
                     await self._cancel_waiting(removal)
 
     async def recheck_next_due(self) -> bool:
-        """Apply the next removal that is due; returns whether there was one."""
+        """Cancel what still waits for the users of the next due removal; returns whether there was one."""
         removal = await self._store.take_due()
         if removal is not None:
             is_last = now() > removal.removed_at + WATCHED
             items = await self._cancel_waiting(removal)
-            # If a worker is sending one, that attempt may fail, and then the next look cancels it.
+            # If a worker is sending one, that attempt may fail, and then the next check cancels it.
             if is_last and not any(item.problem for item in items):
                 await self._store.delete(removal)
         return removal is not None

@@ -1,4 +1,4 @@
-"""Prepares and stores repeats and replays, which follow whatever their originals were made from.
+"""Prepares and stores repeats and replays, which respect the broadcast or digest of their originals.
 
 Those of digests leave out removed events, and take over unsent ones.
 """
@@ -55,7 +55,7 @@ class OriginalMessage:
 
 @dataclass(frozen=True, slots=True)
 class ResendPreparer:
-    """Brings messages up to date, and checks them like new requests."""
+    """Updates stored messages for a repeat or a replay, and checks them like new requests."""
 
     database: Database
     resolver: RequestResolver
@@ -64,9 +64,10 @@ class ResendPreparer:
     async def prepare_message(
         self, original: OriginalMessage, senders: Sequence[str], *, again: bool, to_current: bool, fresh: bool
     ) -> tuple[DeliveryMessage, BroadcastClaim | None]:
-        """The message to send, still with its old id, and the claim that its broadcast must `admit`.
+        """The updated message to resend, still with its old id, and its claim for `admit_repeats`, if any.
 
-        It raises the errors of `_without_removed_events`, `apply_current_revision`, `revalidate_message` and `_choose_address`.
+        It raises the errors of `_without_removed_events`, `apply_current_revision`, `revalidate_message`
+        and `_choose_address`.
         """
         message, claim = await _without_removed_events(self.database, original.message), None
         if broadcast_id := original.broadcast_id:
@@ -83,7 +84,7 @@ class ResendPreparer:
 async def _choose_address(
     finder: RecipientFinder, message: DeliveryMessage, used: str | None, *, to_current_address: bool
 ) -> DeliveryMessage:
-    """The message to send again. `used` is the address of its last attempt, if that was recorded.
+    """Set the address to which a message is resent. `used` is that of its last attempt, if recorded.
 
     Secrets stay with their address. Otherwise a person who may edit users could redirect a code.
 
@@ -121,7 +122,10 @@ def build_resend_row(
 
 
 async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list[NewRow | Conflict]:
-    """Store repeats after `lock_origins`; returns each row as it is stored, or the error of its broadcast."""
+    """Store repeats; returns each row as it is stored, or the error of its broadcast.
+
+    Call `lock_broadcasts_and_originals` first.
+    """
     outcomes: list[NewRow | Conflict] = [one.row for one in repeats]
     origins = [one.claim.broadcast_id if one.claim else None for one in repeats]
     for broadcast_id in set(filter(None, origins)):
@@ -137,7 +141,9 @@ async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list
 
 
 async def _without_removed_events(database: Database, message: DeliveryMessage) -> DeliveryMessage:
-    """A stored message as it is sent again. A worker judges mutes and addresses, as at each attempt.
+    """Rebuild a digest without the events of topics that its user was removed from.
+
+    A worker judges mutes and addresses, as at each attempt.
 
     Raises:
         Conflict: `removed_from_topic`.
@@ -159,7 +165,7 @@ async def _without_removed_events(database: Database, message: DeliveryMessage) 
 
 
 async def _move_events_to_copies(connection: Connection, rows: Sequence[NewRow]) -> None:
-    """Let events follow the new copies of their digests, in the transaction that stores those."""
+    """Link events to the new copies of their digests, in the transaction that stores the copies."""
     moves = {
         event.id: row.message.notification_id
         for row in rows

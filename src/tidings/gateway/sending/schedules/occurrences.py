@@ -206,7 +206,7 @@ class Recurrence:
 
 
 def start_in_utc(start: datetime, zone: tzinfo) -> datetime:
-    """The time from which elapsed hours are counted.
+    """The start of a schedule in UTC, from which hourly rules count elapsed hours.
 
     If the clock skips the start, it is read with the offset before the jump (RFC 5545, section 3.3.5), so
     that the minute stays the same.
@@ -221,7 +221,7 @@ def _local_day_ordinal(hour: datetime, minute: int, zone: tzinfo) -> int:
 def _limit_occurrences(
     found: Iterator[datetime], count: int | None, *, begin: datetime, end: datetime, since: datetime
 ) -> Iterator[datetime]:
-    """The occurrences from `since` to `end`. Counting starts at `begin` or later."""
+    """The occurrences from `since` to `end`, among the first `count` from `begin` on."""
     number = 0
     for one in found:
         if one < begin:
@@ -254,7 +254,7 @@ def _first_of_month(period: int) -> date:
 
 
 def _matches_position(positions: frozenset[int], position: int, count: int) -> bool:
-    """Whether `place` of `count` is one of the places. Negative places count from the end."""
+    """Whether `position` of `count` is one of the `positions`. Negative ones count from the end."""
     return position in positions or position - count - 1 in positions
 
 

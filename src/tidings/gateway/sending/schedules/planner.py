@@ -39,14 +39,14 @@ class SchedulePlanner:
     async def plan_new(
         self, new: NewSchedule, caller: Principal
     ) -> tuple[NewSchedule, ZoneInfo, Occurrence, list[RequestWarning]]:
-        """A new schedule with the `user_id` of its recipient, its time zone, first occurrence and warnings.
+        """Validate a schedule; returns it with its `user_id`, its time zone, first occurrence and warnings.
 
         Raises:
             Unprocessable: the rule is not valid or has no occurrence, or its notifications could never be
                 delivered.
             ContentTooLarge: the notification is too large.
             Forbidden: the caller may not store the recipient.
-            Unavailable: only the user service can answer, and it is not responding.
+            Unavailable: only the user service has the data, and it is not responding.
         """
         try:
             rule = parse_rule(new.rrule)

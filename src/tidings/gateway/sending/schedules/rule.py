@@ -39,7 +39,7 @@ class RuleFrequency(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """A rule with valid parts. Missing parts are empty or None.
+    """A parsed recurrence rule (RRULE). Missing parts are empty or None.
 
     `weekdays` are pairs of a position (0: every one; 2: the second; -1: the last) and a day (Monday is 0).
     `until` is the last time, in UTC or, without a time zone, in local time.
@@ -113,6 +113,7 @@ def _invalid_combinations(rule: Rule) -> Iterator[str]:
 
 
 def _has_by_part(rule: Rule) -> bool:
+    """Whether a rule has a part such as BYDAY, from whose results BYSETPOS can select."""
     days = rule.months or rule.week_numbers or rule.year_days or rule.month_days or rule.weekdays
     return bool(days or rule.hours or rule.minutes)
 
@@ -220,7 +221,7 @@ def _normalize_month(text: str) -> str:
 
 
 def _index_by_prefix(text: str, names: Sequence[str], *, minimum: int) -> int | None:
-    """The only name that begins with this text, if it is long enough to be unambiguous."""
+    """The index of the name that begins with `text`, if that is long enough to be unambiguous."""
     return next((n for n, name in enumerate(names) if len(text) >= minimum and name.startswith(text)), None)
 
 

@@ -139,6 +139,7 @@ class ScheduleWorker:
         return len(leased) == BURST
 
     async def _commit_steps(self, steps: Sequence[ScheduleStep]) -> None:
+        """Store the occurrences, and refund those that were not stored to the rate limits."""
         committed: Sequence[ScheduleStep] = ()
         try:
             committed = await self._store.commit(steps)
@@ -151,6 +152,7 @@ class ScheduleWorker:
             self._dispatch_and_count(step)
 
     async def _try_build_step(self, schedule: DueSchedule) -> ScheduleStep | None:
+        """Build the due occurrence of a schedule; None after an error, which is logged."""
         try:
             return await self._builder.build_step(schedule)
         except Exception:
@@ -159,6 +161,7 @@ class ScheduleWorker:
             return None
 
     def _dispatch_and_count(self, step: ScheduleStep) -> None:
+        """Dispatch the notifications of a committed occurrence, and count its outcome in the metrics."""
         self._acceptor.dispatch_rows(step.rows)
         if step.problem is not None:
             log.warning("occurrence_refused", schedule_id=str(step.schedule.id), code=step.problem.code)

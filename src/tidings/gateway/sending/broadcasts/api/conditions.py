@@ -16,7 +16,7 @@ from tidings.kit.errors import Unavailable
 
 
 async def with_outages(broadcasts: Sequence[Broadcast], finder: OutageFinder) -> list[Broadcast]:
-    """The broadcasts, with the cause and without an end if an outage holds them up."""
+    """Mark the broadcasts that an outage delays: add its cause, and remove their estimated end."""
     channels = list({one.notification.channel for one in broadcasts if _has_waiting_recipients(one)})
     if not channels:
         return list(broadcasts)

@@ -78,7 +78,7 @@ class _Broadcast(msgspec.Struct, frozen=True):
         return self.next_at + timedelta(seconds=count / self.per_second) if self.per_second else None
 
     async def remaining_repeats(self, connection: Connection, *, begin: bool) -> tuple[int, Conflict]:
-        """The number of repeats that it allows now, and the error for the others."""
+        """How many notifications the broadcast allows to be resent now, and the error for further ones."""
         if self.status is BroadcastStatus.PAUSED:
             text = f"The broadcast {self.id} is paused. Resume it first"
             return 0, Conflict(text, code="broadcast_paused")
@@ -100,7 +100,7 @@ async def apply_current_revision(
     edited: Edited | None,
     again: bool,
 ) -> tuple[DeliveryMessage, BroadcastClaim]:
-    """The message as its broadcast would send it now, and the claim to `admit`.
+    """Update a message to its broadcast's current revision. Also returns the claim for `admit_repeats`.
 
     Raises:
         Conflict: `broadcast_ended`, `redacted_broadcast`, or `broadcast_changed` for edits of an old text.
@@ -144,7 +144,10 @@ async def lock_broadcasts_and_originals(connection: Connection, repeats: Sequenc
 async def admit_repeats(
     connection: Connection, broadcast_id: UUID, repeats: Sequence[Repeat]
 ) -> list[NewRow | Conflict]:
-    """The row to store for each repeat of a broadcast, or the error. Call `lock_broadcasts_and_originals` first."""
+    """Check repeats against their broadcast's state and limits; returns a row or an error for each.
+
+    Call `lock_broadcasts_and_originals` first.
+    """
     try:
         broadcast = await _read_broadcast(connection, broadcast_id)
     except Conflict as ended:
@@ -177,7 +180,7 @@ async def admit_repeats(
             counted_in = broadcast_id if replaces_old else None
             outcomes.append(replace(row, broadcast_id=counted_in, send_at=broadcast.time_after(admitted)))
             taken |= {user_id, address or user_id}
-            # The counts only show a warm-up that it has less room if a skipped notification is replaced.
+            # The counts only show a warm-up that it has less quota if a skipped notification is replaced.
             admitted, uncounted = admitted + 1, uncounted + (not replaces_old or status in FAILURES)
     if replaced:
         await connection.execute(
@@ -222,7 +225,7 @@ left join lateral (
     where user_id = wanted.id and broadcast_id is not distinct from $1 order by id desc limit 1
 ) as its on true order by place
 """  # noqa: S608 - a constant of ours
-# The new notifications take the places of the old ones, so the number of created ones does not change.
+# The new notifications replace the old ones, so the number of created ones does not change.
 _REPLACE = """
 with released as (update notifications set broadcast_id = null, retried_in = $1 where id = any($2::uuid[]))
 insert into broadcast_recipients (user_id, broadcast_id, round)

@@ -13,12 +13,12 @@ from tidings.kit.postgres.session_plans import BY_KEY
 
 NEXT_REPLACING: Final = "select min(replacing_at) from broadcasts where replacing_at is not null"
 RECHECK_SECONDS: Final = 3.0
-"""The delay before the next look. A worker may have been sending a notification that now waits again."""
+"""The delay before the next check. A worker may have been sending a notification that now waits again."""
 REASON: Final = "The broadcast was corrected. It creates another notification with the new content"
 
 
 class RevisionReplacer:
-    """Works on corrected broadcasts until none of their earlier notifications can be replaced."""
+    """Cancels the waiting notifications of an edited broadcast, so that users get the new revision."""
 
     def __init__(self, database: Database, canceller: Canceller) -> None:
         self._database = database

@@ -46,7 +46,7 @@ _LAST: Final = UUID(int=2**128 - 1)
 
 
 class _RetryCursor(NamedTuple):
-    """A retry that has passed the notifications up to `after`, and ends at `up_to`."""
+    """The position of a broadcast's retry: it continues `after` one notification, and ends at `up_to`."""
 
     broadcast_id: UUID
     is_stopped: bool
@@ -70,7 +70,7 @@ class _Failure(NamedTuple):
 
 
 class BroadcastRetrier:
-    """Counts the recipients who can be retried, and makes them due in steps that any gateway can take."""
+    """Sends a broadcast again to its failed recipients, in batches that any gateway can process."""
 
     def __init__(self, database: Database, states: BroadcastStates, finder: RecipientFinder) -> None:
         self._finder = finder
@@ -122,7 +122,7 @@ class BroadcastRetrier:
         return counted
 
     async def continue_retry(self) -> bool:
-        """Take the next step of a retry; returns whether there was one."""
+        """Requeue the next failed recipients of a broadcast; returns whether any retry was running."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
             if retry := await connection.fetchrow(_NEXT):
@@ -130,7 +130,7 @@ class BroadcastRetrier:
         return retry is not None
 
     async def _requeue_next_batch(self, connection: Connection, retry: _RetryCursor) -> None:
-        """Make the next recipients due. The transaction has locked the broadcast."""
+        """Make the next failed recipients due again. The transaction has locked the broadcast."""
         broadcast_id, is_stopped, after, up_to = retry
         found = (
             [] if is_stopped else await _read_failures(connection, broadcast_id, after, up_to, limit=BATCH)

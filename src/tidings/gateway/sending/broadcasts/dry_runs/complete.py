@@ -24,7 +24,7 @@ NEXT_DRY_RUN: Final = "select min(due_at) from broadcast_dry_runs"
 
 
 class CompleteDryRuns:
-    """Starts, reads and continues complete dry runs."""
+    """Starts, reads and continues dry runs that count a broadcast's whole audience in the background."""
 
     def __init__(self, database: Database, counter: AudienceCounter) -> None:
         self._database = database
@@ -77,7 +77,7 @@ class CompleteDryRuns:
 
 
 def _tally_for_storage(tally: Tally) -> object:
-    """Without the defaults of requests, so that gateways of other releases can continue it."""
+    """A tally without the defaults of requests, so that gateways of other releases can continue it."""
     return msgspec.structs.asdict(tally) | {"request": given(tally.request), "query": given(tally.query)}
 
 

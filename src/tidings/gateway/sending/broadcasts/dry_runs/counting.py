@@ -82,7 +82,7 @@ class AudienceCounter:
         self._providers = providers
 
     async def count_quickly(self, planned: PlannedBroadcast) -> BroadcastPlan:
-        """Count for about 5 seconds. Raises the errors of `add_part`."""
+        """Count as much of the audience as about 5 seconds allow. Raises the errors of `add_part`."""
         tally, ends = await self.start_tally(planned), monotonic() + QUICK_SECONDS
         while True:
             tally = await self.add_part(tally)
@@ -90,7 +90,7 @@ class AudienceCounter:
                 return await self.build_result(tally)
 
     async def start_tally(self, planned: PlannedBroadcast) -> Tally:
-        """An empty tally."""
+        """An empty tally for counting the audience of a broadcast."""
         message = planned.message
         needs, unchecked = await self._find_used_user_details(message)
         empty = BroadcastNotification(channel=message.channel, template_id=message.template_id)
@@ -132,7 +132,7 @@ class AudienceCounter:
         )
 
     async def build_result(self, tally: Tally) -> BroadcastPlan:
-        """The numbers with all warnings."""
+        """The result of a dry run: the recipient counts, with all warnings."""
         plan = tally.numbers
         waits = await self._providers.forecast_delays(
             tally.message, recipients=plan.recipients, countries=tally.countries, starts_at=tally.starts_at

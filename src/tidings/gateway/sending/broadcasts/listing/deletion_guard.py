@@ -6,7 +6,7 @@ from tidings.kit.postgres.stores import SqlStore
 
 
 class DeletionGuard(SqlStore):
-    """Finds the broadcasts that need something. Those of test keys do not count."""
+    """Rejects the deletion of audiences and senders that broadcasts need. Test broadcasts do not count."""
 
     async def check_audience_unused(self, audience_id: str) -> None:
         """Check that no broadcast still has to read an audience.

@@ -45,7 +45,7 @@ _FIRST: Final = UUID(int=0)
 
 
 class _CopyProgress(msgspec.Struct, frozen=True):
-    """The progress of a copy (migrations/0064_receiver_copies.sql)."""
+    """The progress of copying the list of who got a broadcast (migrations/0064_receiver_copies.sql)."""
 
     broadcast_id: UUID
     after: UUID | None
@@ -62,7 +62,7 @@ class ReceiverCopier:
         self._users = users
 
     async def start_copying(self, broadcast_ids: Sequence[UUID], caller: Principal) -> None:
-        """Start to copy the broadcasts that a caller's filter names. The user service rejects unknown ones.
+        """Start to copy who got the broadcasts in a caller's filter. The user service rejects unknown ids.
 
         Raises:
             Unprocessable: there are too many, or one is a test or the caller must not read it.
@@ -88,7 +88,7 @@ class ReceiverCopier:
             await self._copy_in_foreground([row["id"] for row in rows], rows[0]["now"])
 
     async def catch_up(self, audience_id: str, since: datetime) -> bool:
-        """Work on the copies that an audience needs; returns whether they are all newer than `since`.
+        """Update the lists of receivers that an audience uses; returns whether all are newer than `since`.
 
         Raises:
             RemoteUnavailable: the user service is not responding.
@@ -101,7 +101,7 @@ class ReceiverCopier:
         )
 
     async def copy_next_due(self) -> bool:
-        """Copy the next part of a broadcast; returns whether any was due."""
+        """Copy the next receivers of a broadcast to the user service; returns whether any were due."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             copy = await connection.fetchrow(_NEXT)
             if copy is not None:
@@ -111,7 +111,7 @@ class ReceiverCopier:
         return copy is not None
 
     async def _copy_in_foreground(self, broadcast_ids: Sequence[UUID], since: datetime) -> bool:
-        """Take at least one step for each copy that is older than `since`; returns whether none is left."""
+        """Copy at least one part of each list older than `since`; returns whether all are current in time."""
         ends, behind = monotonic() + FOREGROUND_SECONDS, list(broadcast_ids)
         while behind := [one for one in behind if not await self._copy_part_if_stale(one, since)]:
             if monotonic() > ends:
@@ -119,6 +119,7 @@ class ReceiverCopier:
         return True
 
     async def _copy_part_if_stale(self, broadcast_id: UUID, since: datetime) -> bool:
+        """Copy the next part of a list of receivers; returns True instead if the list is current."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             copy = await connection.fetchrow(_LOCK, broadcast_id, since)
             if copy is None or copy["is_fresh"]:

@@ -29,7 +29,7 @@ REFUSALS: Final = (
 
 
 class AutoPauser:
-    """Watches the first and the latest notifications of each running broadcast."""
+    """Pauses a running broadcast if too many of its first or latest notifications fail."""
 
     def __init__(self, database: Database, states: BroadcastStates) -> None:
         self._database = database

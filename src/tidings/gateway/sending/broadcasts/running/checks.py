@@ -41,7 +41,7 @@ class RunningChecks:
         self._single_person = Batcher(self._fetch_person_batch)
 
     async def fetch_address(self, message: DeliveryMessage, user_id: UUID) -> UUID | None:
-        """One of the `addresses`. Simultaneous calls for the same broadcast's message share a request."""
+        """The digest of a reachable user's address. Concurrent calls for one broadcast share a request."""
         return await self._single.submit((message, user_id))
 
     async def _fetch_address_batch(self, wanted: list[tuple[DeliveryMessage, UUID]]) -> list[UUID | None]:
@@ -83,14 +83,14 @@ class RunningChecks:
         return {user_id: hash_address(key) for user_id, key in found.address_keys.items()}
 
     async def fetch_person(self, user_id: str) -> Details | None:
-        """One of the `people`. Simultaneous calls share a request."""
+        """A user's current details, for the template variable `person`. Concurrent calls share a request."""
         return await self._single_person.submit(user_id)
 
     async def _fetch_person_batch(self, user_ids: list[str]) -> list[Details | None]:
         return [*map((await self.fetch_people(user_ids)).get, user_ids)]
 
     async def fetch_people(self, user_ids: Sequence[str]) -> dict[str, Details]:
-        """The present `person` of these users."""
+        """The current details of these users, for the template variable `person`."""
         try:
             return await self._users.people(user_ids) if user_ids else {}
         except (RemoteUnavailable, RemoteProblem) as error:

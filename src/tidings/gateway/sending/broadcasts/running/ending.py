@@ -40,7 +40,7 @@ log = structlog.get_logger(__name__)
 
 
 class _SharedAddress(NamedTuple):
-    """The digest of an address for which users were skipped, and the notification of its holder, if any."""
+    """The digest of an address that users share, and the notification of the one who was not skipped."""
 
     address: UUID
     id: UUID | None
@@ -52,7 +52,7 @@ class _SharedAddress(NamedTuple):
 
 
 class BroadcastFinisher:
-    """Takes the last steps of running and paused broadcasts."""
+    """Finishes broadcasts, after giving each shared address that got nothing to its next user."""
 
     def __init__(self, users: UsersClient, states: BroadcastStates) -> None:
         self._users = users

@@ -31,7 +31,7 @@ _REASONS: Final[Mapping[BroadcastStatus, str]] = {
 
 @dataclass(frozen=True, slots=True)
 class BroadcastHalter:
-    """Works on broadcasts that were paused or stopped."""
+    """Cancels the waiting notifications of broadcasts that were paused or stopped."""
 
     database: Database
     canceller: Canceller
@@ -53,6 +53,7 @@ class BroadcastHalter:
         return True
 
     async def _complete_halt(self, broadcast_id: UUID, status: BroadcastStatus) -> None:
+        """Complete a pause or a stop if no notification is in flight. Otherwise, check again soon."""
         async with self.database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             locked = await connection.fetchrow(_LOCK, broadcast_id)
             if locked is None or locked["status"] != status:

@@ -66,7 +66,7 @@ log = structlog.get_logger(__name__)
 
 
 class WorkerSpeed:
-    """The recent speed of the workers, from the counts that the steps of this gateway have read."""
+    """Measures how many notifications of a broadcast the workers have recently tried per second."""
 
     def __init__(self) -> None:
         self._seen: deque[tuple[float, int]] = deque()
@@ -134,6 +134,7 @@ class BroadcastSender:
         return True
 
     async def _advance_broadcast(self, connection: Connection, broadcast: _DueBroadcast) -> Sequence[NewRow]:
+        """Create as many notifications as the limits allow, or postpone, pause or finish the broadcast."""
         broadcast_id, common = broadcast.id, broadcast.message
         counts, size = await counts_of(connection, broadcast_id), _batch_size(broadcast)
         in_quiet_hours = await connection.fetchval(_IN_QUIET_HOURS, common.channel)
@@ -142,7 +143,7 @@ class BroadcastSender:
         capacity = free_capacity(counts, in_quiet_hours=in_quiet_hours, per_second=speed.per_second)
         if warm_up := broadcast.request.warm_up:
             size = min(size, await read_warm_up_quota(connection, broadcast_id, warm_up, begin=False))
-        # Wait for room for a whole step, or for the rest. Many small steps would cost several times as much.
+        # Wait for capacity for a whole step, or for the rest. Many small steps cost several times as much.
         lacking = max(0, min(size, counts.get((PENDING, ""), size)) - capacity)
         user_ids = (
             [] if lacking or not size else await peek_due(connection, broadcast_id, limit=min(size, capacity))

@@ -92,6 +92,7 @@ class Replayer:
         return True
 
     async def _prepare_or_skip(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay | str:
+        """The replay of a dead letter, or the error code for which a job skips it."""
         try:
             return await self._prepare_replay(letter, terms)
         except Unavailable:
@@ -127,6 +128,7 @@ class Replayer:
 
 
 def _reject_unless_replayable(letter: StoredDeadLetter) -> None:
+    """Reject a dead letter that was already replayed, or whose notification was sent or cancelled."""
     earlier = letter.summary.replayed_as
     if earlier:
         message = (
