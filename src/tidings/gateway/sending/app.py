@@ -65,8 +65,11 @@ def build_sending(
     connections: Connections, access: AccessParts, notifications: NotificationParts, ledger: CancelLedger
 ) -> SendingParts:
     """Build all parts that send. `ledger` decides the cancels of notifications that a worker may have."""
-    settings, database = connections.settings, connections.database
-    store, states, dispatcher = notifications.store, notifications.states, notifications.dispatcher
+    settings = connections.settings
+    database = connections.database
+    store = notifications.store
+    states = notifications.states
+    dispatcher = notifications.dispatcher
     resolver = _build_resolver(connections)
     channels = ChannelServices(connections.services(max(DRY_RUN_TIMEOUT, settings.look_up_seconds)))
     dry_runs = DryRunner(resolver, store, channels)
@@ -144,7 +147,8 @@ def _digest_and_time_zone_jobs(
     connections: Connections, notifications: NotificationParts, reconciler: DigestReconciler
 ) -> list[Job]:
     """The jobs of digests, and the job that follows users' time zones, for digests and schedules."""
-    database, users = connections.database, UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
+    database = connections.database
+    users = UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
     templates = TemplatesClient(connections.services(connections.settings.look_up_seconds)["templates"])
     digest_scheduler = DigestScheduler(users, templates)
     closer = DigestCloser(database, users, notifications.states, notifications.dispatcher, digest_scheduler)

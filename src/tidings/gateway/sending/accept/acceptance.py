@@ -92,6 +92,13 @@ class Submission:
         """The traffic class of a single request: its priority and its API key."""
         return TrafficClass(RANKS[self.request.priority], self.caller.owner)
 
+    @property
+    def committed(self) -> ResolvedRequest | None:
+        """The part of the request that was stored; None if it has created no notification."""
+        if self.receipt and self.receipt.made:
+            return self.receipt.stored or self.resolved
+        return None
+
     def rate_limit_charge(self) -> tuple[RateLimitUsage, str | None, Sequence[Channel]]:
         """The usage, recipient and channels to charge to the rate limits.
 
@@ -181,7 +188,9 @@ class RequestAcceptor:
         """
         current_traffic_class.set(submissions[0].traffic_class)
         await self._admit_requests(submissions)
-        unresolved, awaited, is_late = deque(submissions), set(submissions), False
+        unresolved = deque(submissions)
+        awaited = set(submissions)
+        is_late = False
         all_resolved = asyncio.Event()
         ready: list[Submission] = []
 
@@ -233,7 +242,8 @@ class RequestAcceptor:
 
     async def _find_repeated_requests(self, submissions: Sequence[Submission]) -> None:
         """Find repeated requests first, if resolving could store an erased user again or need a service."""
-        if named := [one for one in submissions if not one.request.is_for_one_id and one.is_pending]:
+        named = [one for one in submissions if not one.request.is_for_one_id and one.is_pending]
+        if named:
             await self.find_earlier_receipts(named)
 
     async def _resolve_request(self, one: Submission) -> None:
@@ -289,27 +299,29 @@ class RequestAcceptor:
                     await _await_receipts(ready, self._store.commit(resolved))
                 elif len(ready) == len(submissions):
                     await self._commit_all_or_nothing(ready, resolved)
-            if events := [one.first for one in resolved if one.is_event and one.first.topic]:
+            events = [one.first for one in resolved if one.is_event and one.first.topic]
+            if events:
                 await self._removals.apply_missed_removals(events)
         finally:
             for one in submissions:
-                made = one.receipt.stored or one.resolved if one.receipt and one.receipt.made else None
+                committed = one.committed
                 if one.counted_event is not None:
-                    await self._dispatch_and_refund_event(one, one.counted_event, made)
-                elif made is not None:
-                    self.dispatch_rows(made.rows if made.recipients else ())
+                    await self._dispatch_and_refund_event(one, one.counted_event, committed)
+                elif committed is not None:
+                    self.dispatch_rows(committed.rows if committed.recipients else ())
                 elif one.counted is not None:
                     one.counted.refund()
 
     async def _dispatch_and_refund_event(
-        self, one: Submission, counted: CountedEvent, made: ResolvedRequest | None
+        self, one: Submission, counted: CountedEvent, committed: ResolvedRequest | None
     ) -> None:
         """Dispatch the committed notifications of an event, and refund the others to the rate limits."""
-        rows = made.rows if made else ()
+        rows = committed.rows if committed else ()
         for start in range(0, len(rows), ROWS_AT_ONCE):
             self.dispatch_rows(rows[start : start + ROWS_AT_ONCE])
             await asyncio.sleep(0)
-        wanted, reached = (set(found.user_ids if found else ()) for found in (one.resolved, made))
+        wanted = set(one.resolved.user_ids if one.resolved else ())
+        reached = set(committed.user_ids if committed else ())
         await counted.refund(wanted - reached)
 
     async def _commit_all_or_nothing(

@@ -106,7 +106,8 @@ async def send_notification(
     await decode_files([data])
     notification = read_notification(data)
     key = None if idempotency_key is None else read_key(idempotency_key)
-    usage, body = usage_of(request), await request.body()
+    usage = usage_of(request)
+    body = await request.body()
     one = Submission(
         notification, key, request.user, usage, body=body if len(body) <= MAX_BYTES_WITHOUT_THREAD else None
     )

@@ -46,7 +46,8 @@ MAX_TRIED = 100
 MAX_TRIED_IN_BATCH = 2_000
 """The events of a batch, which has up to 1,000, share this number equally."""
 _BEST_FIRST = (Would.SEND, Would.WAIT, Would.UNKNOWN, Would.NOT_SEND)
-_IMMEDIATELY, _NEVER = datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)
+_IMMEDIATELY = datetime.min.replace(tzinfo=UTC)
+_NEVER = datetime.max.replace(tzinfo=UTC)
 _STEPS = {
     "unknown_user": Step.CONTACT,
     "unknown_template": Step.TEMPLATE,
@@ -167,10 +168,10 @@ class DryRunner:
                 return _stopped_dry_run(steps, Step.LIMITS, error.detail, code=error.code)
             resolved = resolved.without(counted.limited, "rate_limited")
             steps.append(_within_limits_step(usage))
-        elif named is None and (
-            limited := await _check_rate_limits(resolved.first.user_id, resolved.channels, usage, steps)
-        ):
-            return limited
+        elif named is None:
+            limited = await _check_rate_limits(resolved.first.user_id, resolved.channels, usage, steps)
+            if limited:
+                return limited
         steps += [
             ExplainedStep(step=Step.REQUEST, verdict=Verdict.PASSED),
             _template_check_step(resolved.first),
@@ -244,9 +245,11 @@ class DryRunner:
     ) -> ChannelOutlook:
         message, steps = _without_files(row.message)
         found = await self.services.dry_run(message, due or now(), contact)
-        would, until = found.would, found.until
+        would = found.would
+        until = found.until
         if due is not None and would is Would.SEND:
-            would, until = Would.WAIT, due
+            would = Would.WAIT
+            until = due
         return ChannelOutlook(
             channel=message.channel,
             fallback=row.fallback_of is not None,
@@ -296,7 +299,8 @@ def _stopped_dry_run(
 
 def _dry_run_for_used_key(earlier: AcceptReceipt, fingerprint: bytes) -> DryRun:
     if earlier.fingerprint == fingerprint:
-        code, detail = None, f"The response would name notification {earlier.notification_id} again"
+        code = None
+        detail = f"The response would name notification {earlier.notification_id} again"
     else:
         code = "idempotency_key_reused"
         detail = f"The key was used for another request; it became notification {earlier.notification_id}"

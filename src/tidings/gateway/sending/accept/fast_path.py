@@ -104,7 +104,8 @@ class AcceptFastPath:
         async def respond(outcomes: Mapping[Submission, Outcome]) -> None:
             responses = {}
             for submission, outcome in outcomes.items():
-                request, usage = arrived[submission], submission.usage
+                request = arrived[submission]
+                usage = submission.usage
                 try:
                     if isinstance(outcome, Exception):
                         await usage.ensure_request_counted()

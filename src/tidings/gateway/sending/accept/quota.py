@@ -22,8 +22,10 @@ class FanOutQuota:
     def __init__(self, semaphore: FairSemaphore) -> None:
         self._semaphore = semaphore
         self._acquiring: asyncio.Task[None] | None = None
-        self._has_slot = self._is_closed = False
-        self._count = self._size = 0
+        self._has_slot = False
+        self._is_closed = False
+        self._count = 0
+        self._size = 0
 
     def __enter__(self) -> Self:
         return self
@@ -41,7 +43,8 @@ class FanOutQuota:
             ContentTooLarge: `event_too_large`.
             Unavailable: `busy`: other large requests take too long. `Overloaded` if they are the caller's.
         """
-        count, size = self._count + count, self._size + size
+        count = self._count + count
+        size = self._size + size
         if count > MAX_NOTIFICATIONS or size > MAX_BYTES:
             raise ContentTooLarge(
                 f"The request would create {count:,} notifications with {size:,} bytes, because each has a "
@@ -49,7 +52,8 @@ class FanOutQuota:
                 f"notifications and {MAX_BYTES:,} bytes (128 MiB). Send it to fewer users at a time",
                 code="event_too_large",
             )
-        self._count, self._size = count, size
+        self._count = count
+        self._size = size
         if is_large(count, size):
             self._acquiring = self._acquiring or asyncio.create_task(self._acquire_slot())
             await self._acquiring  # the events of a batch share one wait, and its error

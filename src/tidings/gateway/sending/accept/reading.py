@@ -29,7 +29,8 @@ async def decode_files(requests: list[Any]) -> None:
         # `read_notification` explains what is not valid.
         with suppress(KeyError, TypeError, AttributeError, msgspec.ValidationError):
             for file in fields["email"]["attachments"]:
-                text, parts = normalize_input(file.get("content") or "", bytes), []
+                text = normalize_input(file.get("content") or "", bytes)
+                parts = []
                 if len(text) > _SLICE and text.find("=", 0, -2) < 0:  # padding is only valid at the end
                     for start in range(0, len(text), _SLICE):
                         await asyncio.sleep(0)
@@ -63,7 +64,8 @@ def read_notification(fields: object, *, subject: str = "request") -> NewNotific
 
 def names_followers(fields: dict[str, Any]) -> bool:
     """Whether `to` has the field `followers`, which need not be valid."""
-    return isinstance(to := fields.get("to"), dict) and "followers" in to
+    to = fields.get("to")
+    return isinstance(to, dict) and "followers" in to
 
 
 def drop_redundant_fields(fields: dict[str, Any], path: str = "$") -> dict[str, Any]:

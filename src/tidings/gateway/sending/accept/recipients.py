@@ -185,8 +185,10 @@ class RecipientFinder:
     async def _find_existing_user(self, name: str, caller: Principal, *, dry_run: bool) -> str | None:
         """The user with this `id`, otherwise the one with this `external_id`. No user is created."""
         # `may_be_ours` is only the quicker check.
-        if (may_be_ours(name) or uuid_of(name)) and await self._users.exists(user_id := normalize_id(name)):
-            return user_id
+        if may_be_ours(name) or uuid_of(name):
+            user_id = normalize_id(name)
+            if await self._users.exists(user_id):
+                return user_id
         if not _may_be_external_id(name):
             return None
         wanted = WantedRecipient(to=Recipient(external_id=name), actor=caller.owner)
@@ -242,9 +244,10 @@ class RecipientFinder:
         for start in range(0, len(wanted), LOOK_UP_BATCH_SIZE):
             look_up = self._find_entries(wanted[start : start + LOOK_UP_BATCH_SIZE], dry_run=dry_run)
             found += await _await_user_service(look_up, "the recipients in `to`")
-        if faults := [
+        faults = [
             fault for index, one in enumerate(found) for fault in _field_errors_at(one, f"$.to[{index}]")
-        ]:
+        ]
+        if faults:
             raise invalid_fields(faults)
         return [
             ResolvedRecipient(id_text(one.user_id) if one.user_id else "", index, one)
@@ -344,7 +347,8 @@ class PerUserSequencer:
         names = {name for name, _ in _possible_external_ids(request)} & self._ordered if self._ordered else ()
         if not names:
             return await work
-        earlier, done = [self._last[name] for name in names if name in self._last], asyncio.Event()
+        earlier = [self._last[name] for name in names if name in self._last]
+        done = asyncio.Event()
         self._last |= dict.fromkeys(names, done)
         try:
             for one in earlier:
@@ -357,9 +361,8 @@ class PerUserSequencer:
 def _possible_external_ids(request: NewNotification) -> list[tuple[str, To]]:
     """Each text that may be the `external_id` of a user, with the value that contains it."""
     named = [*(request.to if isinstance(request.to, list) else [request.to]), request.user_id, request.actor]
-    return [
-        (name, to) for to in named if to and (name := to.external_id if isinstance(to, Recipient) else to)
-    ]
+    pairs = [(to.external_id if isinstance(to, Recipient) else to, to) for to in named if to]
+    return [(name, to) for name, to in pairs if name]
 
 
 def _unknown_user_error(user_id: str) -> Unprocessable:

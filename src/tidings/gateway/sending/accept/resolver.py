@@ -131,7 +131,8 @@ class RequestResolver:
         """
         if self.recipients.gate.is_closed and (request.written_at or isinstance(request, ToFollowers)):
             self.recipients.gate.require("`written_at`" if request.written_at else "`followers` in `to`")
-        request, version = request.with_content_channel(), None
+        request = request.with_content_channel()
+        version = None
         if request.channel is None and request.template_id is not None:
             request, version = await self._with_template_channels(request, request.template_id)
         content = await self._check_content(
@@ -147,10 +148,8 @@ class RequestResolver:
             recipients, policy = await self._resolve_single_recipient(
                 request, content, origin, dry_run=dry_run
             )
-            rows, delivery_warnings = (
-                recipients[0].rows,
-                await self._find_delivery_warnings(request, content, policy, recipients),
-            )
+            rows = recipients[0].rows
+            delivery_warnings = await self._find_delivery_warnings(request, content, policy, recipients)
             return ResolvedRequest(
                 owner=caller.owner,
                 key=key,
@@ -277,7 +276,8 @@ class RequestResolver:
         channels = [one for one in template.channels if one not in self._absent]
         if not channels:
             # If the fallback is missing too, the error names the first channel.
-            channels, fallback = [fallback.channel if fallback else template.channels[0]], None
+            channels = [fallback.channel if fallback else template.channels[0]]
+            fallback = None
         chosen = msgspec.structs.replace(request, channel=channels[0], also=channels[1:], fallback=fallback)
         return chosen, template.version
 
@@ -340,13 +340,11 @@ class RequestResolver:
         """Check everything but the recipients and the times. `version` is that of the template."""
         channels = _fields_by_channel(request)
         _check_channels_installed(channels, self._absent)
-        email = (
-            shared_email
-            if Channel.EMAIL in channels
-            else keep_only_sender(request.email)
-            if by_template
-            else None
-        )
+        email = None
+        if Channel.EMAIL in channels:
+            email = shared_email
+        elif by_template:
+            email = keep_only_sender(request.email)
         email = email or (
             ResolvedEmailOptions()
             if request.email is None
@@ -437,7 +435,8 @@ def _build_messages(
     paths = all_paths(request.variables) if template.secrets is None else template.secrets
     secrets = [[VARIABLES, *path] for path in paths]
     ids = new_ids(len(channels)) if len(channels) > 1 else [new_id()]
-    accepted_at, has_options = now(), email.parts is not None or bool(caller.senders)
+    accepted_at = now()
+    has_options = email.parts is not None or bool(caller.senders)
     return [
         DeliveryMessage(
             notification_id=notification_id,

@@ -72,7 +72,8 @@ async def channel_warnings(
 
     A contact is only read if the request itself gives a reason for doubt.
     """
-    channels, fallback = request.channels, request.fallback
+    channels = request.channels
+    fallback = request.fallback
     unless = fallback.unless if fallback and fallback.unless is not Reached.SENT else None
     # Before a later time, the user may get an address or a device.
     present = [one for one in recipients[:MAX_CHECKED] if one.rows[0].digest_key or not one.rows[0].send_at]
@@ -85,11 +86,10 @@ async def channel_warnings(
         for one in doubtful
         for warning in _missing_address_warnings(one, contacts[one.user_id], channels)
     ]
-    if unless and (
-        why := _reason_never_reported(
-            channels[0], unless, contacts[of_devices[0].user_id] if of_devices else None
-        )
-    ):
+    if not unless:
+        return warnings
+    with_devices = contacts[of_devices[0].user_id] if of_devices else None
+    if why := _reason_never_reported(channels[0], unless, with_devices):
         field = "$.template_id" if by_template else "$.fallback.unless"
         message = f"The fallback is always sent, because {why}. Set its `unless` to `sent`"
         warnings.append(RequestWarning(code="fallback_always_sent", field=field, message=message))

@@ -86,7 +86,8 @@ def build_batch_response(outcomes: Sequence[Outcome]) -> BatchAnswer:
 
 async def _accept_concurrently(accept: AcceptPart, items: range) -> list[Outcome]:
     """Accept notifications at the same time, so that they share look-ups and transactions."""
-    tasks, slots = [], asyncio.Semaphore(MAX_IN_FLIGHT // ITEMS_PER_TASK)
+    tasks = []
+    slots = asyncio.Semaphore(MAX_IN_FLIGHT // ITEMS_PER_TASK)
     outages: list[Outcome] = []
 
     async def accept_unless_down(part: range) -> list[Outcome]:

@@ -108,7 +108,8 @@ class Batch:
         shared = {name: value for name, value in self.defaults.items() if name not in unwanted}
         merged = {**shared, "email": self.email, **item}
         for name in MERGED:
-            common, own = shared.get(name), item.get(name)
+            common = shared.get(name)
+            own = item.get(name)
             if common and isinstance(own, dict):
                 merged[name] = {**common, **own}
         return merged
@@ -127,7 +128,8 @@ async def read_batch(fields: object, idempotency_key: str | None) -> Batch:
         await decode_files([defaults])
         fields = {**fields, "defaults": drop_redundant_fields(defaults, "$.defaults")}
     batch = read_as(NewBatch, fields)
-    typed, items = batch.defaults or BatchDefaults(), batch.notifications
+    typed = batch.defaults or BatchDefaults()
+    items = batch.notifications
     if batch.all_or_nothing:
         _check_all_or_nothing_size(typed, len(items))
     else:

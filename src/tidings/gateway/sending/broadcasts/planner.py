@@ -286,7 +286,8 @@ def _unknown_category_error(category_id: str, template_id: str | None) -> Proble
 
 
 def _check_message(common: DeliveryMessage, template: CompiledTemplate | None) -> None:
-    encoded, secrets = msgspec.json.encode(common), common.secrets
+    encoded = msgspec.json.encode(common)
+    secrets = common.secrets
     if template is not None and has_secret_person(template, common):
         raise invalid_field(
             "$.notification.template_id", f"{SECRET_PERSON}. Send single notifications instead"

@@ -198,7 +198,8 @@ select position as id, n.*, (
 ) as revision
 from ({{}}) as n order by position
 """  # noqa: S608 - constants of ours
-_PAGE, _OF_USER = _WITH_REVISION.format(_RECIPIENTS), _WITH_REVISION.format(_ONE)
+_PAGE = _WITH_REVISION.format(_RECIPIENTS)
+_OF_USER = _WITH_REVISION.format(_ONE)
 _WITHOUT_DETAILS = f"""
 select n.user_id from unnest($2::text[]) as n (user_id)
 where (select r.details is null from {ITS_RECIPIENT})

@@ -77,7 +77,8 @@ class BroadcastStates:
 
     def add_wakeup(self) -> Wakeup:
         """Create a signal with which `wake` starts a background job when a broadcast is new or changed."""
-        self._wakeups.append(wakeup := Wakeup())
+        wakeup = Wakeup()
+        self._wakeups.append(wakeup)
         return wakeup
 
     def wake(self) -> None:
@@ -87,14 +88,16 @@ class BroadcastStates:
 
     async def create(self, planned: PlannedBroadcast, caller: Principal) -> tuple[StoredBroadcast, bool]:
         """Store a scheduled broadcast; the second value is False if an earlier request had the same key."""
-        request, message = stored_request(planned.request), with_key_order(planned.message)
+        request = stored_request(planned.request)
+        message = with_key_order(planned.message)
         async with self._database.transaction() as connection:
-            if created := await read_broadcasts(
+            created = await read_broadcasts(
                 connection,
                 _CREATE,
                 *(new_id(), caller.owner, caller.sandbox, planned.key, planned.fingerprint, request, message),
                 *(planned.starts_at, now(), msgspec.to_builtins(planned.warnings)),
-            ):
+            )
+            if created:
                 subject = str(created[0].broadcast.id)
                 detail = {"audience": planned.request.audience, "name": planned.request.name}
                 await record_audit(connection, caller.owner, "broadcast.created", subject, detail)

@@ -91,11 +91,14 @@ def with_warm_up(
     broadcast: Broadcast, stored: object, counts: Counts, last_due_at: datetime | None
 ) -> Broadcast:
     """The broadcast with the end that its warm-up allows, and with the cause if it waits for a period."""
-    warm_up, progress, at = broadcast.warm_up, broadcast.progress, now()
+    warm_up = broadcast.warm_up
+    progress = broadcast.progress
+    at = now()
     if warm_up is None or broadcast.status is not BroadcastStatus.RUNNING:
         return broadcast
     period = period_at(at, warm_up, msgspec.convert(stored, WarmUpStep | None), counts)
-    pending, quota = counts.get((PENDING, ""), 0), period.remaining_quota(counts)
+    pending = counts.get((PENDING, ""), 0)
+    quota = period.remaining_quota(counts)
     ends_at = None
     if progress.complete and (pending or progress.ends_at):
         ends_at = _estimate_end(warm_up, period, pending - quota) if pending > quota else at
@@ -112,12 +115,13 @@ def with_warm_up(
 def periods_for(count: int, warm_up: WarmUp, limit: float) -> int:
     """The number of periods that so many notifications need, if the first one has this `limit`."""
     periods = 0
-    while (
-        count > 0
-        and periods < MAX_FORECAST
-        and (grown := _cap_limit(limit * warm_up.growth, warm_up)) > limit
-    ):
-        periods, count, limit = periods + 1, count - round(limit), grown
+    while count > 0 and periods < MAX_FORECAST:
+        grown = _cap_limit(limit * warm_up.growth, warm_up)
+        if grown <= limit:
+            break
+        periods += 1
+        count -= round(limit)
+        limit = grown
     return periods + ceil(max(0, count) / round(limit))
 
 

@@ -99,7 +99,8 @@ def _unsubscribe_link_warnings(
     """Warnings about links to unsubscribe that are missing, hidden, or do not work."""
     if template is not None:
         reader = TemplateReader(template.forms, template.partials)
-        locales, sources = [], [*template.partials.values()]
+        locales = []
+        sources = [*template.partials.values()]
         for locale, local in template.forms.items():
             if form := local.on(request.channels[0]):
                 fields = form.fields()
@@ -114,7 +115,8 @@ def _unsubscribe_link_warnings(
     elif request.content is not None and request.channels[0] not in SHORT:
         for name in BODIES:
             field = f"$.content.{request.channels[0]}.{name}"
-            if (body := getattr(request.content.on(request.channels[0]), name)) is not None:
+            body = getattr(request.content.on(request.channels[0]), name)
+            if body is not None:
                 visible = _without_hidden_links(body) if name == "html" else body
                 if not (request.content.fill_unsubscribe_url and TAG in visible):
                     yield _missing_link_warning(field, f"The {name}")

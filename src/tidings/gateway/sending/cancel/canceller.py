@@ -91,7 +91,8 @@ class Canceller:
         states = await self._store.cancel(ids, (), terms)
         waiting = {one.id: one.due_at for one in states.values() if not one.status.settled}
         decisions = await self._ledger.bar(list(waiting), waiting)
-        if barred := [one for one, is_barred in decisions.items() if is_barred]:
+        barred = [one for one, is_barred in decisions.items() if is_barred]
+        if barred:
             states |= await self._store.cancel(barred, barred, terms)
         stopped = await self.stop_retries([one for one in decisions if not decisions[one]])
         # These were claimed in PostgreSQL first. Their mark in Redis still bars further attempts.

@@ -112,17 +112,20 @@ class CancelLedger:
     ) -> dict[UUID, bool]:
         """Run a script on the ledger entries of `ids`. Ids are missing if Redis could not decide."""
         decisions: dict[UUID, bool] = {}
-        if (redis := self._redis) is None:
+        redis = self._redis
+        if redis is None:
             return decisions
         for start in range(0, len(ids), AT_ONCE):
-            some, why = ids[start : start + AT_ONCE], "No worker keeps its ledger in this Redis"
+            some = ids[start : start + AT_ONCE]
+            why = "No worker keeps its ledger in this Redis"
             keys = [with_hash_tag(redis, ledger_key(one), LEDGER_TAG) for one in some]
             try:
                 if type(redis) is Cluster:  # if any node fails, workers send without claims on all nodes
                     await check_writes(redis)
                 responses = await decide(redis, keys)
             except UNREACHABLE as error:
-                responses, why = [], redis_reason(error)
+                responses = []
+                why = redis_reason(error)
             if not responses:
                 log.warning("cancels_undecided", count=len(some), error=why)
                 break
@@ -161,11 +164,11 @@ async def _mark_retries_stopped(redis: Redis, keys: list[str]) -> Sequence[int]:
     # In a cluster, the script cannot see leases. So it first names the owners, and then gets the dead ones.
     script = PerKeyScript(redis, _STOP)
     responses = await script(keys, [STOPPED, CANCELLED_SECONDS, ""])
-    if owners := list(
-        {owner for one in responses if isinstance(one, bytes) for owner in one.decode().split()}
-    ):
+    owners = list({owner for one in responses if isinstance(one, bytes) for owner in one.decode().split()})
+    if owners:
         leases = await redis.mget([LEASES + owner for owner in owners])
-        if dead := [owner for owner, lease in zip(owners, leases, strict=True) if lease is None]:
+        dead = [owner for owner, lease in zip(owners, leases, strict=True) if lease is None]
+        if dead:
             responses = await script(keys, [STOPPED, CANCELLED_SECONDS, " ".join(dead)])
     return responses
 

@@ -179,7 +179,8 @@ class CancelStore:
         """
         limit = DATABASE_TIMEOUT if len(ids) == 1 else CANCEL_MANY_TIMEOUT
         async with self._states.transaction(limit=limit) as connection:
-            locked, meant = await lock(connection, ids, only_tests=terms.only_tests), set(ids)
+            locked = await lock(connection, ids, only_tests=terms.only_tests)
+            meant = set(ids)
             found = [one for one in locked.values() if one.id in meant]
             if not terms.replaceable:
                 await _prevent_broadcast_replacements(connection, found)
@@ -207,7 +208,8 @@ class CancelStore:
     async def _record_cancellations(
         self, connection: Connection, ids: Sequence[UUID], terms: CancelTerms
     ) -> None:
-        at, why = now(), terms.reason
+        at = now()
+        why = terms.reason
         endings = [
             StatusEvent(notification_id=one, status=Status.CANCELLED, at=at, detail=why) for one in ids
         ]
@@ -222,13 +224,15 @@ async def _prevent_broadcast_replacements(
     connection: Connection, found: Sequence[LockedNotification]
 ) -> None:
     """Keep broadcasts from creating other notifications for the same recipients."""
-    if recipients := [
+    recipients = [
         (one.broadcast_id, one.user_id) for one in found if one.broadcast_id and not one.status.settled
-    ]:
+    ]
+    if recipients:
         # Do this before the ledger bars them, because a worker or a pause may cancel them first.
         await connection.execute("set local plan_cache_mode = force_custom_plan")
         await connection.execute(_NEVER_REPLACE, *map(list, zip(*recipients, strict=True)))
-    if cancelled := [one.id for one in found if one.status is Status.CANCELLED]:
+    cancelled = [one.id for one in found if one.status is Status.CANCELLED]
+    if cancelled:
         await connection.execute("set local plan_cache_mode = force_custom_plan")
         await connection.execute(_REPLACE_NO_MORE, cancelled)
 

@@ -102,7 +102,8 @@ class NotificationSends:
         """The reason why no further send of the notification may begin."""
         if self.notification is None:
             return None
-        status, reason = self.notification.status, self.notification.reason
+        status = self.notification.status
+        reason = self.notification.reason
         if status is Status.CANCELLED:
             return CANCELLED
         if reason is Reason.DIGESTED:

@@ -160,7 +160,8 @@ async def replay_dead_letter(
     broadcast gets the broadcast's current revision instead.
     """
     key = DEAD_LETTER.id_of(letter_id)
-    caller, how = request.user, data or NewReplay()
+    caller = request.user
+    how = data or NewReplay()
     terms = ReplayTerms(
         caller.owner,
         caller.sandbox,

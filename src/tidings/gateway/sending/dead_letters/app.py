@@ -25,8 +25,10 @@ def build_dead_letters(
     states: NotificationStates,
     preparer: ResendPreparer,
 ) -> Parts:
-    letters, replays = DeadLetterStore(database, states), ReplayStore(database)
-    recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, preparer, dispatcher)
+    letters = DeadLetterStore(database, states)
+    replays = ReplayStore(database)
+    recorder = DeadLetterRecorder(letters)
+    replayer = Replayer(letters, replays, preparer, dispatcher)
     reader = DeadLetterReader(letters, SearchStore(database))
     editor = DeadLetterEditor(letters, preparer.resolver)
     replaying = partial(Job, waits="replaying_waits", failed="replaying_failed")

@@ -90,8 +90,10 @@ class DeadLetterRecorder:
 
 def _parse_dead_letter(delivery: Delivery) -> FailedMessage:
     headers = {name: value.replace("\x00", "") for name, value in delivery.message.headers.items()}
-    reason, queue = headers.get(REASON, Reason.DELIVERY_LIMIT), headers.get(QUEUE, "")
-    detail, message = headers.get(DETAIL, ""), _try_decode_message(delivery.message.body)
+    reason = headers.get(REASON, Reason.DELIVERY_LIMIT)
+    queue = headers.get(QUEUE, "")
+    detail = headers.get(DETAIL, "")
+    message = _try_decode_message(delivery.message.body)
     identity = (delivery.message.id, queue, reason, detail)
     # Mask secrets after the identity was computed. Letters of builds before 1.0 may quote secrets.
     if message is not None and detail:

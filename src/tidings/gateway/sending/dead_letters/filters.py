@@ -120,7 +120,8 @@ def filter_sql(wanted: DeadLetterFilter, *, only_tests: bool, first: int = 1) ->
     Raises:
         Unprocessable: a time has no UTC offset, or is out of range for PostgreSQL.
     """
-    texts, values = ["true"], list[object]()
+    texts = ["true"]
+    values = list[object]()
 
     def bind_parameter(value: object) -> str:
         values.append(value)

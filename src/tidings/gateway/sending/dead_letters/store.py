@@ -81,9 +81,10 @@ class DeadLetterStore:
             retried = {row["id"] for row in await connection.fetch(_RETRIED, *span)}
             kept = [one for one in ordered if not one.message or one.message.notification_id not in retried]
             await connection.execute(_INSERT, *_to_column_arrays(kept))
-            if unreported := {
+            unreported = {
                 one.message.notification_id: one for one in letters if one.unreported and one.message
-            }:
+            }
+            if unreported:
                 await self._mark_dead_lettered(connection, unreported)
 
     async def _mark_dead_lettered(

@@ -57,7 +57,8 @@ class _ClosingPlan:
         read: Container[UUID],
     ) -> None:
         """Decide whether the events of one digest are left out, postponed, combined or sent singly."""
-        channel, rest = Channel(events[0].channel), []
+        channel = Channel(events[0].channel)
+        rest = []
         for event in events:
             if contact is None:
                 self.left_out[event] = Reason.USER_ERASED
@@ -101,7 +102,8 @@ class DigestCloser:
             read = await store.find_seen_events(connection, [one for events in locked for one in events])
             plan = _ClosingPlan()
             for events in locked:
-                category, contact = categories[category_of(events[0].key)], contacts[events[0].key]
+                category = categories[category_of(events[0].key)]
+                contact = contacts[events[0].key]
                 if later := find_premature_events(events, category, contact):
                     plan.postponed |= later
                     continue
@@ -130,7 +132,8 @@ class DigestCloser:
                 plan.alone += events
         plan.digests = [digest for row, digest in zip(rows, plan.digests, strict=True) if row]
         # The time of a fallback counts from now, as if its event were sent alone.
-        if primaries := [one for _, events in plan.digests for one in events if one.fallback_id]:
+        primaries = [one for _, events in plan.digests for one in events if one.fallback_id]
+        if primaries:
             await store.reschedule(connection, dict.fromkeys(primaries, now()))
         if plan.alone:
             dispatches += await store.release_singly(connection, plan.alone)

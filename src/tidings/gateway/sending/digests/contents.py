@@ -61,9 +61,11 @@ async def add_single_notifications(
     connection: Connection, events: Sequence[HeldNotification], origin: DigestOrigin
 ) -> dict[HeldNotification, NewRow]:
     """Store a copy of each event of a closed digest, to send singly. The events themselves are finished."""
-    by_id, rows = {one.id: one for one in events}, {}
+    by_id = {one.id: one for one in events}
+    rows = {}
     for found in await connection.fetch(_SINGLES, *span_of(by_id)):
-        event, copy_id = by_id[found["id"]], new_id()
+        event = by_id[found["id"]]
+        copy_id = new_id()
         try:
             original = decode_message(found["rest"])
         except (ValueError, RecursionError) as error:  # this event must not stop all others
@@ -104,7 +106,9 @@ async def build_digests(
 def _build_row(message: DeliveryMessage, event: asyncpg.Record, origin: DigestOrigin) -> NewRow:
     if not origin.keeps_addresses:
         message = replace(message, address=None)
-    body, owner, headers = msgspec.json.encode(message), event["owner"], event["headers"]
+    body = msgspec.json.encode(message)
+    owner = event["owner"]
+    headers = event["headers"]
     return NewRow(message=message, body=body, owner=owner, headers=headers, replay_of=origin.replay_of)
 
 
@@ -113,7 +117,9 @@ def _build_digest_message(
 ) -> DeliveryMessage:
     """Build a digest's message from the values that its events share, otherwise from the newest event."""
     messages = [decode_message(event["message"]) for event in listed]
-    newest, last, digest_id = messages[-1], listed[-1], new_id()
+    newest = messages[-1]
+    last = listed[-1]
+    digest_id = new_id()
     sender = newest.variables.get(BRAND, msgspec.UNSET)
     has_one_sender = all(one.variables.get(BRAND, msgspec.UNSET) == sender for one in messages)
     variables = DigestVariables(

@@ -59,7 +59,9 @@ class DigestReconciler:
     async def _replace_digest(self, digest_id: UUID) -> list[NewRow]:
         async with self.database.connection(limit=CLOSING_TIMEOUT) as connection:
             old = await closed_store.read(connection, digest_id)
-        events, contact, category = old.events if old else [], None, None
+        events = old.events if old else []
+        contact = None
+        category = None
         if events:
             name = category_of(events[0].key)
             with requiring_service("users", to="replace a digest", retry_after=1):

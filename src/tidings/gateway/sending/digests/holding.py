@@ -56,7 +56,8 @@ class DigestPolicy(NamedTuple):
 
         The address is not part of it, because the user's own can change while events wait.
         """
-        parts, sender = message.email or _NO_PARTS, message.variables.get(BRAND)
+        parts = message.email or _NO_PARTS
+        sender = message.variables.get(BRAND)
         is_brand = isinstance(sender, dict) and "id" in sender
         is_needed = BRAND in message.variables and BRAND in self.channels[message.channel]
         shared = (
@@ -187,7 +188,8 @@ def _hold_rows(rows: Sequence[NewRow], contact: Contact | None, policy: DigestPo
     period = period_of(category, contact)
     held: list[NewRow] = []
     for row in rows:
-        message, first = row.message, held[0] if row.fallback_of else None
+        message = row.message
+        first = held[0] if row.fallback_of else None
         if first and first.digest_key and first.send_at and row.send_at:
             # The first notification may be sent as itself, and its time only begins then.
             held.append(replace(row, send_at=first.send_at + (row.send_at - message.accepted_at)))

@@ -44,7 +44,9 @@ class DigestRescheduler:
         periods = {name: str(period_of(one, None)) for name, one in self._users.categories.items()}
         noted = {row["category"]: row for row in await self._database.fetch(_NOTED, limit=BACKGROUND_TIMEOUT)}
         for name in periods.keys() | noted.keys():
-            period, row, begun = periods.get(name, ""), noted.get(name), now()
+            period = periods.get(name, "")
+            row = noted.get(name)
+            begun = now()
             if (
                 row is None
                 or row["period"] != period
@@ -60,15 +62,18 @@ class DigestRescheduler:
                 rows = await store.page_of(connection, prefix, last, PAGE)
             if not rows:
                 return
-            user_ids, last = list({row["user_id"] for row in rows}), rows[-1]
+            user_ids = list({row["user_id"] for row in rows})
+            last = rows[-1]
             contacts = dict(zip(user_ids, await self._users.contacts(user_ids), strict=True))
             category = await self._users.category(category_of(prefix))
             async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-                events, moment = await store.lock(connection, rows), now()
+                events = await store.lock(connection, rows)
+                moment = now()
                 times = {
                     one: _recompute_due_time(one, category, contacts[one.user_id], moment) for one in events
                 }
-                if changed := {one: at for one, at in times.items() if at != one.send_at}:
+                changed = {one: at for one, at in times.items() if at != one.send_at}
+                if changed:
                     await store.reschedule(connection, changed)
             if len(rows) < PAGE:
                 return
@@ -81,7 +86,9 @@ def find_premature_events(
 
     Events get that default while the user service is down.
     """
-    default, chosen, moment = period_of(category, None), period_of(category, contact), now()
+    default = period_of(category, None)
+    chosen = period_of(category, contact)
+    moment = now()
     return {
         one: at
         for one in events

@@ -98,7 +98,8 @@ async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list
     if len(rows) == MAX_EVENTS and rows[0]["digest_key"] != (cut := rows[-1]["digest_key"]):
         rows = [row for row in rows if row["digest_key"] != cut]
     by_key: defaultdict[bytes, list[HeldNotification]] = defaultdict(list)
-    events, moment = await lock(connection, rows), now()
+    events = await lock(connection, rows)
+    moment = now()
     for event in events:
         if not event.has_fixed_time or event.send_at <= moment:
             by_key[event.key].append(event)

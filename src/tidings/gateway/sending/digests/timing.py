@@ -52,9 +52,11 @@ def _next_digest_time(frequency: Frequency, zone: tzinfo, after: datetime) -> da
         while moment <= after or moment.astimezone(zone).minute:
             moment += _QUARTER
         return moment
-    day, days = local.date(), 1
+    day = local.date()
+    days = 1
     if frequency is Frequency.WEEK:
-        day, days = day - timedelta(days=day.weekday()), 7
+        day = day - timedelta(days=day.weekday())
+        days = 7
     while (moment := moment_of(datetime.combine(day, MORNING), zone)) <= after:
         day += timedelta(days=days)
     return moment

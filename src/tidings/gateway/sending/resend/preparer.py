@@ -69,7 +69,8 @@ class ResendPreparer:
         It raises the errors of `_without_removed_events`, `apply_current_revision`, `revalidate_message`
         and `_choose_address`.
         """
-        message, claim = await _without_removed_events(self.database, original.message), None
+        message = await _without_removed_events(self.database, original.message)
+        claim = None
         if broadcast_id := original.broadcast_id:
             message, claim = await apply_current_revision(
                 self.database, self.checks, broadcast_id, message, edited=original.edited, again=again
@@ -117,7 +118,8 @@ def build_resend_row(
     """The row that sends a message again, and the new ids of its files. `sandbox`: a test key sends it."""
     new, copies = with_own_files(old)
     new = replace(new, notification_id=new_id(), accepted_at=now(), sandbox=old.sandbox or sandbox)
-    body, headers = msgspec.json.encode(new), trace_headers()
+    body = msgspec.json.encode(new)
+    headers = trace_headers()
     return NewRow(message=new, body=body, owner=owner, headers=headers, replay_of=replay_of), copies
 
 
@@ -158,7 +160,8 @@ async def _without_removed_events(database: Database, message: DeliveryMessage) 
             text = "The user was removed from the topics of all events in this digest, so it is not sent"
             raise Conflict(text, code="removed_from_topic")
         [row] = await build_digests(connection, [(message.template_id, [one.id for one in old.events])])
-    new, address = row.message, row.message.address if message.address else None
+    new = row.message
+    address = row.message.address if message.address else None
     return replace(
         message, variables=new.variables, topic=new.topic, address=address, of_events=new.of_events
     )

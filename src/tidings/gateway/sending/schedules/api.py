@@ -104,7 +104,8 @@ async def list_schedules(
     limit: PageSize = 50,
 ) -> Schedules:
     """Lists the schedules of your API key with their next times. The scope `*` lists all schedules."""
-    owner, before = owner_filter_for(request.user), position_of(cursor)
+    owner = owner_filter_for(request.user)
+    before = position_of(cursor)
     found = await schedules.page(
         owner, status=status, template_id=template_id, before=before, limit=limit + 1
     )

@@ -56,7 +56,8 @@ class Recurrence:
         return self._wall_clock_occurrences(zone, since.wall)
 
     def _wall_clock_occurrences(self, zone: tzinfo, since: datetime) -> Iterator[Occurrence]:
-        until, last = self._rule.until, None
+        until = self._rule.until
+        last = None
         for wall in self.local_times(since=since):
             at = moment_of(wall, zone)
             if until is not None and (at if until.tzinfo else wall) > until:
@@ -67,7 +68,8 @@ class Recurrence:
 
     def local_times(self, *, since: datetime) -> Iterator[datetime]:
         """Local times of the rule from `since` on, up to five years later, ignoring clock changes."""
-        rule, start = self._rule, self._start
+        rule = self._rule
+        start = self._start
         # Earlier occurrences are only needed for counting.
         begin = max(since, start) if rule.count is None else start
         end = max(since, start) + HORIZON
@@ -76,7 +78,8 @@ class Recurrence:
         return _limit_occurrences(found, rule.count, begin=begin, end=end, since=since)
 
     def _elapsed_hour_occurrences(self, zone: tzinfo, since: datetime) -> Iterator[Occurrence]:
-        rule, start = self._rule, self._began_at or start_in_utc(self._start, zone)
+        rule = self._rule
+        start = self._began_at or start_in_utc(self._start, zone)
         begin = max(since, start) if rule.count is None else start
         end = max(since, start) + HORIZON
         until = rule.until
@@ -102,7 +105,8 @@ class Recurrence:
             number += 1
             shown = hour.astimezone(zone)
             minutes = sorted((minute - shown.minute) % 60 for minute in self._minutes) or [0]
-            today, last = shown.toordinal(), _local_day_ordinal(hour, minutes[-1], zone)
+            today = shown.toordinal()
+            last = _local_day_ordinal(hour, minutes[-1], zone)
             if today != last:
                 minutes = [
                     minute for minute in minutes if self._includes(_local_day_ordinal(hour, minute, zone))
@@ -122,7 +126,8 @@ class Recurrence:
 
     def _periods(self, begin: datetime, end: datetime) -> Iterator[int]:
         """The numbers of the periods to search, from that of `begin` to that of `end`."""
-        first, interval = self._period(self._start), self._rule.interval
+        first = self._period(self._start)
+        interval = self._rule.interval
         skipped = (self._period(begin) - first) // interval
         numbers = range(first + skipped * interval, self._period(end) + 1, interval)
         return self._hours(numbers) if self._rule.frequency is RuleFrequency.HOURLY else iter(numbers)
@@ -192,7 +197,8 @@ class Recurrence:
         ]
 
     def _matches_day(self, number: int) -> bool:
-        rule, day = self._rule, date.fromordinal(number)
+        rule = self._rule
+        day = date.fromordinal(number)
         return (
             (not rule.months or day.month in rule.months)
             and (not rule.week_numbers or _matches_week_number(rule, day))
@@ -287,5 +293,6 @@ def _matches_weekday(rule: Rule, day: date) -> bool:
     position, count = (
         (_position_in_year(day), _days_in_year(day)) if in_year else (day.day, _days_in_month(day))
     )
-    from_start, from_end = (position - 1) // 7 + 1, -((count - position) // 7 + 1)
+    from_start = (position - 1) // 7 + 1
+    from_end = -((count - position) // 7 + 1)
     return (from_start, weekday) in rule.weekdays or (from_end, weekday) in rule.weekdays

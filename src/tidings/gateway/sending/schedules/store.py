@@ -62,7 +62,8 @@ class ScheduleStore(SqlStore):
         began_at = start_in_utc(new.start_at_local, ZoneInfo(zone))
         # Fields that were not given are left out, because older gateways reject fields that they do not know.
         notification = msgspec.to_builtins(given(new.notification))
-        times, key_order = (*first, now()), key_order_of(new.notification.variables, with_names=True)
+        times = (*first, now())
+        key_order = key_order_of(new.notification.variables, with_names=True)
         async with self._database.transaction() as connection:
             row = await connection.fetchrow(
                 _INSERT, new_id(), *fields, notification, zone, *times, MAX_SCHEDULES, began_at, key_order

@@ -95,7 +95,8 @@ class OccurrenceBuilder:
 
 def _planned_occurrence(schedule: DueSchedule) -> Occurrence:
     """The occurrence that was planned. If a local time occurs twice, `next_at` tells which one it is."""
-    wall, zone = schedule.next_local, zone_named(schedule.zone)
+    wall = schedule.next_local
+    zone = zone_named(schedule.zone)
     second = moment_of(wall, zone, fold=1)
     return Occurrence(wall, second if second == schedule.next_at else moment_of(wall, zone))
 

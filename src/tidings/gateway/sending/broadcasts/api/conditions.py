@@ -28,7 +28,8 @@ async def with_outages(broadcasts: Sequence[Broadcast], finder: OutageFinder) ->
 
 async def with_newer_template(broadcast: Broadcast, templates: TemplateChecks) -> Broadcast:
     """The broadcast, with a warning if it still has to send a version that is not the newest."""
-    template_id, kept = broadcast.notification.template_id, broadcast.template_version
+    template_id = broadcast.notification.template_id
+    kept = broadcast.template_version
     if template_id and kept and broadcast.status in ONGOING:
         with suppress(Unavailable):
             newest = await templates.fetch_version(template_id, None)

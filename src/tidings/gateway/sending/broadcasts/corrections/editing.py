@@ -55,7 +55,8 @@ class BroadcastEditor:
         row = await _read_editable_broadcast(self._database, _READ, broadcast_id)
         if patch.revision not in {UNSET, row.revision}:
             raise _concurrent_change_error(broadcast_id)
-        old, message = restore_variable_order(row.message, row.request), row.message
+        old = restore_variable_order(row.message, row.request)
+        message = row.message
         if caller.senders:
             await self._planner.check_sender(message, caller)
         changes = {name: value for name, value in asdict(patch).items() if value is not UNSET}

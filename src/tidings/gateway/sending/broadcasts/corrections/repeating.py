@@ -130,13 +130,15 @@ async def predict_rejections(connection: Connection, broadcast_id: UUID, count: 
             connection, begin=False
         )
     except Conflict as ended:
-        allowed, error = 0, ended
+        allowed = 0
+        error = ended
     return max(0, count - allowed), error.code
 
 
 async def lock_broadcasts_and_originals(connection: Connection, repeats: Sequence[Repeat]) -> None:
     """Lock the broadcasts of repeats, then their originals. As in a retry, dead letters are locked last."""
-    if origins := {one.row.replay_of: one.claim.broadcast_id for one in repeats if one.claim}:
+    origins = {one.row.replay_of: one.claim.broadcast_id for one in repeats if one.claim}
+    if origins:
         await connection.execute(_LOCK_BROADCASTS, list(origins.values()))
         await connection.execute(_LOCK_ORIGINALS, list(origins))
 
@@ -156,11 +158,14 @@ async def admit_repeats(
     wanted = [(row.message.user_id, row.replay_of, claim and claim.address) for row, claim in repeats]
     existing = await connection.fetch(_EXISTING, broadcast_id, *zip(*wanted, strict=True))
     outcomes: list[NewRow | Conflict] = []
-    replaced, admitted, uncounted = {}, 0, 0
+    replaced = {}
+    admitted = 0
+    uncounted = 0
     taken: set[str | UUID] = set()
     present: dict[DueRecipient, UUID] = {}
     for (row, claim), (other, old_id, status, held, is_shared) in zip(repeats, existing, strict=True):
-        user_id, address = row.message.user_id, claim.address if claim else None
+        user_id = row.message.user_id
+        address = claim.address if claim else None
         is_free = not is_shared and address not in taken
         if claim is None or claim.revision != broadcast.revision:
             outcomes.append(
@@ -173,7 +178,8 @@ async def admit_repeats(
         elif admitted == allowed:
             outcomes.append(limit_error)
         else:
-            if replaces_old := user_id not in taken and (status in FAILURES or status in SKIPPED_STATES):
+            replaces_old = user_id not in taken and (status in FAILURES or status in SKIPPED_STATES)
+            if replaces_old:
                 replaced[old_id] = row.message
                 if address and is_free:
                     present[DueRecipient(UUID(user_id), held, None)] = address
@@ -181,7 +187,8 @@ async def admit_repeats(
             outcomes.append(replace(row, broadcast_id=counted_in, send_at=broadcast.time_after(admitted)))
             taken |= {user_id, address or user_id}
             # The counts only show a warm-up that it has less quota if a skipped notification is replaced.
-            admitted, uncounted = admitted + 1, uncounted + (not replaces_old or status in FAILURES)
+            uncounted += int(not replaces_old or status in FAILURES)
+            admitted += 1
     if replaced:
         await connection.execute(
             _REPLACE, broadcast_id, list(replaced), [one.user_id for one in replaced.values()]

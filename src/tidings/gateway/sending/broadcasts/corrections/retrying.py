@@ -135,7 +135,8 @@ class BroadcastRetrier:
         found = (
             [] if is_stopped else await _read_failures(connection, broadcast_id, after, up_to, limit=BATCH)
         )
-        if ids := [one.id for one in await self._without_old_bounces(found) if not one.obstacle]:
+        ids = [one.id for one in await self._without_old_bounces(found) if not one.obstacle]
+        if ids:
             with_repeats = [*ids, *await connection.fetchval(_THEIR_REPEATS, ids)]
             await connection.execute(LOCK_SPAN, *span_of(with_repeats))
             await connection.execute(_LOCK_LETTERS, with_repeats)
@@ -151,9 +152,8 @@ class BroadcastRetrier:
         contacts = await self._finder.contacts([one.user_id for one in failures if one.bounced_at])
 
         def has_new_address(one: _Failure) -> bool:
-            address = (
-                CHANNELS[one.channel].address_of(contact) if (contact := contacts.get(one.user_id)) else None
-            )
+            contact = contacts.get(one.user_id)
+            address = CHANNELS[one.channel].address_of(contact) if contact else None
             return bool(address and one.bounced_at and address.casefold() != one.bounced_at.casefold())
 
         return [one._replace(obstacle=None) if has_new_address(one) else one for one in failures]

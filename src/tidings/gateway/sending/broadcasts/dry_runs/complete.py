@@ -60,7 +60,8 @@ class CompleteDryRuns:
         if row["is_old"]:
             await self._database.execute("delete from broadcast_dry_runs where id = $1", row["id"])
             return True
-        tally, lease = msgspec.convert(row["tally"], Tally), (row["id"], row["due_at"])
+        tally = msgspec.convert(row["tally"], Tally)
+        lease = (row["id"], row["due_at"])
         try:
             tally = await self._counter.add_part(tally)
         except Unprocessable as error:

@@ -83,7 +83,8 @@ class AudienceCounter:
 
     async def count_quickly(self, planned: PlannedBroadcast) -> BroadcastPlan:
         """Count as much of the audience as about 5 seconds allow. Raises the errors of `add_part`."""
-        tally, ends = await self.start_tally(planned), monotonic() + QUICK_SECONDS
+        tally = await self.start_tally(planned)
+        ends = monotonic() + QUICK_SECONDS
         while True:
             tally = await self.add_part(tally)
             if tally.is_complete or monotonic() > ends:

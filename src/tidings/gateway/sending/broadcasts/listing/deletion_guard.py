@@ -14,7 +14,8 @@ class DeletionGuard(SqlStore):
         Raises:
             Conflict: `audience_in_use`.
         """
-        if ids := await self._list_broadcast_ids(_NEED_AUDIENCE, audience_id):
+        ids = await self._list_broadcast_ids(_NEED_AUDIENCE, audience_id)
+        if ids:
             message = f"These broadcasts have not read the audience yet: {ids}. Stop them, or wait for them"
             raise Conflict(message, code="audience_in_use")
 

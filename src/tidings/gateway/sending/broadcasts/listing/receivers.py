@@ -112,7 +112,8 @@ class ReceiverCopier:
 
     async def _copy_in_foreground(self, broadcast_ids: Sequence[UUID], since: datetime) -> bool:
         """Copy at least one part of each list older than `since`; returns whether all are current in time."""
-        ends, behind = monotonic() + FOREGROUND_SECONDS, list(broadcast_ids)
+        ends = monotonic() + FOREGROUND_SECONDS
+        behind = list(broadcast_ids)
         while behind := [one for one in behind if not await self._copy_part_if_stale(one, since)]:
             if monotonic() > ends:
                 return False

@@ -135,10 +135,13 @@ class BroadcastSender:
 
     async def _advance_broadcast(self, connection: Connection, broadcast: _DueBroadcast) -> Sequence[NewRow]:
         """Create as many notifications as the limits allow, or postpone, pause or finish the broadcast."""
-        broadcast_id, common = broadcast.id, broadcast.message
-        counts, size = await counts_of(connection, broadcast_id), _batch_size(broadcast)
+        broadcast_id = broadcast.id
+        common = broadcast.message
+        counts = await counts_of(connection, broadcast_id)
+        size = _batch_size(broadcast)
         in_quiet_hours = await connection.fetchval(_IN_QUIET_HOURS, common.channel)
-        speed = self._speeds.setdefault(run := (broadcast_id, broadcast.round), WorkerSpeed())
+        run = (broadcast_id, broadcast.round)
+        speed = self._speeds.setdefault(run, WorkerSpeed())
         speed.add_sample(counts.get((CREATED, ""), 0) - count_untried(counts), at=monotonic())
         capacity = free_capacity(counts, in_quiet_hours=in_quiet_hours, per_second=speed.per_second)
         if warm_up := broadcast.request.warm_up:
@@ -200,7 +203,8 @@ async def _create_notifications(
 
     `present` are their addresses. `people` has the details that the list lacks.
     """
-    broadcast_id, rate = broadcast.id, broadcast.request.per_second
+    broadcast_id = broadcast.id
+    rate = broadcast.request.per_second
     due = await take_due(connection, broadcast_id, limit=len(user_ids), round_number=broadcast.round)
     if {one.user_id for one in due}.difference(user_ids):
         raise _DueRecipientsChanged
@@ -239,7 +243,8 @@ def _build_rows(
     due: Sequence[DueRecipient],
     people: Mapping[str, Details],
 ) -> list[NewRow]:
-    owner, headers = broadcast.owner, trace_headers()
+    owner = broadcast.owner
+    headers = trace_headers()
     rows = []
     for recipient in due:
         user_id = str(recipient.user_id)

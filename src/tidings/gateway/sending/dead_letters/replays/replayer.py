@@ -59,7 +59,8 @@ class Replayer:
         """
         letter = await require_dead_letter(self.letters, letter_id, only_tests=terms.sandbox)
         replay = await self._prepare_replay(letter, terms)
-        if not (committed := await self.replays.commit(replay, actor=terms.actor)):
+        committed = await self.replays.commit(replay, actor=terms.actor)
+        if not committed:
             raise concurrent_change_error(letter_id)
         self._dispatch_replays(committed)
         return replay.row.message.notification_id
