@@ -132,7 +132,7 @@ async def test_pace_without_redis(posting: Posting, chat_settings: ChatSettings)
 
 
 @pytest.mark.usefixtures("service")
-async def test_expiring_messages_keep_no_place(posting: Posting) -> None:
+async def test_expiring_messages_keep_no_position(posting: Posting) -> None:
     """Messages that expire before their turn do not delay a later one."""
     fault = {"provider": "slack", "match": "closed-for-long", "status": 429, "retry_after": 3000}
     await posting.faults(fault)

@@ -94,7 +94,7 @@ async def test_dead_letter_after_last_attempt_of_last_destination(posting: Posti
 
 
 @pytest.mark.parametrize("failure", [{"status": 502}, {"status": 429, "retry_after": 2}])
-async def test_retry_keeps_its_place(
+async def test_retry_keeps_its_position(
     posting: Posting, chat_settings: ChatSettings, failure: dict[str, int]
 ) -> None:
     """A later message waits for the retry, although the destination's pause ends before it."""
@@ -135,7 +135,7 @@ async def test_only_higher_priority_passes_a_retry(posting: Posting, chat_settin
         pytest.param({"retry_delays": (0.2, 100)}, {"expires_in": 99}, id="expiry"),
     ],
 )
-async def test_failing_message_loses_its_place(
+async def test_failing_message_loses_its_position(
     posting: Posting, chat_settings: ChatSettings, settings: dict[str, object], fields: dict[str, int]
 ) -> None:
     """A message that keeps failing does not block its destination."""
@@ -151,7 +151,7 @@ async def test_failing_message_loses_its_place(
     assert Status.SENT not in {one.status for one in posting.events(failing)}
 
 
-async def test_retry_that_never_asks_again_loses_its_place(
+async def test_retry_that_never_asks_again_loses_its_position(
     posting: Posting, chat_settings: ChatSettings
 ) -> None:
     """If the retry's user has lost the room, another user's message only waits for a short time longer."""

@@ -8,7 +8,7 @@ from tidings.delivery.concurrency import ConcurrencyLimit
 
 
 async def _has_entered(limit: ConcurrencyLimit) -> bool:
-    """Whether there is a free place immediately."""
+    """Whether there is a free slot immediately."""
     try:
         async with asyncio.timeout(0.05):
             await limit.enter()
@@ -19,7 +19,7 @@ async def _has_entered(limit: ConcurrencyLimit) -> bool:
 
 @pytest.mark.parametrize("pause", [0.0, 0.01])
 async def test_callers_wait_in_their_order(pause: float) -> None:
-    """There are never more callers than places, and those that give up do not keep one."""
+    """There are never more callers than slots, and those that give up do not keep one."""
     limit, order, at_once = (
         ConcurrencyLimit(2, lambda *_: pause if len(order) < 9 else 0),
         list[int](),
@@ -47,7 +47,7 @@ async def test_callers_wait_in_their_order(pause: float) -> None:
 
 
 async def test_list_starts_in_parts() -> None:
-    """A list gets at most all places. If slow work keeps some, it gets the others, and continues first."""
+    """A list gets at most all slots. If slow work keeps some, it gets the others, and continues first."""
     limit = ConcurrencyLimit(5, lambda wanted, free: max(0, wanted - free) / 1000)
     assert await limit.enter(50) == 5
     later = asyncio.create_task(limit.enter(4))

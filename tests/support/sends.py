@@ -20,7 +20,7 @@ async def forbid() -> bool:
 
 @dataclass(slots=True, eq=False)
 class WatchedSend(Send[Any, Any]):
-    """A send that keeps its answer. `claim` decides whether it may be sent."""
+    """A send that keeps its response. `claim` decides whether it may be sent."""
 
     claim: Callable[[], Awaitable[bool]] = allow
     stopped: bool = False
@@ -45,7 +45,7 @@ class WatchedSend(Send[Any, Any]):
 async def record_and_claim(
     answers: Sequence[tuple[WatchedSend, ProviderResponse]], following: Sequence[WatchedSend]
 ) -> list[bool]:
-    """Keep the answers, and ask each following send's `claim`. A send must not come again after its end."""
+    """Keep the responses, and ask each following send's `claim`. A send must not come again after its end."""
     for send, answer in answers:
         assert not send.has_ended
         send.answer, send.has_ended = answer, True
@@ -59,7 +59,7 @@ async def record_and_claim(
 async def send_list(
     provider: Provider[Any, Any], sends: Sequence[WatchedSend]
 ) -> list[ProviderResponse | None]:
-    """The answer to each send; None if it was not allowed."""
+    """The response to each send; None if it was not allowed."""
     await provider.send_all(sends, record_and_claim)
     assert all(send.has_ended for send in sends)
     return [send.answer for send in sends]
@@ -70,7 +70,7 @@ async def send_one(
     outbound: OutboundMessage[Any, Any],
     claim: Callable[[], Awaitable[bool]] = allow,
 ) -> ProviderResponse | None:
-    """The answer to a list of one message. A bug is raised."""
+    """The response to a list of one message. A bug is raised."""
     send = WatchedSend(outbound, claim=claim)
     await send_list(provider, [send])
     if send.error is not None:

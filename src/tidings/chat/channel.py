@@ -65,7 +65,8 @@ class ChatChannel(DeliveryChannel[RenderedChat, OpenDestination]):
     async def recipient_refused(self, outbound: OutboundChat, refused: Refused) -> None:
         """Remove the destination for all users who share it, if its provider is sure that it is gone."""
         if refused.dead:
-            user_id, target = outbound.contact.user_id, outbound.target
+            user_id = outbound.contact.user_id
+            target = outbound.target
             await self._given.users.remove_destination(user_id, target.id, refused.detail[:REASON_CHARACTERS])
             log.info("destination_removed", destination_id=str(target.id), provider=refused.provider)
 

@@ -1,4 +1,4 @@
-"""Keeps the pace of each destination, and holds one that fails. No other destination notices either."""
+"""Limits the rate of each destination, and pauses one that fails. Other destinations are not affected."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -23,7 +23,7 @@ REMEMBERED: Final = 10_000
 LONGEST_HOLD_SECONDS: Final = 3600.0
 """A hold cannot be ended early, so a destination that asks for a longer one is tried again after this."""
 TOTAL_SLEEP_SECONDS: Final = 2 * MAX_SLEEP_SECONDS
-"""The limit for all naps of a message. If it left just before its turn, the destination would stay idle."""
+"""The limit for a message's waits in its worker. Parking it just too early would idle the destination."""
 LAST_RECHECK_SECONDS: Final = 5.0
 _WAITS: Final = {
     "": (Reason.PACED, "gets messages at its own pace"),
@@ -46,16 +46,16 @@ class DestinationPacer:
     async def send(
         self, outbound: OutboundChat, send: Callable[[], Awaitable[ProviderResponse | Held]]
     ) -> ProviderResponse | Held:
-        """Call `send` if it is the turn of this message. A throttle uses up no attempt."""
-        request, leaves_at = str(new_id()), monotonic() + TOTAL_SLEEP_SECONDS
-        while (
-            decision := await self._start_request(outbound, request, leaves_at - monotonic())
-        ).verdict == "nap":  # noqa: ASYNC110 - the turn may come from another worker
+        """Call `send` if this message is next, and its destination is free. A throttle uses up no attempt."""
+        request = str(new_id())
+        leaves_at = monotonic() + TOTAL_SLEEP_SECONDS
+        decision = await self._start_request(outbound, request, leaves_at - monotonic())
+        while decision.verdict == "nap":  # this polls, because another worker may free the destination
             await asyncio.sleep(decision.seconds)
+            decision = await self._start_request(outbound, request, leaves_at - monotonic())
         if decision.verdict == "park":
-            return _park_message(
-                outbound, decision._replace(seconds=_seconds_until_recheck(outbound, decision.seconds))
-            )
+            wait = _seconds_until_recheck(outbound, decision.seconds)
+            return _park_message(outbound, decision._replace(seconds=wait))
         ending: Ending = "unused"
         retry_after = None
         try:
@@ -95,7 +95,8 @@ class DestinationPacer:
     async def _start_request(
         self, outbound: OutboundChat, request: str | None, max_wait: float
     ) -> QueueDecision:
-        key, max_wait = outbound.target.key, min(max_wait, MAX_SLEEP_SECONDS)
+        key = outbound.target.key
+        max_wait = min(max_wait, MAX_SLEEP_SECONDS)
         try:
             decision = await self._queues.start_request(
                 key, outbound.message, self._paces(outbound), request, max_wait
@@ -113,7 +114,7 @@ class DestinationPacer:
     async def _end_request(
         self, outbound: OutboundChat, request: str, ending: Ending, retry_after: float | None
     ) -> float:
-        """Take note of the answer. Returns the seconds for which the destination is held."""
+        """Record how a request ended. Returns the seconds for which the destination is paused."""
         key = outbound.target.key
         try:
             hold = await self._queues.end_request(key, request, ending, retry_after)
@@ -128,7 +129,7 @@ class DestinationPacer:
 
 
 def _classify_response(response: ProviderResponse | Held) -> Ending:
-    """The meaning of an answer for its destination. The breaker is for errors of the whole provider."""
+    """The meaning of a response for its destination. The breaker is for errors of the whole provider."""
     if isinstance(response, Held):
         return "unused"
     if not isinstance(response, Refused) or response.provider_wide:
@@ -139,7 +140,7 @@ def _classify_response(response: ProviderResponse | Held) -> Ending:
 
 
 def _seconds_until_recheck(outbound: OutboundChat, seconds: float) -> float:
-    """The part of a wait after which the message looks at the user's destinations, also before it expires."""
+    """Shorten a wait, so that the user's destinations are checked again, also before the message expires."""
     expires_at = outbound.message.expires_at
     left = (expires_at - now()).total_seconds() if expires_at else inf
     return min(seconds, RECHECK_SECONDS, max(left / 2, LAST_RECHECK_SECONDS))

@@ -51,7 +51,7 @@ class OutboundMessage(Generic[Content, Target]):
 
 @dataclass(frozen=True, slots=True)
 class ProbeResult:
-    """A provider that responds and accepts our credentials; `detail` says how far that was tested.
+    """A successful test of a provider's connection and credentials. `detail` says what was tested.
 
     `clock` is the provider's own time.
     """
@@ -69,7 +69,7 @@ BeforeBody = Callable[[], Awaitable[None]]
 
 @dataclass(slots=True, eq=False)
 class Send(Generic[Content, Target]):
-    """A message on its way to one provider. It ends with one answer, or when a `RecordAndClaim` does not allow it.
+    """A message on its way to one provider. It ends with one response, or when its claim is denied.
 
     `in_batch`: it shares a request with others, so its own idempotency key does not protect it. A provider
     that sends it alone clears this before the claim. `context` contains its span and the ids for log lines.
@@ -88,7 +88,7 @@ class Send(Generic[Content, Target]):
 
     @property
     def is_stopped(self) -> bool:
-        """Whether a `RecordAndClaim` will certainly not allow it, so that it is not worth a connection."""
+        """Whether its claim will certainly be denied, so that the send is not worth a connection."""
         return False
 
     @property
@@ -100,13 +100,13 @@ class Send(Generic[Content, Target]):
         """Tell the circuit breaker about a failed request that the provider is going to repeat."""
 
     async def pace(self) -> None:
-        """Wait for a place in the provider's budget, before a request that the pipeline does not expect."""
+        """Wait for the provider's rate limit before an extra request, such as a repeated one."""
 
 
 RecordAndClaim = Callable[
     [Sequence[tuple[Send[Any, Any], ProviderResponse]], Sequence[Send[Any, Any]]], Awaitable[Sequence[bool]]
 ]
-"""Records answers, and claims the sends whose bodies are about to leave, in one call to the ledger.
+"""Records responses, and claims the sends whose bodies are about to leave, in one call to the ledger.
 
 It returns which of these may be sent. A send that is claimed again keeps its claim. Several connections may
 call it at the same time, with sends of any list.
@@ -118,7 +118,7 @@ class _ClaimDenied(Exception):
 
 
 class Provider(ABC, Generic[Content, Target]):
-    """A provider. Each has its own file, and a line in the channel's registry.
+    """The base class of providers. Each has its own file, and an entry in the channel's registry.
 
     It implements `send`, or `send_all` if messages share connections or requests.
     """
@@ -162,6 +162,8 @@ class Provider(ABC, Generic[Content, Target]):
                     tasks.create_task(self._send_alone(send, record_and_claim), context=send.context)
 
     async def _send_alone(self, send: Send[Content, Target], record_and_claim: RecordAndClaim) -> None:
+        """Call `send` for one message: claim it just before its body, and record the response."""
+
         async def before_body() -> None:
             if not all(await record_and_claim((), [send])):
                 raise _ClaimDenied
@@ -205,7 +207,7 @@ class Pacer(Protocol):
     async def send(
         self, outbound: OutboundMessage[Any, Any], send: Callable[[], Awaitable[ProviderResponse | Held]]
     ) -> ProviderResponse | Held:
-        """Call `send` if it is the turn of this message, and take note of the answer."""
+        """Call `send` if the target's rate limit and order allow it now. Otherwise return `Held`."""
 
     async def keep_position(self, outbound: OutboundMessage[Any, Any], seconds: float) -> None:
         """Let later messages to the target wait for this one, which is retried after `seconds`."""
@@ -259,7 +261,7 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         outbound: OutboundMessage[Content, Target] | None,
         /,
     ) -> NotificationContent:
-        """The composed message for people to read. `outbound` is None if there is no address or device."""
+        """The composed message as the API shows it. `outbound` is None if there is no address or device."""
 
     async def load_files(self, _message: DeliveryMessage, content: Content, /) -> Content | Failed | Retry:
         """The content with its files, if the channel has any. They may use memory until this task ends."""
@@ -283,23 +285,23 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         )
 
     def is_magic(self, _target: Target, /) -> bool:
-        """Whether this address or device belongs to the sandbox."""
+        """Whether this is a reserved test address or device, whose messages go to the sandbox."""
         return False
 
     def render_detail(self, _content: Content, /) -> str | None:
-        """The detail of the step `render` in the decisions about a notification."""
+        """A note on the rendered content, such as its sender, for the step `render` in the timeline."""
         return None
 
     def mailbox_provider(self, _contact: Contact, /) -> str:
-        """The `MailboxProvider` of the user's address, for results."""
+        """The `MailboxProvider` of the user's address, such as Gmail, for delivery statistics."""
         return ""
 
     def country(self, _contact: Contact, /) -> str:
-        """The country of the user's address, for results."""
+        """The country of the user's address, for delivery statistics."""
         return ""
 
     def parts(self, _content: Content, /) -> int:
-        """The number of parts, if messages are paid by their parts."""
+        """The number of billed parts, such as the segments of an SMS; 0 if the channel has none."""
         return 0
 
     def when_ambiguous(self, template: CompiledTemplate, _content: Content, /) -> WhenAmbiguous:
@@ -337,7 +339,7 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         outbound_messages: Mapping[str, OutboundMessage[Content, Target]],
         outcomes: Mapping[str, Outcome],
     ) -> None:
-        """Process the outcomes of one attempt, by key. This may be called twice."""
+        """A hook that gets the outcome for each target after an attempt. It may be called twice."""
 
     async def recipient_refused(self, outbound: OutboundMessage[Content, Target], refused: Refused) -> None:
         """Store that the address or device no longer works."""

@@ -7,20 +7,21 @@ from contextlib import suppress
 from typing import Final, TypeVar
 
 GROUP_SIZE: Final = 5
-"""How many messages start in one pass of the event loop. More urgent ones can pass between two groups."""
+"""How many messages start in one iteration of the event loop. More urgent ones can pass in between."""
 
 T = TypeVar("T")
 
 
 class ConcurrencyLimit:
-    """At most `limit` places are taken at the same time. Callers get them in the order of arrival.
+    """A semaphore with `limit` slots, whose callers can take several at a time, in the order of arrival.
 
-    `max_wait(wanted, free)` is how many seconds the next caller waits for more free places. It then gets
-    those that there are.
+    `max_wait(wanted, free)` is how many seconds the next caller waits for more free slots. It then gets those
+    that there are.
     """
 
     def __init__(self, limit: int, max_wait: Callable[[int, int], float] = lambda *_: 0.0) -> None:
-        self._limit = self._free = limit
+        self._limit = limit
+        self._free = limit
         self._max_wait = max_wait
         self._waiting: deque[tuple[int, asyncio.Future[int]]] = deque()
         self._timer: asyncio.TimerHandle | None = None
@@ -28,11 +29,11 @@ class ConcurrencyLimit:
 
     @property
     def is_crowded(self) -> bool:
-        """Whether callers wait for at least half of the places."""
+        """Whether callers wait for at least half of the slots."""
         return 2 * sum(wanted for wanted, _ in self._waiting) >= self._limit
 
     async def enter(self, wanted: int = 1, *, ahead: bool = False) -> int:
-        """Take from one to `wanted` places, until `leave`. Returns how many. `ahead` skips other callers."""
+        """Take from one to `wanted` slots, until `leave`. Returns how many. `ahead` skips other callers."""
         wanted = min(wanted, self._limit)
         if self._free >= wanted and (ahead or not self._waiting) and not self._max_wait(wanted, self._free):
             self._free -= wanted
@@ -49,28 +50,34 @@ class ConcurrencyLimit:
             raise
 
     def leave(self, slots: int = 1) -> None:
-        """Release places."""
+        """Release slots."""
         self._free += slots
         self._schedule_admission()
 
     def _schedule_admission(self) -> None:
+        """Set the timer after which the first waiting caller gets the free slots."""
         if not (self._waiting and self._free):
             return
         wanted, waiter = self._waiting[0]
-        loop, seconds = waiter.get_loop(), self._max_wait(wanted, self._free)
+        loop = waiter.get_loop()
+        seconds = self._max_wait(wanted, self._free)
         due = loop.time() + seconds
         if self._timer is not None:
             if self._due <= due:
                 return
             self._timer.cancel()
-        self._timer, self._due = loop.call_later(seconds, self._admit_waiters), due
+        self._timer = loop.call_later(seconds, self._admit_waiters)
+        self._due = due
 
     def _admit_waiters(self) -> None:
-        self._timer, is_due = None, True
+        """Give the free slots to waiting callers. Only the first may get fewer than it wants."""
+        self._timer = None
+        is_due = True
         while self._waiting and self._free and (is_due or self._waiting[0][0] <= self._free):
             wanted, waiter = self._waiting.popleft()
             if not waiter.cancelled():
-                slots, is_due = min(wanted, self._free), False
+                slots = min(wanted, self._free)
+                is_due = False
                 self._free -= slots
                 waiter.set_result(slots)
         self._schedule_admission()

@@ -30,7 +30,7 @@ class ProviderAccepted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=
 
 @dataclass(frozen=True, slots=True)
 class Refused:
-    """A provider rejected the message, and this is the owner of the error.
+    """A provider rejected the message. `owner` is the cause, such as the recipient or an outage.
 
     `retry_after` is in seconds, if the provider asked for a delay. `dead`: the provider is sure that the
     address or device no longer exists, so nothing is sent to it again. Without `provider_wide`, a throttle
@@ -66,14 +66,17 @@ ProviderResponse = ProviderAccepted | Refused
 
 
 def more_certain_response(lost: Refused, second: ProviderResponse) -> ProviderResponse:
-    """The more certain one of a lost response and the response to a second request with the same key."""
+    """Decide the outcome of a request that was repeated with the same key after its response was `lost`.
+
+    The `second` response counts if it is final. Otherwise the outcome stays unknown.
+    """
     if isinstance(second, ProviderAccepted) or second.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}:
         return second
     return still_unknown(lost, second)
 
 
 def still_unknown(lost: Refused, second: Refused) -> Refused:
-    """A lost response, after a second request that says nothing about the first."""
+    """Keep the outcome of a `lost` response unknown, and add the error of the repeated request to it."""
     detail = f"{lost.detail}; asked again: {second.detail}"[:DETAIL_CHARS]
     return replace(lost, detail=detail, retry_after=second.retry_after)
 
@@ -107,8 +110,8 @@ class Retry:
     """The message is retried later, after at least `after` seconds.
 
     Without `after`, the retry schedule decides. `counted=False` uses up no attempt, because no provider was
-    called. `is_turn`: the message has a turn of its own at that time, so nothing is added at random.
-    `attempt` is set if a device or destination counts its own attempts (waits.py).
+    called. `is_turn`: that time is reserved for the message, so no jitter is added. `attempt` is set if a
+    device or destination counts its own attempts. `TargetWaits` stores these fields in Redis by their names.
     """
 
     reason: Reason

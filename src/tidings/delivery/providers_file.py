@@ -202,7 +202,7 @@ def _join_domain_name(name: str, table: Mapping[str, Any]) -> str:
 
 
 def _check_domain_providers(table_name: str, allowed: Sequence[str] | None, providers: Providers) -> None:
-    """Each priority needs a provider, because otherwise its messages could never be sent."""
+    """Check that a domain allows a known provider in each lane. Otherwise messages could never be sent."""
     if allowed is None:
         return
     unknown = [name for name in allowed if name not in providers.configs]
@@ -240,6 +240,7 @@ def _normalise_kind(name: str, table: Any, kinds: Any) -> Any:  # noqa: ANN401 -
 
 
 def _convert_table(name: str, table: Any, kind: Any) -> Any:  # noqa: ANN401 - as above
+    """Convert a TOML table to the type `kind`. An error names the table."""
     try:
         return msgspec.convert(table, kind, strict=False)  # numbers from variables are strings
     except msgspec.ValidationError as error:
@@ -258,6 +259,7 @@ def _parse_lane(lane: str, steps: list[str], configs: Mapping[str, ProviderConfi
 
 
 def _parse_weighted_name(lane: str, part: str, configs: Mapping[str, ProviderConfig]) -> tuple[str, float]:
+    """Parse a provider's name with its optional weight, such as `ses:3`."""
     name, _, weight = part.strip().partition(":")
     if name not in configs:
         raise ValueError(f"the lane `{lane}` names `{name}`, which is none of: {', '.join(configs)}")
@@ -271,6 +273,7 @@ def _parse_weighted_name(lane: str, part: str, configs: Mapping[str, ProviderCon
 
 
 def _expand_variables(value: Any, environ: Mapping[str, str]) -> Any:  # noqa: ANN401 - whatever TOML can hold
+    """Replace each `${NAME}` in a TOML value with that environment variable."""
     if isinstance(value, dict):
         return {key: _expand_variables(part, environ) for key, part in value.items()}
     if isinstance(value, list):
@@ -283,6 +286,7 @@ def _expand_variables(value: Any, environ: Mapping[str, str]) -> Any:  # noqa: A
 
 
 def _read_variable(name: str, environ: Mapping[str, str]) -> str:
+    """Read an environment variable. If it is missing, the error suggests a similar name."""
     if name in environ:
         return environ[name]
     alike = [known for known in environ if known.lower() == name.strip().lower()]

@@ -57,6 +57,7 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
     ] = 2.0
 
     def concerns(self) -> dict[str, str]:
+        """The settings that are unsuitable for production, each with an explanation."""
         fault = fault_of_link(self.public_url)
         detail = f"{self.public_url} {fault}. Set TIDINGS_PUBLIC_URL to the gateway's public address"
         return {**super().concerns(), **({"public_url": detail} if fault else {})}
@@ -70,7 +71,7 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
 
     @property
     def slots(self) -> dict[Priority, int]:
-        """How many messages of each lane may be in work at the same time. Lanes never share places."""
+        """How many messages of each lane may be in progress at the same time. Lanes never share slots."""
         return {
             Priority.CRITICAL: self.critical_concurrency,
             Priority.NORMAL: self.concurrency,
@@ -79,5 +80,5 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
 
     @property
     def total_slots(self) -> int:
-        """How many messages of all lanes may be in work at the same time."""
+        """How many messages of all lanes may be in progress at the same time."""
         return sum(self.slots.values())

@@ -5,6 +5,7 @@ from litestar.di import NamedDependency
 from litestar.params import FromQuery, JSONBody
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.email import EmailParts, TestEmail
 from tidings.contracts.messages import DeliveryMessage
@@ -13,7 +14,7 @@ from tidings.contracts.templates import DEFAULT_CATEGORY, TestResult
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact, Preferences
 from tidings.delivery.channel import OutboundMessage
-from tidings.delivery.outcome import Held, ProviderAccepted
+from tidings.delivery.outcome import Failed, Held, ProviderAccepted, Retry
 from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.delivery.worker import ChannelRuntime
 from tidings.email.composed_email import ComposedEmail
@@ -43,19 +44,10 @@ async def send_test_email(
     only ones that the caller can use, separated by commas; empty means all.
     """
     users = runtime.collaborators.users
-    try:
-        is_suppressed = (await users.check_addresses([data.to])).suppressed
-    except (RemoteUnavailable, RemoteProblem) as error:
-        detail = "Cannot check the suppression list, because the user service is not responding"
-        raise Unavailable(detail, code="users_unavailable") from error
-    if is_suppressed:
+    if await _is_suppressed(data.to, users):
         return TestResult(sent=False, provider="none", detail="The address is on the suppression list")
     options = EmailParts(key_senders=list(filter(None, senders.split(","))))
-    try:
-        found = await users.category(category)
-    except (RemoteUnavailable, RemoteProblem) as error:
-        return TestResult(sent=False, provider="none", detail=retry_for_service_outage("users", error).detail)
-    sender = await SenderLookup(own_senders, users).of(options, found)
+    sender = await _find_sender(options, category, own_senders, users)
     if not isinstance(sender, EmailSender):
         return TestResult(sent=False, provider="none", detail=sender.detail)
     trial = new_id()
@@ -71,6 +63,25 @@ async def send_test_email(
     contact = Contact(user_id=trial, email=data.to, preferences=Preferences())
     outbound = OutboundMessage(message, contact, data.to, ComposedEmail(data.email, sender))
     # A test email needs no claim: it is sent once, and the caller may repeat it.
-    answer = await runtime.router.send(outbound, None, trace=Trace(), when_ambiguous=WhenAmbiguous.GIVE_UP)
-    provider = "none" if isinstance(answer, Held) else answer.provider
-    return TestResult(sent=isinstance(answer, ProviderAccepted), provider=provider, detail=answer.detail)
+    response = await runtime.router.send(outbound, None, trace=Trace(), when_ambiguous=WhenAmbiguous.GIVE_UP)
+    provider = "none" if isinstance(response, Held) else response.provider
+    return TestResult(sent=isinstance(response, ProviderAccepted), provider=provider, detail=response.detail)
+
+
+async def _is_suppressed(address: str, users: UsersClient) -> bool:
+    try:
+        found = await users.check_addresses([address])
+    except (RemoteUnavailable, RemoteProblem) as error:
+        detail = "Cannot check the suppression list, because the user service is not responding"
+        raise Unavailable(detail, code="users_unavailable") from error
+    return bool(found.suppressed)
+
+
+async def _find_sender(
+    options: EmailParts, category_id: str, own_senders: EmailSenders, users: UsersClient
+) -> EmailSender | Failed | Retry:
+    try:
+        category = await users.category(category_id)
+    except (RemoteUnavailable, RemoteProblem) as error:
+        return retry_for_service_outage("users", error)
+    return await SenderLookup(own_senders, users).of(options, category)

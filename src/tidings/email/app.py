@@ -67,7 +67,8 @@ async def open_email(
     settings: EmailSettings,
 ) -> AsyncIterator[tuple[worker.ChannelRuntime, Mapping[str, Webhook]]]:
     """The pipeline of the email channel without its consumers, and the webhooks of its providers."""
-    providers, senders = settings.providers(), settings.senders()
+    providers = settings.providers()
+    senders = settings.senders()
     tokens = ServiceTokens("email", *settings.service_secrets)
     # Attachments and Amazon's certificates come from the public Internet, or from these hosts.
     hosts = frozenset(settings.attachment_hosts) | simulated_hosts(providers.configs.values())
@@ -128,7 +129,8 @@ def _accepting_bounces(
     domains = [one.bounce_domain for one in senders.domains.values() if one.bounce_domain]
     if settings.bounce_port is None or not domains:
         return nullcontext()
-    publish, paths = receipts_publisher(broker, Channel.EMAIL), _return_path(settings)
+    publish = receipts_publisher(broker, Channel.EMAIL)
+    paths = _return_path(settings)
     return bounce_mailbox(paths, publish, host=settings.host, port=settings.bounce_port, hostname=domains[0])
 
 

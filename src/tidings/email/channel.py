@@ -106,8 +106,9 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         return content.file_bytes >= LARGE_BYTES
 
     def with_copies(self, outbound: OutboundEmail) -> OutboundEmail:
-        """The email with its copies. If a link acts for the user, each copy is sent apart, without it."""
-        parts, content = outbound.message.email, outbound.content
+        """The email with its copies. If a link acts for the user, copies are sent separately, without it."""
+        parts = outbound.message.email
+        content = outbound.content
         if parts is None or not (parts.cc or parts.bcc):
             return outbound
         inert = replace(content, email=with_inert_links(content.email))
@@ -141,6 +142,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
             )
 
     async def _with_text(self, email: RenderedEmail | None) -> RenderedEmail | None:
+        """Generate the plain text from the HTML, if the email has none."""
         if email is None or email.html is None or email.text is not None:
             return email
         return msgspec.structs.replace(email, text=await self.renderer.text_of(email.html))

@@ -70,7 +70,8 @@ def parts_of(outbound: OutboundEmail) -> EmailParts:
     If the request names no address for replies, this is the sender's. Its own headers for unsubscribing
     apply if the email has no link of ours, and never to a copy.
     """
-    parts, left_out = outbound.message.email or _NOTHING_ELSE, outbound.content.left_out
+    parts = outbound.message.email or _NOTHING_ELSE
+    left_out = outbound.content.left_out
     reply_to = outbound.content.sender.reply_to
     if reply_to and not parts.replies:
         parts = structs.replace(parts, reply_to=reply_to)
@@ -84,7 +85,8 @@ def parts_of(outbound: OutboundEmail) -> EmailParts:
 
 def from_of(outbound: OutboundEmail) -> NamedAddress:
     """The name and the address in From."""
-    parts, shown = outbound.message.email or _NOTHING_ELSE, outbound.content.sender.shown
+    parts = outbound.message.email or _NOTHING_ELSE
+    shown = outbound.content.sender.shown
     if not parts.from_name or (parts.from_name_for or shown.address).casefold() != shown.address.casefold():
         return shown
     return shown.used_by(parts.from_name, via=bool(parts.key_senders))
@@ -95,7 +97,8 @@ def copies_of(outbound: OutboundEmail) -> dict[str, str]:
     parts = outbound.message.email
     if parts is None or outbound.only_copy is not None:
         return {}
-    left_out, apart = outbound.content.left_out, outbound.apart
+    left_out = outbound.content.left_out
+    apart = outbound.apart
     return {key: one for key, one in parts.copies.items() if one not in left_out and key not in apart}
 
 

@@ -134,7 +134,7 @@ class FileMemory:
             gc.collect()
 
     def _book_return(self, size: int, slots: int) -> float:
-        """Seconds until the turn of an email of this size, at best. If it is early, it is parked again."""
+        """Seconds until there is memory for such an email, at best. If it is early, it is parked again."""
         fastest = min(self._durations, default=ASSUMED_SECONDS)
         share = max(size / self._size, 1 / slots)
         return SHORTEST_HOLD + self._return_times.reserve(min(fastest, MAX_ASSUMED_SECONDS) * share)

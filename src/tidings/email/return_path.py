@@ -64,8 +64,10 @@ class ReturnPath:
         found = _LOCAL_PART.fullmatch(local.lower())
         if found is None:
             return None
-        raw, suffix = b32decode(found["token"].upper()), found["copy"] or ""
-        content, signature = raw[:-_SIGNATURE_BYTES], raw[-_SIGNATURE_BYTES:]
+        raw = b32decode(found["token"].upper())
+        suffix = found["copy"] or ""
+        content = raw[:-_SIGNATURE_BYTES]
+        signature = raw[-_SIGNATURE_BYTES:]
         signed = [
             key for key in self._keys if hmac.compare_digest(signature, _signature(key, content, suffix))
         ]

@@ -120,7 +120,8 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
         force_setattr(self, "email_sender", sender)
 
     def concerns(self) -> dict[str, str]:
-        providers, domain = self.providers(), parseaddr(self.sender)[1].rpartition("@")[2]
+        providers = self.providers()
+        domain = parseaddr(self.sender)[1].rpartition("@")[2]
         concerns = {**super().concerns(), **simulator_concerns(providers)}
         if is_reserved(domain):
             concerns["sender"] = f"{domain} is an example. Set TIDINGS_EMAIL_SENDER to an address of yours"

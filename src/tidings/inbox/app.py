@@ -48,7 +48,8 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
         open_collaborators(Channel.INBOX, settings) as given,
     ):
         trimmer = Trimmer(RetentionStore(database), most=settings.max_messages)
-        changes, due = InboxChanges(), ReportsDue()
+        changes = InboxChanges()
+        due = ReportsDue()
         provider = InboxProvider(ArrivalStore(database), trimmer.note)
         providers = providers_in_order({provider.name: InboxConfig()})
         jobs = _jobs(settings, database, given, trimmer=trimmer, changes=changes, due=due)
@@ -78,7 +79,8 @@ def _jobs(
     changes: InboxChanges,
     due: ReportsDue,
 ) -> Jobs:
-    store, url = RetentionStore(database), settings.database_direct_url or settings.database_url
+    store = RetentionStore(database)
+    url = settings.database_direct_url or settings.database_url
     reports = partial(EngagementStore(database).hand_over, given.reporter)
     old = partial(store.delete_old, days=settings.retention_days)
     erasures = partial(follow_erasures, store, given.users)

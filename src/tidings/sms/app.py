@@ -40,7 +40,8 @@ SMS_RECEIPTS: Final = ReceiptRules(
 @asynccontextmanager
 async def open_app(settings: SmsSettings) -> AsyncIterator[Litestar]:
     """The application, which sends text messages and accepts their receipts for as long as the block runs."""
-    providers, countries = settings.providers(), UnlistedCountries()
+    providers = settings.providers()
+    countries = UnlistedCountries()
     tokens = ServiceTokens("sms", *settings.service_secrets)
     async with (
         open_outbound(allow=simulated_hosts(providers.configs.values())) as outbound,

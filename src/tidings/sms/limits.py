@@ -38,7 +38,7 @@ WITHOUT_REDIS_SECONDS: Final = 30.0
 """The time after which all other messages are tried again."""
 SHORTEST_WAIT: Final = 300.0
 LONGEST_WAIT: Final = float(HOUR)
-"""Waiting messages look again after this time, because an operator may have raised the limit."""
+"""Waiting messages check again after this time, because an operator may have raised the limit."""
 BLOCK_DIGITS: Final = 3
 """Numbers are neighbours if they differ only in this many of their last digits."""
 MAX_NAMED: Final = 5
@@ -51,9 +51,9 @@ NEIGHBOURS = Counter(
 )
 
 # Three sorted sets by time: the messages to this number, those to all countries that are not listed, and the
-# numbers in this block. One script decides and writes, so two workers cannot both use the last place.
-# Messages are kept for a day, so repeating a call with the same id changes nothing. The answer is the
-# limit that is reached, the neighbours, and the seconds until the limit has a place again.
+# numbers in this block. One script decides and writes, so two workers cannot both use the last slot.
+# Messages are kept for a day, so repeating a call with the same id changes nothing. The response is the
+# limit that is reached, the neighbours, and the seconds until the limit has a slot again.
 _ADMIT = """
 local at, id, counts = tonumber(ARGV[1]), ARGV[2], ARGV[3] == '1'
 local number_most, others_most, digits = tonumber(ARGV[4]), tonumber(ARGV[5]), ARGV[6]
@@ -133,7 +133,8 @@ class SmsGuard:
     async def _refusal(
         self, outbound: OutboundSms, country: str | None, *, at: datetime, counts: bool
     ) -> Suppressed | Retry | None:
-        phone, limits = outbound.target, self.limits
+        phone = outbound.target
+        limits = self.limits
         is_listed = country in limits.countries
         if not is_listed and not limits.other_countries_per_day:
             detail = f"Text messages are not sent to {country or 'satellite phones'}. {_remedy(country)}"
@@ -163,18 +164,17 @@ class SmsGuard:
             return self._number_limit(priority, seconds) if reached == b"number" else None
         maximum = limits.other_countries_per_day
         detail = (
-            f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their {maximum} text "
-            f"messages within a day{reserve_note(maximum, share_of(maximum, priority))}. {_remedy(country)}"
+            f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their "
+            f"{maximum} text messages within a day{reserve_note(maximum, share_of(maximum, priority))}. "
+            f"{_remedy(country)}"
         )
         return _at_limit(Reason.COUNTRY_LIMIT, detail, priority, seconds)
 
     async def forecast(self, wanted: NewForecast) -> Sequence[RequestWarning]:
         """A warning if the limit for other countries is too small for these recipients."""
         others = {one: count for one, count in wanted.countries.items() if one not in self.limits.countries}
-        recipients, share = (
-            sum(others.values()),
-            share_of(self.limits.other_countries_per_day, wanted.priority),
-        )
+        recipients = sum(others.values())
+        share = share_of(self.limits.other_countries_per_day, wanted.priority)
         try:
             used = await self.redis.zcount(self._other_countries, f"({wanted.at.timestamp() - DAY}", "+inf")
         except UNREACHABLE:
@@ -189,7 +189,8 @@ class SmsGuard:
         )
         if share:
             code = "waits_for_country_limit"
-            detail += f" The limit for other countries has room for {left:,}. {describe_wait(recipients - left, share)}"
+            detail += f" The limit for other countries has room for {left:,}. "
+            detail += describe_wait(recipients - left, share)
         else:
             code = "country_not_allowed"
             detail += " They get nothing, because TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY is 0."
@@ -212,7 +213,8 @@ class SmsGuard:
     def _without_redis(
         self, outbound: OutboundSms, at: float, *, is_listed: bool, counts: bool
     ) -> Suppressed | Retry | None:
-        sent, notification_id = self._sent, outbound.message.notification_id
+        sent = self._sent
+        notification_id = outbound.message.notification_id
         while sent and sent[0][0] <= at - HOUR:
             sent.popleft()
         if any(one == notification_id for _, one, _ in sent):
@@ -236,13 +238,14 @@ class SmsGuard:
         maximum = self.limits.number_per_hour
         detail = (
             f"The number has used up its {maximum} text messages within an hour"
-            f"{reserve_note(maximum, share_of(maximum, priority))}. TIDINGS_SMS_NUMBER_PER_HOUR changes the limit"
+            f"{reserve_note(maximum, share_of(maximum, priority))}. "
+            "TIDINGS_SMS_NUMBER_PER_HOUR changes the limit"
         )
         return _at_limit(Reason.NUMBER_LIMIT, detail, priority, seconds)
 
 
 def _at_limit(reason: Reason, detail: str, priority: Priority, seconds: float) -> Suppressed | Retry:
-    """The outcome at a limit that has a place again after these `seconds`."""
+    """The outcome at a limit that has a slot again after these `seconds`."""
     if priority is not Priority.BULK:
         return Suppressed(reason, detail)
     return Retry(reason, detail, after=min(max(seconds, SHORTEST_WAIT), LONGEST_WAIT), counted=False)

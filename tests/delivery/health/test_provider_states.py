@@ -84,7 +84,7 @@ def test_last_refusal_is_about_provider():
     assert (log.counts().calls, latency_percentile(log.counts().latencies, 0.5)) == (0, None)
 
 
-def test_places_of_provider_in_lanes():
+def test_positions_of_provider_in_lanes():
     """A provider's place is the first step that names it, with its share of that step."""
     lanes = {
         Priority.NORMAL: ((("ses", 3.0), ("relay", 1.0)), (("spare", 1.0),)),

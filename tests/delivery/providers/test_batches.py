@@ -32,7 +32,7 @@ async def template_with(world: World, policy: WhenAmbiguous) -> str:
     return await world.templates.add("/templates", body)
 
 
-async def test_batch_needs_one_place_in_the_budget(
+async def test_batch_needs_one_slot_in_the_budget(
     *, ways: Ways, simulator: Simulator, reports: Reports, several: Several, address: str
 ) -> None:
     """Four emails leave although the budget allows one request, and although its response is lost."""

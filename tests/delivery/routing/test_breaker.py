@@ -150,7 +150,7 @@ def test_breaker_closes_after_time_without_failures(breaker: Breaker, clock: Clo
     assert state_of(breaker) is BreakerState.CLOSED
 
 
-def test_cancelled_probe_frees_its_place(breaker: Breaker, clock: Clock) -> None:
+def test_cancelled_probe_frees_its_slot(breaker: Breaker, clock: Clock) -> None:
     """A cancelled call frees its place, and changes nothing else."""
     call(breaker, refused(ErrorOwner.OUTAGE), 5)
     clock.seconds += 5

@@ -51,14 +51,14 @@ async def test_budget_per_second_spaces_reservations(workers: list[Redis]) -> No
     known = sorted(wait for wait in waits if wait is not None)
     assert len(known) == 30
     assert known[0] == 0
-    # The reservations themselves take time, in which places become free, but never faster than that.
+    # The reservations themselves take time, in which slots become free, but never faster than that.
     assert sum(wait <= 2 for wait in known) >= 10
     assert known[-1] <= 29 / 5
     assert all(later - earlier <= 0.21 for earlier, later in pairwise(known))
 
 
 async def test_lower_priorities_do_not_delay_higher_ones(workers: list[Redis]) -> None:
-    """A one-time code does not wait for the places that a broadcast has reserved."""
+    """A one-time code does not wait for the slots that a broadcast has reserved."""
     one, other, _ = shared(workers, ProviderConfig(per_second=0.2))
     assert [await one.reserve(30, Priority.BULK) for _ in range(8)][-1] is None
     assert await other.reserve(30, Priority.CRITICAL) == 0
@@ -68,7 +68,7 @@ async def test_lower_priorities_do_not_delay_higher_ones(workers: list[Redis]) -
 
 
 async def test_waiting_message_lets_higher_priorities_pass(workers: list[Redis]) -> None:
-    """A place that was already reserved moves back, so the budget is not exceeded."""
+    """A slot that was already reserved moves back, so the budget is not exceeded."""
     one, other, _ = shared(workers, ProviderConfig(per_second=2))
     assert await one.acquire_slot(30, Priority.BULK)
     waiting = asyncio.create_task(one.acquire_slot(30, Priority.BULK))
@@ -78,7 +78,7 @@ async def test_waiting_message_lets_higher_priorities_pass(workers: list[Redis])
 
 
 async def test_batch_counts_once_a_second_and_each_message_for_the_day(workers: list[Redis]) -> None:
-    """Seven messages share the only place of these minutes, and use seven places of the day."""
+    """Seven messages share the only slot of these minutes, and use seven slots of the day."""
     one, other, _ = shared(workers, ProviderConfig(per_second=0.001, per_day=10))
     entered = await asyncio.gather(*(one.acquire_slot(30, Priority.BULK, batch_size=100) for _ in range(9)))
     assert entered == [True] * 7 + [False] * 2
@@ -88,8 +88,8 @@ async def test_batch_counts_once_a_second_and_each_message_for_the_day(workers: 
     assert (left.left_this_second, left.left_today) == (0, 3)
 
 
-async def test_each_batch_needs_its_own_place(workers: list[Redis]) -> None:
-    """Messages beyond the size of a batch wait for the next place, until they are cancelled."""
+async def test_each_batch_needs_its_own_slot(workers: list[Redis]) -> None:
+    """Messages beyond the size of a batch wait for the next slot, until they are cancelled."""
     one, other, _ = shared(workers, ProviderConfig(per_second=0.001))
     entering = [asyncio.create_task(one.acquire_slot(30, Priority.BULK, batch_size=3)) for _ in range(6)]
     assert await asyncio.gather(*entering[:3]) == [True] * 3
@@ -103,19 +103,19 @@ async def test_each_batch_needs_its_own_place(workers: list[Redis]) -> None:
     assert not await one.acquire_slot(30, Priority.BULK, batch_size=3)
 
 
-async def test_budget_reserves_nothing_beyond_patience(workers: list[Redis]) -> None:
-    """A caller that would have to wait too long gets no place, and uses none up."""
+async def test_budget_reserves_nothing_beyond_max_wait(workers: list[Redis]) -> None:
+    """A caller that would have to wait too long gets no slot, and uses none up."""
     budget, other, _ = shared(workers, ProviderConfig(per_second=0.04))
     assert await budget.reserve(1) == 0
     assert [await budget.reserve(1) for _ in range(5)] == [None] * 5
-    assert budget.seconds_until_ready(Priority.BULK) == 0  # a longer patience would be enough
+    assert budget.seconds_until_ready(Priority.BULK) == 0  # a longer wait would be enough
     wait = await other.reserve(MAX_BUDGET_WAIT)
     assert wait is not None
     assert 0 < wait <= 25
 
 
 async def test_budget_knows_when_asking_again_is_pointless(workers: list[Redis]) -> None:
-    """If even the longest patience does not reach the next place, the budget says how long to wait."""
+    """If even the longest wait does not reach the next slot, the budget says how long to wait."""
     budget = shared(workers, ProviderConfig(per_second=0.01))[0]
     assert await budget.reserve(MAX_BUDGET_WAIT) == 0
     assert await budget.reserve(MAX_BUDGET_WAIT) is None

@@ -1,4 +1,4 @@
-"""The places of a worker that one provider may use."""
+"""The slots of a worker that one provider may use."""
 
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.routing.bulkhead import MAX_PARK_SECONDS, SLOW_SECONDS, ProviderBulkhead

@@ -35,7 +35,7 @@ def test_slow_server_gets_more_emails_at_a_time() -> None:
     assert 10 < most_at_once(SmtpScheduler(50), 0.03) < 30
 
 
-def test_silent_server_does_not_block_emails() -> None:
+def test_unresponsive_server_does_not_block_emails() -> None:
     """While no email gets a reply, the next ones are still sent, up to the limit of connections."""
     scheduler = SmtpScheduler(30)
     add(scheduler, 40)
@@ -49,7 +49,7 @@ def test_silent_server_does_not_block_emails() -> None:
     assert (scheduler.taken, scheduler.waiting) == (0, 0)
 
 
-def test_cancelled_emails_free_their_places() -> None:
+def test_cancelled_emails_free_their_slots() -> None:
     """Emails that are cancelled, while they wait or at the start of their turn, make room for others."""
     scheduler = SmtpScheduler(50)
     for request in reversed(add(scheduler, 13)):
@@ -60,7 +60,7 @@ def test_cancelled_emails_free_their_places() -> None:
 
 
 def test_critical_email_does_not_wait_for_others() -> None:
-    """Bulk and normal emails leave places for critical ones. If there is one place, critical goes first."""
+    """Bulk and normal emails leave slots for critical ones. If there is one slot, critical goes first."""
     for size in (1, 4):
         scheduler = SmtpScheduler(size)
         add(scheduler, 10, Priority.BULK)

@@ -11,9 +11,14 @@ from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.providers.http import AcceptedMessage, ApiReply
 
-TITLE_CHARS, DESCRIPTION_CHARS, BUTTON_CHARS = 256, 4_096, 80
-TITLE_URL_CHARS, BUTTON_URL_CHARS = 2_048, 512
-_ACTION_ROW, _BUTTON, _LINK_STYLE = 1, 2, 5
+TITLE_CHARS = 256
+DESCRIPTION_CHARS = 4_096
+BUTTON_CHARS = 80
+TITLE_URL_CHARS = 2_048
+BUTTON_URL_CHARS = 512
+_ACTION_ROW = 1
+_BUTTON = 2
+_LINK_STYLE = 5
 _GONE = frozenset({(HTTPStatus.NOT_FOUND, 10015), (HTTPStatus.UNAUTHORIZED, 50027)})
 """Unknown webhook, and invalid webhook token. Discord restricts senders that keep using them."""
 _INVALID_FORM = 50035

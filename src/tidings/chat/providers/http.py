@@ -37,7 +37,8 @@ _HEADERS = {**JSON, "User-Agent": f"tidings/{tidings.__version__}"}
 _WORD = re.compile(r"[a-zA-Z0-9]+")
 _URL = re.compile(r"https?(?::|%3A)\S+", re.IGNORECASE)
 _ORIGIN = re.compile(r"^[^/]*//([^/?#]*@)?[^/?#]*")
-_SHORTEST_PIECE, _LONGEST_PIECE = 4, 8
+_SHORTEST_PIECE = 4
+_LONGEST_PIECE = 8
 _NOT_KEPT = "The text is not kept, because it could quote a secret of the message"
 
 
@@ -109,7 +110,8 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
         target = outbound.target
         if isinstance(reply, Refused):
             return _naming(target, reply)
-        url, has_secrets = self._url(target), bool(outbound.message.secrets)
+        url = self._url(target)
+        has_secrets = bool(outbound.message.secrets)
         verdict = self._interpret_reply(reply, url)
         if not isinstance(verdict, AcceptedMessage):
             refused = self._rejected(reply, verdict, url, target.secret or "", has_secrets=has_secrets)

@@ -15,7 +15,10 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.providers.http import AcceptedMessage, ApiReply
 from tidings.delivery.providers.statuses import owner_of_status
 
-HEADER_CHARS, SECTION_CHARS, BUTTON_CHARS, TEXT_CHARS = 150, 3_000, 75, 4_000
+HEADER_CHARS = 150
+SECTION_CHARS = 3_000
+BUTTON_CHARS = 75
+TEXT_CHARS = 4_000
 _GONE = frozenset(
     {
         "channel_is_archived",

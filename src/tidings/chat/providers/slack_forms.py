@@ -51,7 +51,8 @@ class Slack:
 class _Mattermost(Slack):
     """Only a link with a label gets no preview, which would open it (`getFirstLinkAndImages`)."""
 
-    url, reads_blocks = r"/hooks/[a-z0-9]{26}/?$", False
+    url = r"/hooks/[a-z0-9]{26}/?$"
+    reads_blocks = False
 
     def escaped(self, text: str) -> str:
         text = _MATTERMOST_MARKUP.sub(lambda found: f"{found[0][:-1]}\\{found[0][-1]}", text)
@@ -64,7 +65,8 @@ class _Mattermost(Slack):
 class _RocketChat(Slack):
     """Nothing escapes the bar of `<url|label>`, so it becomes a character that looks the same."""
 
-    url, reads_blocks = r"/hooks/([a-zA-Z0-9]{17}|[0-9a-f]{24})/[^/]+/?$", False
+    url = r"/hooks/([a-zA-Z0-9]{17}|[0-9a-f]{24})/[^/]+/?$"
+    reads_blocks = False
 
     def escaped(self, text: str) -> str:
         return _ROCKET_ESCAPED.sub(r"\\\g<0>", _ROCKET_JOINED.sub(_JOINER, text.replace("|", "\u2502")))
@@ -79,7 +81,8 @@ class _RocketChat(Slack):
 class _Zulip(Slack):
     """Zulip shows backslashes, but reads entities. It converts Slack's emphasis also in a link."""
 
-    url, reads_blocks = r"/v1/external/slack_incoming/?$", False
+    url = r"/v1/external/slack_incoming/?$"
+    reads_blocks = False
 
     def escaped(self, text: str) -> str:
         return _ZULIP_MARKUP.sub(lambda found: f"&#{ord(found[0])};", text)
@@ -94,7 +97,8 @@ class _Zulip(Slack):
 class _Unknown(_Mattermost):
     """Any other server. It may be Slack behind a proxy, or read Markdown. A web page is not a success."""
 
-    url, reads_blocks = "", True
+    url = ""
+    reads_blocks = True
 
     def confirms(self, reply: ApiReply) -> bool:
         return not reply.text.startswith("<") and reply.members.get("ok") is not False

@@ -23,7 +23,9 @@ class Draft:
     """
 
     def __init__(self, content: RenderedChat, *, with_buttons: bool = True) -> None:
-        self.title, self.body, self.link = content.title, content.body, content.link
+        self.title = content.title
+        self.body = content.body
+        self.link = content.link
         self.actions = content.actions
         self.changes: dict[str, None] = {}
         self._with_buttons = with_buttons

@@ -16,7 +16,7 @@ AUDIENCE = "$.audience"
 
 
 class Forecasts:
-    """Compares a number of recipients with the rest of each allowance. Nothing is reserved."""
+    """Predicts whether a broadcast exceeds the remaining daily limits. Nothing is reserved."""
 
     def __init__(self, channel: DeliveryChannel[Any, Any], routes: Routes[Any, Any], file: Providers) -> None:
         self._channel = channel
@@ -24,11 +24,12 @@ class Forecasts:
         self._file = file
 
     async def predict(self, wanted: NewForecast) -> Forecast:
+        """Collect a warning for each limit or budget that is too small for a broadcast."""
         own = await self._channel.forecast(wanted)
         return Forecast(warnings=[*own, *await self._budget_warnings(wanted)])
 
     async def _budget_warnings(self, wanted: NewForecast) -> Sequence[RequestWarning]:
-        """The providers of a lane take over from each other, so their budgets add up."""
+        """Warn if a broadcast exceeds the daily budgets. Providers fail over, so those of a lane add up."""
         names = list(dict.fromkeys(name for step in self._file.lanes[wanted.priority] for name, _ in step))
         is_today = wanted.at.astimezone(UTC).date() <= now().date()
         per_day = left = 0
@@ -44,8 +45,8 @@ class Forecasts:
             return []
         detail = (
             f"The daily budget of {' and '.join(names)} has room for {left:,} of the {wanted.recipients:,} "
-            f"recipients. {describe_wait(wanted.recipients - left, per_day)} To send sooner, raise `per_day` in "
-            "the providers file"
+            f"recipients. {describe_wait(wanted.recipients - left, per_day)} To send sooner, "
+            "raise `per_day` in the providers file"
         )
         return [RequestWarning(code="waits_for_budget", field=AUDIENCE, message=detail)]
 

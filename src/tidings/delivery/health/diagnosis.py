@@ -40,7 +40,7 @@ def provider_checks(channel: str, routes: Routes[Any, Any]) -> Sequence[Diagnost
 
 
 async def _check_recent_sends(channel: str, subject: Subject, route: Route[Any, Any]) -> Iterable[Finding]:
-    """Problems that a login does not show: a relay may accept every login, and reject every message."""
+    """Report pauses and rejections of real sends. A relay may accept every login, but no message."""
     if route.seconds_until_ready() or route.breaker.state is not BreakerState.CLOSED:
         response = mask_address(route.detail)[:DETAIL_CHARS]
         if not route.seconds_until_ready() and route.reason is Reason.PROVIDER_UNAVAILABLE:
@@ -60,7 +60,8 @@ async def _check_recent_sends(channel: str, subject: Subject, route: Route[Any, 
             "address or your sender. Then replay the dead letters"
         )
         return [subject.error(detail, remedy)]
-    if (held := route.first_waiting_lane()).seconds_until_ready():
+    held = route.first_waiting_lane()
+    if held.seconds_until_ready():
         detail = f"Notifications with the priority `{held.lane}` or lower cannot use it: {held.detail}"
         return [subject.warning(detail, remedy_for(Reason.BUDGET_SPENT, "") or "")]
     return []
@@ -74,7 +75,7 @@ def _rejected_sender_finding(subject: Subject, route: Route[Any, Any]) -> Findin
 
 
 class _CredentialsCheck:
-    """The last result of testing our credentials with one provider."""
+    """Tests our credentials with one provider, and caches the result."""
 
     def __init__(self, channel: str, route: Route[Any, Any]) -> None:
         self._channel = channel
@@ -84,6 +85,7 @@ class _CredentialsCheck:
         self._expires_at = 0.0
 
     async def examine(self) -> Iterable[Finding]:
+        """Return the cached findings, or probe the provider again if they have expired."""
         if monotonic() >= self._expires_at:
             asked_at = now()
             result = await self._route.provider.probe()

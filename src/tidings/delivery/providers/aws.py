@@ -45,6 +45,7 @@ class AwsProvider(HttpProvider[Content, Target]):
         self._used_keys: list[AwsKey] = []
 
     async def _authorise(self, request: ApiRequest) -> ApiRequest | Refused:
+        """Sign the request with the current key (Signature Version 4)."""
         try:
             key = await self._current_key()
         except NoAwsKey as error:
@@ -54,13 +55,16 @@ class AwsProvider(HttpProvider[Content, Target]):
             self._used_keys = [*self._used_keys[-1:], key]
             parts = [(one.session_token, one.secret_access_key, one.access_key_id) for one in self._used_keys]
             self._set_secrets(*(part for secrets in parts for part in secrets if part))
-        method, url, body = request.method, request.url, request.body
+        method = request.method
+        url = request.url
+        body = request.body
         signing = partial(sign, method, url, request.headers, body, key=key, scope=self._scope, at=now())
         headers = await asyncio.to_thread(signing) if len(body) >= _THREAD_FROM_BYTES else signing()
         return ApiRequest(url, headers, body, method)
 
     async def _send_request(self, request: ApiRequest) -> ApiReply:
-        keys, reply = self._current_key, await super()._send_request(request)
+        keys = self._current_key
+        reply = await super()._send_request(request)
         # A key can end before its time. Requests that were running together discard it only once.
         if keys is self._current_key and error_code(reply) == "ExpiredTokenException":
             self._current_key = self._new_keys()
@@ -68,7 +72,7 @@ class AwsProvider(HttpProvider[Content, Target]):
 
 
 def error_code(reply: ApiReply) -> str:
-    """The error code.
+    """The AWS error code in a response.
 
     There are three forms: `Code`, `Code:http://...` in the header, `prefix#Code` in the body.
     """

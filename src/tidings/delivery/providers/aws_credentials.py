@@ -64,7 +64,7 @@ def check_credentials(config: AwsFields) -> None:
 
 
 class NoAwsKey(Exception):
-    """The source has no key. The message says why."""
+    """Raised if no AWS key can be obtained. The message says why."""
 
     def __init__(self, owner: ErrorOwner, detail: str) -> None:
         super().__init__(detail)
@@ -80,7 +80,7 @@ Raises:
 
 
 def create_key_source(name: str, config: AwsFields) -> CurrentKey:
-    """The keys of the provider `name`. No source is contacted before the first key is needed.
+    """Create the function that returns a provider's current AWS key. It fetches none before it is called.
 
     Raises:
         SettingsError: the provider needs botocore, which is not installed.
@@ -101,7 +101,10 @@ def create_key_source(name: str, config: AwsFields) -> CurrentKey:
 
 
 class _RenewedKeys:
-    """The keys of one source. All messages share one renewal, and do not wait for it while the key lasts."""
+    """Caches and renews a temporary AWS key.
+
+    All messages share one renewal, and do not wait for it while the old key is valid.
+    """
 
     def __init__(self, source: CredentialSource, region: str, seconds: float) -> None:
         self._source = source
@@ -112,6 +115,7 @@ class _RenewedKeys:
         self._renewal: asyncio.Task[AwsKey | NoAwsKey] | None = None
 
     async def current(self) -> AwsKey:
+        """Return a valid key, and start a renewal if one is due."""
         if self._renewal is None or self._renewal.done():
             if self._key is not None and not self._expires_within(None):
                 return self._key
@@ -129,7 +133,7 @@ class _RenewedKeys:
         return result
 
     def _expires_within(self, seconds: int | None) -> bool:
-        """Without `seconds`, botocore decides when a renewal is due. Permanent keys never expire."""
+        """Whether the key expires within `seconds`. With None, botocore decides. Permanent keys never do."""
         return hasattr(self._credentials, "refresh_needed") and bool(
             self._credentials.refresh_needed(seconds)
         )

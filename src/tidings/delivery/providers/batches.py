@@ -51,7 +51,7 @@ class BatchProvider(HttpProvider[Content, Target]):
 
     @abstractmethod
     def _batch_request(self, body: bytes) -> ApiRequest:
-        """The request that sends this array."""
+        """Build the HTTP request for a batch, whose `body` is a JSON array of messages."""
 
     @abstractmethod
     def _split_reply(self, reply: ApiReply) -> Sequence[ApiReply]:
@@ -89,7 +89,7 @@ class BatchProvider(HttpProvider[Content, Target]):
     async def _send_batch(
         self, batch: Sequence[_BatchMember], record_and_claim: RecordAndClaim, *, has_slot: bool
     ) -> None:
-        """Send one batch. The pipeline has reserved a place in the budget only for the first of a list."""
+        """Send one batch. The pipeline has reserved a slot in the budget only for the first of a list."""
         first = batch[0].send
         if not has_slot:
             await first.pace()
@@ -114,7 +114,8 @@ class BatchProvider(HttpProvider[Content, Target]):
     ) -> list[ProviderResponse] | Refused:
         """Repeat a batch with its key. Only a result for each message shows the outcome of the `lost` one."""
         ends_at = monotonic() + min(REPEAT_SECONDS, *(send.retry_window for send in sends))
-        unknown, delay = lost, 0.0
+        unknown = lost
+        delay = 0.0
         while monotonic() + (wait := max(delay, unknown.retry_after or 0)) < ends_at:
             log.warning("batch_repeated", provider=self.name, messages=len(sends), after_seconds=wait)
             # Otherwise batch after batch would end in doubt, and hold its messages for the whole time.
@@ -126,13 +127,14 @@ class BatchProvider(HttpProvider[Content, Target]):
             again = await self._post_batch(request, sends)
             if not isinstance(again, Refused):
                 return again
-            unknown, delay = still_unknown(lost, again), min(2 * delay + 1, LONGEST_DELAY)
+            unknown = still_unknown(lost, again)
+            delay = min(2 * delay + 1, LONGEST_DELAY)
         return unknown
 
     async def _post_batch(
         self, request: ApiRequest, sends: Sequence[Send[Content, Target]]
     ) -> list[ProviderResponse] | Refused:
-        """The answer for each send, or the error of the whole request.
+        """The response for each send, or the error of the whole request.
 
         If an error may be caused by the batch, its message is sent alone.
         """
@@ -151,7 +153,7 @@ class BatchProvider(HttpProvider[Content, Target]):
         ]
 
     def _batch_refusal(self, reply: ApiReply, outbound: OutboundMessage[Content, Target]) -> Refused:
-        """The meaning of a response without a result for each message."""
+        """Interpret a response that lacks a result for each message as an error of the whole batch."""
         response = self._to_response(reply, outbound)
         if not isinstance(response, Refused) or response.owner is ErrorOwner.AMBIGUOUS:
             detail = f"HTTP {reply.status} without a result for each email"
@@ -180,7 +182,7 @@ def _refusal_for_each(error: Refused, sends: Sequence[Send[Any, Any]]) -> list[R
 
 
 def _pack_batches(members: Sequence[_BatchMember]) -> list[list[_BatchMember]]:
-    """The members in batches that are not too large. A member that is too large itself divides none."""
+    """Split messages into batches within the limits. Oversized messages go last, so they divide no batch."""
     batches: list[list[_BatchMember]] = []
     size = 0
     for member in sorted(members, key=lambda one: len(one.body) > MAX_BYTES):

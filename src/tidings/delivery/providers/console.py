@@ -44,5 +44,5 @@ class ConsoleProvider(Provider[Content, Target]):
         return msgspec.json.encode(line).decode()
 
     def _fields(self, outbound: OutboundMessage[Content, Target]) -> dict[str, object]:
-        """The fields of the line, besides the notification's id."""
+        """The fields of the JSON object that is printed, besides the notification's id."""
         return {"to": outbound.target, "content": outbound.content}

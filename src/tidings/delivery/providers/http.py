@@ -41,7 +41,7 @@ _NO_RESPONSE = (aiohttp.ClientError, TimeoutError, OSError)
 
 @dataclass(frozen=True, slots=True)
 class ApiRequest:
-    """One request with its credentials, so it must not be shown."""
+    """An HTTP request to a provider. It contains credentials, so it must not be shown."""
 
     url: URL
     headers: Mapping[str, str]
@@ -77,11 +77,11 @@ class ApiReply:
         return self.decoded(dict[str, Any]) or {}
 
     def field(self, name: str) -> str:
-        """One of the `members` as text; empty if it is missing."""
+        """A field of the JSON body as text; empty if it is missing."""
         return text_of(self.members, name)
 
     def objects(self, name: str) -> list[dict[str, Any]]:
-        """The objects in one of the `members` that should be a list."""
+        """The objects in a list field of the JSON body; empty if the field is not a list."""
         listed = self.members.get(name)
         return [one for one in listed if isinstance(one, dict)] if isinstance(listed, list) else []
 
@@ -151,21 +151,21 @@ class HttpProvider(Provider[Content, Target]):
     def _interpret_reply(
         self, reply: ApiReply, outbound: OutboundMessage[Content, Target]
     ) -> AcceptedMessage | RejectedMessage | None:
-        """The meaning of the response. None means that its status decides."""
+        """Decide whether the provider accepted or rejected the message. With None, the status decides."""
 
     @abstractmethod
     def _ping_request(self) -> ApiRequest:
         """The cheapest request that shows whether the provider responds and accepts our credentials."""
 
     async def _authorise(self, request: ApiRequest) -> ApiRequest | Refused:
-        """The request with credentials that change over time, or the reason why there are none."""
+        """Add short-lived credentials, such as a token, to the request. `Refused` if there are none."""
         return request
 
     def _is_ping_successful(self, reply: ApiReply) -> bool:
         return HTTPStatus.OK <= reply.status < HTTPStatus.MULTIPLE_CHOICES
 
     def _ping_error_owner(self, reply: ApiReply) -> ErrorOwner:
-        """The owner of the error if the response to a ping shows no valid credentials."""
+        """Classify a failed ping, for example as rejected credentials or as an outage."""
         return owner_of_status(reply.status)
 
     async def send(
@@ -197,11 +197,12 @@ class HttpProvider(Provider[Content, Target]):
         if not self._is_ping_successful(reply):
             detail = self._sanitise_text(f"HTTP {reply.status}: {reply.text}")
             if self._ping_error_owner(reply) is ErrorOwner.CREDENTIAL:
-                self._rejection, self._rejected_until = detail, monotonic() + REJECTED_LOGIN_SECONDS
+                self._rejection = detail
+                self._rejected_until = monotonic() + REJECTED_LOGIN_SECONDS
             raise ConnectionError(detail)
 
     async def probe(self) -> ProbeResult | Refused:
-        """Send the same request. If it fails, return the owner of the error."""
+        """Test the credentials with the request of a ping. A failure is returned as `Refused`."""
         request = await self._authorise(self._ping_request())
         if isinstance(request, Refused):
             return request
@@ -230,7 +231,7 @@ class HttpProvider(Provider[Content, Target]):
             return ApiReply(response.status, response.headers, body)
 
     async def _try_request(self, request: ApiRequest) -> ApiReply | Refused:
-        """The response to a request, or the reason why there is none."""
+        """Send a request. A network error is returned as `Refused`: an outage, or an unknown outcome."""
         try:
             return await self._send_request(request)
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
@@ -247,6 +248,7 @@ class HttpProvider(Provider[Content, Target]):
         return reply if isinstance(reply, Refused) else self._to_response(reply, outbound)
 
     def _to_response(self, reply: ApiReply, outbound: OutboundMessage[Content, Target]) -> ProviderResponse:
+        """Convert an HTTP response to `ProviderAccepted` or `Refused`."""
         verdict = self._interpret_reply(reply, outbound)
         if not isinstance(verdict, AcceptedMessage):
             return self._refusal_from_reply(reply, verdict)
@@ -257,7 +259,7 @@ class HttpProvider(Provider[Content, Target]):
         )
 
     def _refusal_from_reply(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
-        """The error in a response. Without a verdict, its status decides."""
+        """Convert an HTTP error to `Refused`. Without a `verdict`, the status decides its owner."""
         verdict = verdict or RejectedMessage(owner_of_status(reply.status), reply.text)
         return Refused(
             self.name,
@@ -280,13 +282,14 @@ class HttpProvider(Provider[Content, Target]):
         self._secrets = (*secrets, *map(quote_plus, secrets))  # some are in a URL or a form
 
     def _sanitise_text(self, text: str) -> str:
+        """Remove secrets and control characters from a provider's text, and shorten it."""
         for secret in self._secrets:  # before the text is cut, because half a secret could remain
             text = text.replace(secret, "***")
         return _UNPRINTABLE.sub(" ", text)[:MAX_DETAIL_CHARS]
 
 
 def text_of(members: Mapping[str, Any], name: str) -> str:
-    """A field that should contain text, as text."""
+    """Read a field of a JSON object as text; empty if it is missing."""
     return str(members.get(name) or "")
 
 

@@ -16,7 +16,7 @@ Resources = TypeVar("Resources")
 
 @dataclass(frozen=True, slots=True)
 class Kind(Generic[Resources]):
-    """One `kind` of the providers file.
+    """A type of provider, such as `smtp`: its config class, and factories for the provider and its webhook.
 
     `provider` and `webhook` get the provider's name, its config and the channel's resources. `webhook`
     returns None if the config has no secret for one, and raises `ValueError` if the secret is not valid.
@@ -28,7 +28,7 @@ class Kind(Generic[Resources]):
 
 
 class Registry(Generic[Resources]):
-    """All kinds of one channel. `config_type` is the union of their configs, for `read_providers`."""
+    """The types of providers that a channel supports. `config_type` is the union of their configs."""
 
     def __init__(self, *kinds: Kind[Resources]) -> None:
         self.by_config = {kind.config: kind for kind in kinds}

@@ -43,7 +43,8 @@ class SandboxProvider(Provider[Content, Target]):
         await before_body()
         if refused := self._refusal(outbound.target):
             return refused
-        notification_id, accepted_at = outbound.message.notification_id, now()
+        notification_id = outbound.message.notification_id
+        accepted_at = now()
         if self._publish is not None:
             receipts = [
                 Receipt(
@@ -67,9 +68,9 @@ class SandboxProvider(Provider[Content, Target]):
         return ProbeResult("It sends nothing, and needs no credentials")
 
     def _refusal(self, _target: Target, /) -> Refused | None:
-        """The error that a magic recipient asks for."""
+        """The simulated rejection for a reserved test recipient; None to accept the message."""
         return None
 
     def _receipts(self, _target: Target, /) -> Sequence[ReceiptKind]:
-        """The events after a message to this recipient was accepted."""
+        """The delivery receipts to simulate after a message to this recipient was accepted."""
         return (ReceiptKind.DELIVERED,)

@@ -43,7 +43,7 @@ _BY_STATUS: Mapping[int, ErrorOwner] = {
 
 
 def owner_of_status(status: int) -> ErrorOwner:
-    """The owner of an error, by its status (RFC 9110, section 15).
+    """Classify an HTTP error by its status: credentials, content, outage and so on (RFC 9110, section 15).
 
     A success that cannot be read is ambiguous. Redirects are never followed.
     """
@@ -71,6 +71,7 @@ def requested_delay(headers: Mapping[str, str], owner: ErrorOwner) -> float | No
 
 
 def _parse_delay(given: str) -> float | None:
+    """The seconds to wait, from a header with a number of seconds, a Unix time or an HTTP date."""
     if not _NUMBER.fullmatch(given):
         return _seconds_until_date(given)
     number = float(given)

@@ -87,6 +87,7 @@ class ProviderWebhooks:
 
 
 def _event_label(event: WebhookEvent | Unrecognised | None) -> str:
+    """The kind of a webhook event, as a label of its metric."""
     if isinstance(event, Unrecognised):
         return "unrecognised"
     if isinstance(event, SubscriptionChange):

@@ -24,7 +24,7 @@ _unless_redis_fails = partial(unless_redis_fails, "receipt_memory_unavailable")
 
 
 class ReceiptMemory:
-    """Stores addresses only as hashes."""
+    """Remembers recent receipts in Redis, to skip duplicates and count bounces. Addresses are hashed."""
 
     def __init__(self, redis: Redis) -> None:
         self._redis = redis
@@ -38,6 +38,7 @@ class ReceiptMemory:
         return [receipt for receipt, mark in zip(events.values(), marks, strict=True) if mark is None]
 
     async def remember(self, receipts: Sequence[Receipt]) -> None:
+        """Mark receipts as applied, so that `unseen` skips their duplicates."""
         with _unless_redis_fails(step="remember"):
             async with self._redis.pipeline(transaction=False) as pipe:
                 for receipt in receipts:
@@ -49,7 +50,8 @@ class ReceiptMemory:
 
         Returns whether 3 emails to the address have soft-bounced in the last 7 days.
         """
-        key, expired = _address_key("soft", address), now().timestamp() - KEPT_SECONDS
+        key = _address_key("soft", address)
+        expired = now().timestamp() - KEPT_SECONDS
         emails = 0
         with _unless_redis_fails(step="note_soft_bounce"):
             async with self._redis.pipeline(transaction=False) as pipe:
@@ -79,8 +81,9 @@ class ReceiptMemory:
         return died_at is None or float(died_at) < at.timestamp()
 
     async def note_subscription(self, change: SubscriptionChange) -> bool:
-        """Whether this is the latest known change of this subscription, and not a repeated opt-in."""
-        key, at = _address_key(f"subscription:{change.provider}:{change.scope}", change.address), change.at
+        """Record an opt-in or opt-out. False if a later change is known, or if it is a repeated opt-in."""
+        key = _address_key(f"subscription:{change.provider}:{change.scope}", change.address)
+        at = change.at
         with _unless_redis_fails(step="note_subscription"):
             if change.wanted and await self._redis.exists(_opt_in_key(change)):
                 return False

@@ -42,6 +42,7 @@ class RejectedWebhooks:
             self._unknown.note(name)
 
     async def _examine(self) -> Iterable[Finding]:
+        """Report the recently rejected webhooks as findings for `tidings doctor`."""
         found = []
         for one in self._invalid.recent():
             subject = Subject(Area.PROVIDERS, f"webhooks of {one.kind}")

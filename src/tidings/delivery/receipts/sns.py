@@ -97,7 +97,8 @@ class SnsVerifier:
         return message
 
     async def _fetch_public_key(self, url: str) -> RSAPublicKey:
-        if (known := self._keys.get(url)) is not None:
+        known = self._keys.get(url)
+        if known is not None:
             return known
         try:
             certificate = x509.load_pem_x509_certificate(await self._fetch_from_amazon(url))
@@ -140,6 +141,7 @@ def simulated_hosts(configs: Iterable[ProviderConfig]) -> frozenset[str]:
 
 
 def _unavailable(why: str) -> Unavailable:
+    """The error to raise if Amazon SNS is not responding."""
     return Unavailable(f"Amazon SNS is not responding: {why}", code="sns_unavailable", retry_after=10)
 
 

@@ -23,7 +23,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class SuppressionRules:
-    """The differences between channels.
+    """How a channel's bounces and opt-outs change the suppression list.
 
     `address` is the field of a contact with the address. `opt_out` is the reason if a recipient has told the
     provider to stop. `has_subscriptions`: this is about one of several subscriptions, so opting in again only
@@ -62,8 +62,11 @@ class SuppressionUpdater:
             await self._memory.remember_opt_in(change)
 
     async def _update_opt_out(self, change: SubscriptionChange) -> None:
-        address, notification_id = change.address, change.notification_id
-        argument, reason, source = self._address_argument(address), self._rules.opt_out, ""
+        address = change.address
+        notification_id = change.notification_id
+        argument = self._address_argument(address)
+        reason = self._rules.opt_out
+        source = ""
         if self._rules.has_subscriptions or change.scope:
             reason = SuppressionReason.UNSUBSCRIBE
             source = f'{change.provider}: unsubscribed from "{change.scope}"'
@@ -79,6 +82,7 @@ class SuppressionUpdater:
             log.warning("subscription_refused", address=address, problem=str(problem))
 
     async def _apply_for_address(self, receipts: Sequence[Receipt]) -> None:
+        """Apply the receipts of one address, kind by kind."""
         for kind in dict.fromkeys(receipt.kind for receipt in receipts):
             await self._apply_kind(kind, [receipt for receipt in receipts if receipt.kind is kind])
 
@@ -101,6 +105,7 @@ class SuppressionUpdater:
                 pass
 
     async def _count_soft_bounces(self, address: str, bounces: Sequence[Receipt]) -> None:
+        """Count soft bounces, and suppress the address if they reach the limit."""
         full = [await self._memory.note_soft_bounce(address, bounce) for bounce in bounces]
         if any(full):
             latest = bounces[-1]
@@ -109,7 +114,8 @@ class SuppressionUpdater:
             await self._suppress(latest, SuppressionReason.HARD_BOUNCE, source)
 
     async def _suppress(self, receipt: Receipt, reason: SuppressionReason, source: str) -> None:
-        address, notification_id = receipt.address, receipt.notification_id
+        address = receipt.address
+        notification_id = receipt.notification_id
         try:
             argument = self._address_argument(address or "")
             await self._users.suppress(
@@ -120,16 +126,19 @@ class SuppressionUpdater:
             log.warning("suppression_refused", address=address, problem=str(problem))
 
     async def _report_success(self, address: str) -> None:
+        """Report to the user service that a message has reached this address."""
         try:
             await self._users.succeeded(**self._address_argument(address))
         except RemoteProblem as problem:
             log.warning("success_refused", address=address, problem=str(problem))
 
     def _address_argument(self, address: str) -> dict[str, Any]:
+        """The address as the keyword argument `email` or `phone`, for the user service."""
         return {self._rules.address: address}
 
 
 def _describe_source(receipt: Receipt) -> str:
+    """The provider and its text, which are stored as the source of a suppression."""
     return f"{receipt.provider}: {receipt.detail or receipt.kind}"
 
 

@@ -129,12 +129,12 @@ def time_from_unix(seconds: float) -> datetime:
 
 
 def clamp_to_now(at: datetime) -> datetime:
-    """A provider's time, at most now."""
+    """Replace a provider's time with the current time if it is in the future."""
     return min(at, now())
 
 
 def join_detail(*parts: str | None) -> str | None:
-    """The provider's message in a form that timelines can store."""
+    """Join the parts of a provider's message into one short text that timelines can store."""
     text = " ".join(part.strip() for part in parts if part).replace("\0", "")
     return text[:DETAIL_CHARS] or None
 
@@ -153,4 +153,5 @@ def _without_nulls(value: Any) -> Any:  # noqa: ANN401 - any JSON
 
 
 def _malformed(error: Exception) -> Malformed:
+    """The error to raise if the body of a webhook cannot be decoded."""
     return Malformed(f"The webhook cannot be read: {error}", code="malformed_webhook")

@@ -66,7 +66,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ReceiptRules:
-    """The differences between channels.
+    """How a channel's delivery receipts are applied and counted.
 
     The name of the channel is also the key of its only recipient in the ledger (`DeliveryChannel.targets`).
     `counted_as` is the kind of a receipt in metrics, which can also be one of the `further_kinds`.
@@ -146,9 +146,10 @@ class ReceiptsConsumer:
     async def _reconcile_with_ledger(
         self, senders: dict[UUID, str], proven: set[UUID], receipt: Receipt
     ) -> None:
-        """If a send had no response, note that it is `proven`, and prevent a repetition.
+        """Record a send in the ledger if only this receipt proves it, so that it is not sent again.
 
-        If it had one, measure it and find its provider.
+        If its outcome was unknown, it is added to `proven`. If the send is recorded already, this measures
+        the delivery time, and adds its provider to `senders`.
         """
         try:
             history = await self.ledger.history(receipt.notification_id)
@@ -184,6 +185,7 @@ class ReceiptsConsumer:
 
 
 def _is_about_user(receipt: Receipt) -> bool:
+    """Whether a receipt applies to the notification's own recipient, and not only to a cc or bcc."""
     # Providers accept an email for all its recipients together, unless a copy was sent alone.
     return not receipt.copy or (receipt.kind is ReceiptKind.ACCEPTED and not receipt.target)
 

@@ -1,1 +1,1 @@
-"""Selects the provider for a message: breakers, budgets, lanes, and the gate where messages wait."""
+"""Selects the provider for a message: failover, circuit breakers, budgets, bulkheads and backpressure."""

@@ -17,7 +17,7 @@ WAITING = Gauge("tidings_gate_waiting", "Messages that wait because no provider 
 
 
 class GateResult(Enum):
-    """The results of waiting at the gate."""
+    """The result of waiting in `Backpressure.enter` for a provider to become available."""
 
     OPEN = auto()
     """Continue."""
@@ -30,7 +30,10 @@ class GateResult(Enum):
 
 
 class Backpressure:
-    """Lets messages pass: all while a provider works, a few during a probe, none while all are paused."""
+    """A gate that holds messages back while the providers are paused.
+
+    All messages pass while a provider works, a few while one is probed, and none while all are paused.
+    """
 
     def __init__(self, channel: Channel, routes: Routes[Any, Any]) -> None:
         self._routes = routes
@@ -43,25 +46,18 @@ class Backpressure:
         return self._routes.capacity(lane) == inf
 
     async def enter(self, lane: Priority, limit: float, messages: int = 1) -> GateResult:
-        """Wait for at most `limit` seconds, with so many messages."""
-        if (result := self._try_enter(lane)) is not None:
+        """Wait for at most `limit` seconds until a provider can be tried. `messages` is for the gauge."""
+        result = self._try_enter(lane)
+        if result is not None:
             return result
         self._waiting.inc(messages)
-        until = monotonic() + limit
         try:
-            while (remaining := until - monotonic()) > 0:
-                # Read this before the state. Otherwise a pause could end between the two, and the wait would
-                # miss it.
-                next_pause_end = self._routes.next_pause_end()
-                if (result := self._try_enter(lane)) is not None:
-                    return result
-                await self._routes.wait_for_change(min(remaining, next_pause_end))
-            return self._try_enter(lane) or GateResult.HELD
+            return await self._wait_for_provider(lane, limit)
         finally:
             self._waiting.dec(messages)
 
     def leave(self) -> None:
-        """End the attempt of a message that has passed `PROBING`."""
+        """Release the slot of a message that has passed with `PROBING`."""
         self._probing -= 1
         self._routes.wake()
 
@@ -70,7 +66,20 @@ class Backpressure:
         self.is_stopping = True
         self._routes.wake()
 
+    async def _wait_for_provider(self, lane: Priority, limit: float) -> GateResult:
+        until = monotonic() + limit
+        while (remaining := until - monotonic()) > 0:
+            # Read this before the state. Otherwise a pause could end between the two, and the wait would
+            # miss it.
+            next_pause_end = self._routes.next_pause_end()
+            result = self._try_enter(lane)
+            if result is not None:
+                return result
+            await self._routes.wait_for_change(min(remaining, next_pause_end))
+        return self._try_enter(lane) or GateResult.HELD
+
     def _try_enter(self, lane: Priority) -> GateResult | None:
+        """Pass the gate without waiting; None if the caller has to wait."""
         if self.is_open(lane):
             return GateResult.OPEN
         if self.is_stopping:

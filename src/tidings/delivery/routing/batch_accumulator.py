@@ -8,11 +8,11 @@ from typing import Final
 
 FILL_SECONDS: Final = 0.25
 """How long a batch waits to become full. This is longer than a request and the next messages usually take.
-Otherwise two half batches would take turns, and use twice as many requests."""
+Otherwise two half batches would alternate, and use twice as many requests."""
 
 
 class BatchAccumulator:
-    """Lets messages continue in batches. `pace` waits until one more request may be made.
+    """Holds messages until a batch is full or due. `pace` waits until one more request may be made.
 
     Messages still join a batch while it waits for `pace`.
     """
@@ -25,7 +25,7 @@ class BatchAccumulator:
         self._running: asyncio.Task[None] | None = None
 
     async def join(self, size: int) -> None:
-        """Wait for a batch of at most `size` messages. All of them continue in one turn of the event loop."""
+        """Wait for a batch of at most `size` messages. They continue in one iteration of the event loop."""
         member = asyncio.get_running_loop().create_future()
         self._waiting.append(member)
         self._size = size
@@ -44,6 +44,7 @@ class BatchAccumulator:
             raise
 
     async def _release_batches(self) -> None:
+        """Wake the waiting messages batch by batch, as fast as the rate limit allows."""
         while self._waiting:
             if len(self._waiting) < self._size:
                 self._full.clear()
@@ -61,5 +62,6 @@ class BatchAccumulator:
         self._running = None
 
     def _take_batch(self) -> list[asyncio.Future[None]]:
-        batch, self._waiting = self._waiting[: self._size], self._waiting[self._size :]
+        batch = self._waiting[: self._size]
+        self._waiting = self._waiting[self._size :]
         return [member for member in batch if not member.cancelled()]

@@ -34,13 +34,15 @@ log = structlog.get_logger(__name__)
 
 @dataclass(slots=True)
 class _Cooldown:
+    """A pause in which the provider is not called: its reason, and when it ends."""
+
     reason: Reason
     detail: str
     until: float
 
 
 class CallPermit:
-    """Permission to make one call. `end` must be called once."""
+    """A circuit breaker's permission to make one call. `end` must be called once."""
 
     def __init__(self, breaker: "Breaker", generation: int) -> None:
         self._breaker = breaker
@@ -48,7 +50,7 @@ class CallPermit:
 
     @property
     def is_revoked(self) -> bool:
-        """Whether the breaker has opened since then, so that the call should not be made."""
+        """Whether the breaker has opened since it gave the permit, so that the call should not be made."""
         return self._breaker.generation != self._generation
 
     def record_response(self, response: ProviderResponse) -> None:
@@ -62,7 +64,7 @@ class CallPermit:
 
 
 class Breaker:
-    """Decides whether a provider may be tried.
+    """The circuit breaker of one provider.
 
     It opens after 5 failures in a row, or if half of the last 20 calls failed (of at least 10 in the last 30
     s). If credentials are rejected, it opens immediately and for longer. Outages and unknown outcomes are
@@ -104,7 +106,7 @@ class Breaker:
 
     @property
     def detail(self) -> str:
-        """The reason why the breaker is not closed, for people."""
+        """A readable explanation of why the breaker is not closed."""
         return self._cooldown.detail if self._cooldown else ""
 
     def age(self) -> float:
@@ -122,7 +124,7 @@ class Breaker:
         return self._probe_slots if self.seconds_until_ready() == 0 else 0
 
     def acquire_permit(self) -> CallPermit | None:
-        """Get permission for a call now; None if there is none."""
+        """Get permission for a call now; None if the breaker is open, or enough probes are running."""
         if self._cooldown is not None:
             if self._in_flight >= self.capacity():
                 return None
@@ -130,7 +132,7 @@ class Breaker:
         return CallPermit(self, self.generation)
 
     def release_permit(self, permit: CallPermit, response: ProviderResponse | None) -> None:
-        """For `CallPermit.end`."""
+        """End a call, and record its response. With a revoked permit, it can only extend the cooldown."""
         if permit.is_revoked:
             if (
                 isinstance(response, Refused)
@@ -150,7 +152,7 @@ class Breaker:
             self._changed()
 
     def record_response(self, response: ProviderResponse) -> None:
-        """For `CallPermit.record_response`."""
+        """Count a response as a success or a failure, which may open or close the breaker."""
         if isinstance(response, ProviderAccepted) or _shows_provider_works(response):
             self._record_success()
         elif not response.provider_wide or response.is_echo:
@@ -165,6 +167,7 @@ class Breaker:
             self._record_failure(response)
 
     def _record_success(self) -> None:
+        """Count a success. A half-open breaker allows one more concurrent call, and finally closes."""
         self._failures_in_a_row = 0
         self._recent.append((self._clock(), True))
         self._last_cooldowns.pop(Reason.PROVIDER_THROTTLED, None)
@@ -179,11 +182,10 @@ class Breaker:
             self._changed()
 
     def _record_failure(self, refused: Refused) -> None:
+        """Count a failure, and open the breaker if the provider needs a pause."""
         self._failures_in_a_row += 1
         self._recent.append((self._clock(), False))
-        since = self._clock() - RECENT_SECONDS
-        recent = [success for at, success in self._recent if at >= since]
-        failed, total = recent.count(False), len(recent)
+        failed, total = self._recent_failures()
         if refused.retry_after is not None:
             detail = f"it asked to be left alone: {refused.detail}"
         elif self._cooldown is not None:
@@ -196,7 +198,14 @@ class Breaker:
             return
         self._start_cooldown(Reason.PROVIDER_UNAVAILABLE, detail, refused.retry_after)
 
+    def _recent_failures(self) -> tuple[int, int]:
+        """How many recent calls have failed, and how many there were."""
+        since = self._clock() - RECENT_SECONDS
+        recent = [success for at, success in self._recent if at >= since]
+        return recent.count(False), len(recent)
+
     def _start_cooldown(self, reason: Reason, detail: str, retry_after: float | None) -> None:
+        """Open the breaker for `retry_after` seconds, or for twice the previous cooldown."""
         first, longest = _COOLDOWN_SECONDS[reason]
         cooldown = min(self._last_cooldowns.get(reason, first / 2) * 2, longest)
         self._last_cooldowns[reason] = cooldown
@@ -205,7 +214,8 @@ class Breaker:
             self._since = self._clock()
         self._cooldown = _Cooldown(reason, detail, self._clock() + seconds)
         self.generation += 1
-        self._probe_slots, self._in_flight = 1, 0
+        self._probe_slots = 1
+        self._in_flight = 0
         self._recent.clear()
         # Rejected credentials are the only state that does not pass without an operator.
         level = log.error if reason is Reason.CREDENTIAL_REFUSED else log.warning
@@ -226,6 +236,7 @@ def _shows_provider_works(refused: Refused) -> bool:
 
 
 def _is_provider_throttle(refused: Refused) -> bool:
+    """Whether a rate limit applies to the whole provider, and not only to one recipient."""
     return refused.owner is ErrorOwner.THROTTLE and refused.provider_wide
 
 

@@ -20,16 +20,16 @@ from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 MAX_BUDGET_WAIT = 30.0
-"""Seconds that a message waits in its worker for a place in the budget, which holds back the queue."""
+"""Seconds that a message waits in its worker for a slot in the budget, which holds back the queue."""
 BURST_SECONDS = 0.1
 """This part of a second's budget may be used at once, so no second exceeds the budget by more than a
 tenth."""
 _KEPT_SECONDS = 2 * 86400
 _LOG_EVERY = 1.0
 
-# The generic cell rate algorithm: `free` is the time of the next place at an even pace, and a place can be
-# used `slack` seconds earlier. All workers share the clock of Redis. Each priority has its own next place,
-# which only higher priorities and itself move. `ahead` counts the places that were taken before those of a
+# The generic cell rate algorithm: `free` is the time of the next slot at an even pace, and a slot can be
+# used `slack` seconds earlier. All workers share the clock of Redis. Each priority has its own next slot,
+# which only higher priorities and itself move. `ahead` counts the slots that were taken before those of a
 # lower priority, which then move by as many.
 _RESERVE = """
 local time = redis.call('TIME')
@@ -43,10 +43,10 @@ local function written(seconds) return string.format('%.6f', seconds) end
 local free = {math.max(now, number(1)), math.max(now, number(2)), math.max(now, number(3))}
 local ahead = {0, number(4), number(5)}
 local count, changed = number(6) == today and number(7) or 0, false
-local function reserve(lane, patience, share, counts, paced)
+local function reserve(lane, max_wait, share, counts, paced)
   if share > 0 and count >= share then return {'day', (today + 1) * 86400 - now, count} end
   local wait = math.max(0, free[lane] - slack - now)
-  if wait > patience then return {'second', wait, 0} end
+  if wait > max_wait then return {'second', wait, 0} end
   if counts then count = count + 1 end
   if paced then
     for other = lane, #free do
@@ -83,9 +83,10 @@ log = structlog.get_logger(__name__)
 
 
 class _SlotRequest(NamedTuple):
-    """The arguments of `reserve` in the script.
+    """A request for one slot of the budget: the arguments of `reserve` in the Redis script.
 
-    `share` limits the day, unless it is 0. `counts` takes a place of the day, and `paced` one of the second.
+    `share` is the daily limit, unless it is 0. `counts` uses the daily budget, and `paced` the one per
+    second.
     """
 
     lane: int
@@ -96,7 +97,10 @@ class _SlotRequest(NamedTuple):
 
 
 class _Reservation(NamedTuple):
-    """The script's response. `taken` is the use of the day if that is spent, and otherwise `ahead`."""
+    """The Redis script's response: a slot after `seconds`, or the limit that is used up.
+
+    If the daily budget is used up, `taken` is today's count. Otherwise it is the script's counter `ahead`.
+    """
 
     verdict: Literal["reserved", "second", "day"]
     seconds: float
@@ -109,9 +113,9 @@ _LANES = {priority: number for number, priority in enumerate(RANKED, start=1)}
 
 
 class Budget:
-    """The budget of a provider that is in these `lanes`.
+    """The rate limiter of a provider, per second and per day, which these `lanes` share.
 
-    A place counts for the day even if the provider then rejects the message. Messages that ask at the same
+    A slot counts for the day even if the provider then rejects the message. Messages that ask at the same
     time share one call to Redis.
     """
 
@@ -148,17 +152,17 @@ class Budget:
         return self._per_second is not None or self._per_day is not None
 
     def seconds_until_ready(self, priority: Priority) -> float:
-        """Seconds until it is worth asking again, as far as this process knows."""
+        """Seconds until a used-up budget may have a slot again, as far as this process knows."""
         return max(0.0, self._spent_until[priority] - monotonic())
 
     async def acquire_slot(
         self, max_wait: float, priority: Priority, batch_size: int = 1, *, is_counted: bool = False
     ) -> bool:
-        """Wait for a place. False: it would take more than `max_wait` seconds.
+        """Wait until the budget allows a send. False if that would take more than `max_wait` seconds.
 
         If messages with a higher priority come meanwhile, this takes longer. Up to `batch_size` messages
-        share a request, and so a place of the second. They continue together, and each counts for the day,
-        unless it `is_counted` already.
+        share a request, and so one slot of the limit per second. They continue together, and each counts for
+        the day, unless it `is_counted` already.
         """
         if batch_size == 1 and not self.is_limited:
             return True
@@ -169,17 +173,16 @@ class Budget:
         reservation = await self._reserve(request, priority)
         if reservation is None:
             return False
-        await (
-            self._wait_for_slot(reservation, priority)
-            if batch_size == 1
-            else self._batches[priority].join(batch_size)
-        )
+        if batch_size == 1:
+            await self._wait_for_slot(reservation, priority)
+        else:
+            await self._batches[priority].join(batch_size)
         return True
 
     async def pace(self, priority: Priority) -> None:
-        """Wait for the place of a further request for messages that have entered.
+        """Wait until the rate limit allows a further request for messages that are counted already.
 
-        If there is none within `MAX_BUDGET_WAIT`, the request leaves without one. It may prevent duplicates.
+        After `MAX_BUDGET_WAIT`, the request is sent without a slot, because it may prevent duplicates.
         """
         if self._per_second is not None:
             await self.acquire_slot(MAX_BUDGET_WAIT, priority, is_counted=True)
@@ -187,9 +190,9 @@ class Budget:
     async def reserve(
         self, max_wait: float, priority: Priority = Priority.BULK, *, dry_run: bool = False
     ) -> float | None:
-        """Reserve a place. Returns the seconds to wait for it, or None if that is more than `max_wait`.
+        """Reserve a slot. Returns the seconds to wait for it, or None if that is more than `max_wait`.
 
-        A `dry_run` reserves nothing. Without Redis there is always a place, which is counted and logged.
+        A `dry_run` reserves nothing. Without Redis there is always a slot, which is counted and logged.
         """
         share = self.shares.get(priority, 0)
         request = _SlotRequest(_LANES[priority], max_wait, share, counts=not dry_run, paced=not dry_run)
@@ -197,6 +200,7 @@ class Budget:
         return None if reservation is None else reservation.seconds
 
     async def _reserve(self, request: _SlotRequest, priority: Priority) -> _Reservation | None:
+        """Reserve a slot in Redis. If there is none, remember until when the budget is used up."""
         if not self.is_limited:
             return _FREE
         reservation = await self._request_slot(request)
@@ -209,37 +213,42 @@ class Budget:
         return None
 
     async def _pace_batch(self, priority: Priority) -> None:
-        """Wait for the place of a batch."""
+        """Wait until the limit per second allows the request of a batch."""
         if self._per_second is not None:
             await self._wait_for_slot(
                 await self._request_slot(_SlotRequest(_LANES[priority], paced=True)), priority
             )
 
     async def _wait_for_slot(self, reservation: _Reservation, priority: Priority) -> None:
-        """Sleep until the place is due, and then for the places that higher priorities took meanwhile."""
-        wait, ahead = reservation.seconds, reservation.taken
+        """Sleep until the slot is due, and then for the slots that higher priorities took meanwhile."""
+        wait = reservation.seconds
+        ahead = reservation.taken
         WAITED.labels(*self._labels).observe(wait)
         while wait > 0:
             await asyncio.sleep(wait)
             if priority is Priority.CRITICAL:
                 return
-            before, ahead = ahead, (await self._request_slot(_SlotRequest(_LANES[priority]))).taken
+            before = ahead
+            current = await self._request_slot(_SlotRequest(_LANES[priority]))
+            ahead = current.taken
             wait = (ahead - before) * self.interval
 
     async def _request_slot(self, request: _SlotRequest) -> _Reservation:
+        """Request a slot from Redis. If Redis is not responding, the send is allowed."""
         try:
             return await self._calls.submit(request)
         except UNREACHABLE as error:
             self._report_unchecked_send(error)
             return _FREE
 
-    async def _run_script(self, request: list[_SlotRequest]) -> list[_Reservation]:
+    async def _run_script(self, requests: list[_SlotRequest]) -> list[_Reservation]:
+        """Reserve the slots of several requests in one call to Redis."""
         slack = max(0.0, BURST_SECONDS - self.interval) if self.interval else 0.0
-        arguments = (self.interval, slack, _KEPT_SECONDS, msgspec.json.encode(request))
+        arguments = (self.interval, slack, _KEPT_SECONDS, msgspec.json.encode(requests))
         return _RESERVATIONS.decode(await self._script(keys=[self._key], args=arguments))
 
     async def remaining(self) -> BudgetLeft | None:
-        """The rest of the budget for all workers; None without a limit, or without Redis."""
+        """The remaining budget of all workers together; None without a limit, or without Redis."""
         if not self.is_limited:
             return None
         try:
@@ -261,6 +270,7 @@ class Budget:
         )
 
     def _note_day_spent(self, used: int, seconds: float) -> None:
+        """Remember which priorities have used up their daily budget, and until when."""
         per_day = self._per_day or 0
         detail = f"its budget of {per_day} a day is spent{reserve_note(per_day, used)}"
         for priority, share in self.shares.items():
@@ -269,10 +279,12 @@ class Budget:
                 self._spent_until[priority] = monotonic() + seconds
 
     def _note_second_spent(self, priority: Priority, seconds: float) -> None:
+        """Remember until when the limit per second has no slot for this priority."""
         self.detail[priority] = f"its budget of {self._per_second:g} a second is spent"
         self._spent_until[priority] = monotonic() + max(0.0, seconds - MAX_BUDGET_WAIT)
 
     def _report_unchecked_send(self, error: Exception) -> None:
+        """Count and log a send that skipped the budget, because Redis did not respond."""
         UNCHECKED.labels(*self._labels).inc()
         if monotonic() >= self._log_from:
             self._log_from = monotonic() + _LOG_EVERY

@@ -1,4 +1,4 @@
-"""Keeps places free for other providers while one of them is slow or does not respond."""
+"""Keeps slots free for other providers while one of them is slow or does not respond."""
 
 import asyncio
 from collections import deque
@@ -14,12 +14,12 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import ProviderAccepted, ProviderResponse
 
 UNRESPONSIVE_SECONDS: Final = 2.0
-"""After this time without a response, a provider counts as silent, unless it is often slow."""
+"""After this time without a response, a provider counts as unresponsive, unless it is often slow."""
 SLOWDOWN_FACTOR: Final = 3
 """A response may always take this many times as long as the slowest recent one."""
 RECENT_RESPONSES: Final = 20
 SLOW_SECONDS: Final = 3.0
-"""A provider that keeps its places for longer than this counts as slow."""
+"""A provider that keeps its slots for longer than this counts as slow."""
 MAX_PARK_SECONDS: Final = 300.0
 """Seconds after which a parked message asks again at the latest, because its provider may have recovered."""
 MAX_SOURCES: Final = 1_000
@@ -50,14 +50,15 @@ class ReturnTimes:
 
 
 class ProviderBulkhead:
-    """The places of a lane that one provider may use: three quarters of them if there are other providers.
+    """Limits one provider's concurrent sends: three quarters of a lane's slots if there are others.
 
-    While the provider responds, further messages wait for their turn. While it is silent, they are rejected.
-    So the other providers can use the other places, long before the calls that hang have timed out.
+    While the provider responds, further messages wait for a slot. While it is unresponsive, they are
+    rejected. So other providers can use the remaining slots, long before the calls that hang have timed out.
     """
 
     def __init__(self, slots: int, clock: Callable[[], float] = monotonic) -> None:
-        self.slots = self._free = slots
+        self.slots = slots
+        self._free = slots
         self._clock = clock
         self._waiting: deque[asyncio.Future[None]] = deque()
         self._entered_at: deque[float] = deque(maxlen=slots)
@@ -68,11 +69,11 @@ class ProviderBulkhead:
 
     @property
     def is_unresponsive(self) -> bool:
-        """Whether the provider is not responding, and has no free place."""
+        """Whether the provider is not responding, and has no free slot."""
         return not self._free and self._seconds_until_unresponsive() <= 0
 
     async def enter(self, *, can_park: bool = False) -> bool:
-        """Wait for a place, until `leave`. False: the provider is silent, or slow and this `can_park`."""
+        """Acquire a slot, until `leave`. False if the provider is unresponsive, or slow with `can_park`."""
         if self._free:
             self._take_slot()
             return True
@@ -80,11 +81,10 @@ class ProviderBulkhead:
         self._waiting.append(waiter)
         longest = SLOW_SECONDS if can_park else inf
         try:
-            while (
-                not waiter.done()
-                and (max_wait := min(self._seconds_until_unresponsive(), longest - self._turnover_seconds()))
-                > 0
-            ):
+            while not waiter.done():
+                max_wait = min(self._seconds_until_unresponsive(), longest - self._turnover_seconds())
+                if max_wait <= 0:
+                    break
                 await asyncio.wait([waiter], timeout=max_wait)
         except asyncio.CancelledError:
             if waiter.done():
@@ -96,7 +96,7 @@ class ProviderBulkhead:
         return has_slot
 
     def leave(self) -> None:
-        """Release a place."""
+        """Release a slot."""
         self._free += 1
         while self._waiting and self._free:
             waiter = self._waiting.popleft()
@@ -112,17 +112,17 @@ class ProviderBulkhead:
         return self._return_times.reserve(max(interval, self._turnover_seconds() / self.slots))
 
     def record_call_start(self) -> None:
-        """Take note of a request to the provider."""
+        """Count a call to the provider as in flight."""
         if not self._calls:
             self._responded_at = self._clock()
         self._calls += 1
 
     def record_call_end(self) -> None:
-        """Take note of its end, with or without a response."""
+        """Count a call as finished, with or without a response."""
         self._calls -= 1
 
     def record_response(self, response: ProviderResponse, seconds: float) -> None:
-        """Take note of the provider's response after this time."""
+        """Record that the provider has responded, and its latency. Outages and timeouts do not count."""
         if isinstance(response, ProviderAccepted) or response.owner not in _NO_RESPONSE:
             self._responded_at = self._clock()
             self._response_times.append(seconds)
@@ -132,16 +132,16 @@ class ProviderBulkhead:
         self._entered_at.append(self._clock())
 
     def _turnover_seconds(self) -> float:
-        """The seconds in which as many messages have entered as there are places; 0 if one is free."""
+        """Estimate how long a message holds a slot, from the last admissions; 0 if a slot is free."""
         return 0.0 if self._free else self._clock() - self._entered_at[0]
 
     def _seconds_until_unresponsive(self) -> float:
-        """Seconds until the provider counts as silent."""
+        """Seconds until the provider counts as unresponsive, if no response arrives."""
         usual = max(UNRESPONSIVE_SECONDS, SLOWDOWN_FACTOR * max(self._response_times, default=0.0))
         return usual - (self._clock() - self._responded_at) if self._calls else usual
 
 
 def create_bulkheads(providers: Collection[str], slots: int) -> dict[str, ProviderBulkhead]:
-    """The share of each provider in the places of one lane."""
+    """Create a bulkhead for each provider of a lane that has so many `slots`."""
     limit = slots if len(providers) == 1 else max(1, slots * 3 // 4)
     return {provider: ProviderBulkhead(limit) for provider in providers}

@@ -21,6 +21,8 @@ DETAIL_CHARS = 500
 
 @dataclass(slots=True)
 class _TimeSlice:
+    """The calls, failures and latencies of `_SLICE_SECONDS`."""
+
     number: int
     calls: int = 0
     failures: int = 0
@@ -29,7 +31,7 @@ class _TimeSlice:
 
 @dataclass(frozen=True, slots=True)
 class CallCounts:
-    """Calls, failures, and latencies by class. The counts of several workers can be added."""
+    """The numbers of calls and failures, and a latency histogram. Those of several workers can be added."""
 
     calls: int = 0
     failures: int = 0

@@ -24,10 +24,10 @@ class _ProviderCall:
 
 
 class Dispatcher:
-    """Collects the sends for each provider and priority.
+    """Groups sends by provider and priority, and passes each group to `Provider.send_all`.
 
     The sends of a list go to their provider in one call. A send that comes later, for example after a
-    download, a wait for a budget or a failover, goes with those of the same pass of the event loop.
+    download, a wait for a budget or a failover, goes with those of the same iteration of the event loop.
     """
 
     def __init__(self, arbiter: ClaimArbiter) -> None:
@@ -39,7 +39,7 @@ class Dispatcher:
 
     @contextmanager
     def collecting(self, lane: Priority) -> Iterator[None]:
-        """Hold back the sends of a priority while a list is prepared in the block."""
+        """Hold back the sends of a priority until the block ends, so that they share a provider call."""
         self._lists[lane] += 1
         try:
             yield
@@ -48,7 +48,7 @@ class Dispatcher:
             self._start_calls(lane)
 
     async def submit(self, send: InFlightSend) -> ProviderResponse | Outcome | None:
-        """The `result` of a send. Raises the error of a provider that has a bug."""
+        """Queue a send for its provider, and wait for its result. Raises the error of a provider's bug."""
         lane = send.outbound.message.priority
         if lane not in self._calls:
             self._calls[lane] = defaultdict(_ProviderCall)
@@ -66,6 +66,7 @@ class Dispatcher:
             raise
 
     def _start_calls(self, lane: Priority) -> None:
+        """Start one task for each provider with the collected sends of a priority."""
         for (provider, _), call in self._calls.pop(lane, {}).items():
             if sends := [send for send in call.sends if not send.result.done()]:
                 call.task = self.loop.create_task(
@@ -75,6 +76,7 @@ class Dispatcher:
                 call.task.add_done_callback(self._running.discard)
 
     async def _send_all(self, provider: Provider[Any, Any], sends: Sequence[InFlightSend]) -> None:
+        """Call the provider, and fail each send that it leaves without a response."""
         if len(sends) > 1:
             set_log_ids({})
             current_span.set(joined_span_ids(sends))

@@ -26,7 +26,7 @@ from tidings.delivery.outcome import (
 from tidings.delivery.providers_file import Lane, Providers
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import MAX_BUDGET_WAIT
-from tidings.delivery.routing.bulkhead import create_bulkheads
+from tidings.delivery.routing.bulkhead import ProviderBulkhead, create_bulkheads
 from tidings.delivery.routing.dispatch import Dispatcher
 from tidings.delivery.routing.ledger_batcher import InFlightSend
 from tidings.delivery.routing.responses import (
@@ -39,9 +39,9 @@ from tidings.delivery.routing.routes import SHORTEST_HOLD, Route, Routes, Sender
 from tidings.kit.telemetry.tracing.spans import SpanKind, span
 
 PROBE_WAIT_SECONDS = 2.0
-"""How long a message waits for its turn at a provider that is being probed."""
+"""How long a message waits for a slot at a provider that is being probed."""
 SHORT_BUDGET_WAIT = 2.0
-"""How long a message waits for a place in a budget if there is another provider."""
+"""How long a message waits for a slot in a budget if there is another provider."""
 UNRESPONSIVE_HOLD = 5.0
 """How long a message waits in the broker if its provider does not respond."""
 KEPT_SENDER_ROUTES = 1_000
@@ -69,7 +69,7 @@ _seconds = cache(SECONDS.labels)
 
 
 class SendStopped(Exception):
-    """The claim of a message does not allow it to be sent."""
+    """Raised if the ledger claim forbids a send, for example after a cancellation. `outcome` says why."""
 
     def __init__(self, outcome: Outcome) -> None:
         super().__init__(outcome)
@@ -77,7 +77,7 @@ class SendStopped(Exception):
 
 
 class _RoutedMessage(msgspec.Struct, Generic[Content, Target]):
-    """A message that looks for a provider. `refusals` are the responses of those that were tried."""
+    """The state of one message during failover. `refusals` are from the providers that were tried."""
 
     outbound: OutboundMessage[Content, Target]
     claim: SendClaim | None
@@ -86,7 +86,7 @@ class _RoutedMessage(msgspec.Struct, Generic[Content, Target]):
     refusals: list[Refused] = []
 
     def prepare_record(self, response: ProviderResponse) -> ProviderResponse:
-        """The answer for the ledger and the timeline."""
+        """Prepare a response for the ledger and the timeline: hide secrets, and add earlier rejections."""
         response = with_hidden_secrets(response, self.outbound)
         return (
             with_earlier_refusals(response, self.refusals)
@@ -97,7 +97,10 @@ class _RoutedMessage(msgspec.Struct, Generic[Content, Target]):
 
 @dataclass(eq=False, repr=False)
 class FailoverRouter(Generic[Content, Target]):
-    """Sends messages through a channel's providers, which share the `slots` of each priority."""
+    """Sends each message through the first provider that accepts it.
+
+    `slots` is the worker's concurrency for each priority, which the providers share.
+    """
 
     channel: DeliveryChannel[Content, Target]
     file: Providers
@@ -153,8 +156,9 @@ class FailoverRouter(Generic[Content, Target]):
     async def _send_or_hold(
         self, order: Sequence[Route[Content, Target]], routed: _RoutedMessage[Content, Target]
     ) -> ProviderResponse | Held:
-        trace, deadline = routed.trace, monotonic() + PROBE_WAIT_SECONDS
-        bulkheads = self._bulkheads[routed.outbound.message.priority]
+        """Try the providers in order. If none is available, wait briefly for one, and then return `Held`."""
+        trace = routed.trace
+        deadline = monotonic() + PROBE_WAIT_SECONDS
         while True:
             before = len(trace.decisions)
             response = await self._try_each_provider(order, routed)
@@ -162,7 +166,7 @@ class FailoverRouter(Generic[Content, Target]):
                 return response
             names = {refused.provider for refused in routed.refusals}
             order = [route for route in order if route.provider.name not in names]
-            responding = [route for route in order if not bulkheads[route.provider.name].is_unresponsive]
+            responding = [route for route in order if not self._bulkhead_of(route).is_unresponsive]
             if not responding:
                 detail = ", ".join(f"{route.provider.name}: {UNRESPONSIVE}" for route in order)
                 return Held(Reason.PROVIDER_UNAVAILABLE, detail, UNRESPONSIVE_HOLD)
@@ -199,33 +203,40 @@ class FailoverRouter(Generic[Content, Target]):
             trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skip_reason())
         return self.routes.hold_outcome(order) if order else _no_provider_refusal(outbound)
 
+    def _bulkhead_of(self, route: Route[Content, Target]) -> ProviderBulkhead:
+        return self._bulkheads[route.lane][route.provider.name]
+
     def _is_sandboxed(self, outbound: OutboundMessage[Content, Target]) -> bool:
         return outbound.message.sandbox or self.channel.is_magic(outbound.target)
 
     def _can_park(self, order: Sequence[Route[Content, Target]]) -> bool:
-        """Whether a message can only use one of several providers. Those behind it may need another one."""
+        """Whether a message should wait in the broker, and not in the worker, if its provider is busy.
+
+        This applies if it can only use one of several providers. Messages behind it may need another one.
+        """
         return len(order) == 1 and sum(map(len, self.file.lanes[order[0].lane])) > 1
 
     def _max_budget_wait(self, order: Sequence[Route[Content, Target]], index: int) -> float:
-        """How long to wait for a place in the budget of one route, given the routes after it."""
+        """Seconds to wait for one provider's rate limit. The wait is short if there is an alternative."""
         has_choice = any(other.capacity() for other in order[index + 1 :])
         return SHORT_BUDGET_WAIT if has_choice or self._can_park(order) else MAX_BUDGET_WAIT
 
     def _park_message(self, route: Route[Content, Target]) -> Held:
-        """A turn at a provider that works, for which the message waits in the broker."""
+        """Reserve a send time at a busy provider, and park the message until then."""
         name = route.provider.name
-        after = SHORTEST_HOLD + self._bulkheads[route.lane][name].reserve_return_time(route.budget.interval)
+        after = SHORTEST_HOLD + self._bulkhead_of(route).reserve_return_time(route.budget.interval)
         return Held(Reason.PACED, f"{name}: {BUSY}", after, name, is_turn=True)
 
     async def _try_each_provider(
         self, order: Sequence[Route[Content, Target]], routed: _RoutedMessage[Content, Target]
     ) -> ProviderResponse | None:
-        """The response of the first provider that decides, or all rejections.
+        """Try each provider once. Returns the first final response, or all rejections combined.
 
         None if the remaining providers are unavailable now, and the others can never send this message.
         """
         deadline = monotonic() + self.file.message_seconds
-        refusals, skipped = routed.refusals, False
+        refusals = routed.refusals
+        skipped = False
         for index in range(len(order)):
             if refusals and monotonic() >= deadline and not _all_providers_unsuited(refusals):
                 break
@@ -245,9 +256,10 @@ class FailoverRouter(Generic[Content, Target]):
     async def _try_provider(
         self, order: Sequence[Route[Content, Target]], index: int, routed: _RoutedMessage[Content, Target]
     ) -> ProviderResponse | str:
-        """The response of one provider in the order, or the reason why it cannot be asked now."""
-        route, max_wait = order[index], self._max_budget_wait(order, index)
-        bulkhead = self._bulkheads[route.lane][route.provider.name]
+        """Send through one provider, within its limits. Returns its response, or why it was skipped."""
+        route = order[index]
+        max_wait = self._max_budget_wait(order, index)
+        bulkhead = self._bulkhead_of(route)
         if not await bulkhead.enter(can_park=self._can_park(order)):
             return f"{route.provider.name}: {UNRESPONSIVE if bulkhead.is_unresponsive else BUSY}"
         try:
@@ -273,10 +285,14 @@ class FailoverRouter(Generic[Content, Target]):
         *,
         in_batch: bool,
     ) -> ProviderResponse | None:
-        """The provider's response; None if its breaker, its budget or the sender allows no call."""
+        """Call the provider, and report to its breaker. If the response is lost, retry where that is safe.
+
+        Returns None if the breaker, the budget or a paused sender allows no call.
+        """
         if permit is None:
             return None
-        bulkhead, response = self._bulkheads[route.lane][route.provider.name], None
+        bulkhead = self._bulkhead_of(route)
+        response = None
         bulkhead.record_call_start()
         try:
             response, in_batch = await self._send_request(route, routed, permit, in_batch=in_batch)
@@ -297,11 +313,15 @@ class FailoverRouter(Generic[Content, Target]):
         *,
         in_batch: bool,
     ) -> tuple[ProviderResponse | None, bool]:
-        """The provider's response, and whether it was for a batch. A repeated request has no `permit`."""
+        """Send one request to the provider, and record its metrics. A repeated request has no `permit`.
+
+        Returns the response, and whether it was for a batch.
+        """
         name = route.provider.name
         with span("ask provider", SpanKind.CLIENT, {"tidings.provider": name}) as request_span:
             send = self._create_send(route.provider, routed, permit)
-            send.in_batch, send.budget = in_batch, route.budget
+            send.in_batch = in_batch
+            send.budget = route.budget
             response = _unwrap_response(send, await self.dispatcher.submit(send), routed.trace)
             if isinstance(response, Refused):
                 request_span.fail(response.owner)
@@ -310,7 +330,7 @@ class FailoverRouter(Generic[Content, Target]):
             _attempts(self.channel.name, name, result).inc()
             _seconds(self.channel.name, name).observe(send.seconds)
             route.record_response(response, send.seconds)
-            self._bulkheads[route.lane][name].record_response(response, send.seconds)
+            self._bulkhead_of(route).record_response(response, send.seconds)
         return response, send.in_batch
 
     def _create_send(
@@ -319,7 +339,9 @@ class FailoverRouter(Generic[Content, Target]):
         routed: _RoutedMessage[Content, Target],
         permit: CallPermit | None,
     ) -> InFlightSend:
-        claim, result = routed.claim, self.dispatcher.loop.create_future()
+        """Create the `InFlightSend` of a message for one provider."""
+        claim = routed.claim
+        result = self.dispatcher.loop.create_future()
         return InFlightSend(
             routed.outbound,
             provider=provider,
@@ -336,6 +358,7 @@ class FailoverRouter(Generic[Content, Target]):
         prefer: str | None,
         trace: Trace,
     ) -> list[Route[Content, Target]]:
+        """List the providers that can send the message, in the order in which to try them."""
         order = []
         for name in dict.fromkeys(shuffle_by_weight(self.file.lanes[outbound.message.priority])):
             route = self._find_route(name, outbound)
@@ -352,7 +375,7 @@ class FailoverRouter(Generic[Content, Target]):
     def _find_route(
         self, name: str, outbound: OutboundMessage[Content, Target]
     ) -> Route[Content, Target] | str:
-        """The provider, or the reason why it can never send this message."""
+        """The route of the provider `name`, or the reason why it can never send this message."""
         route = self.routes.by_lane[outbound.message.priority][name]
         sender = self.channel.sender(outbound.content)
         if sender is not None and not sender.allows(name):
@@ -365,7 +388,10 @@ class FailoverRouter(Generic[Content, Target]):
 def _unwrap_response(
     send: InFlightSend, result: ProviderResponse | Outcome | None, trace: Trace
 ) -> ProviderResponse | None:
-    """The answer in the result of a send. There is none if the provider was paused before its turn."""
+    """The provider's response in the result of a send; None if the provider was paused before the claim.
+
+    Raises `SendStopped` if the claim did not allow the send.
+    """
     if send.is_claimed:
         trace.note(Step.CLAIM, Verdict.PASSED, send.provider.name)
     if isinstance(result, Refused) and send.claim is not None:
@@ -377,11 +403,11 @@ def _unwrap_response(
 
 def shuffle_by_weight(lane: Lane) -> list[str]:
     """A random order of the lane's providers for one message: by steps, and by weight within a step."""
-    return [
-        name
-        for step in lane
-        for name, _ in (sorted(step, key=_random_sort_key, reverse=True) if step[1:] else step)
-    ]
+    names: list[str] = []
+    for step in lane:
+        providers = sorted(step, key=_random_sort_key, reverse=True) if len(step) > 1 else step
+        names += [name for name, _ in providers]
+    return names
 
 
 def _random_sort_key(provider: tuple[str, float]) -> float:
@@ -390,16 +416,18 @@ def _random_sort_key(provider: tuple[str, float]) -> float:
 
 
 def _no_provider_refusal(outbound: OutboundMessage[Any, Any]) -> Refused:
+    """The rejection of a message whose address or device no provider can reach."""
     detail = f"No provider of the lane `{outbound.message.priority}` reaches this address or device"
     return Refused("none", ErrorOwner.CONTENT, detail)
 
 
 def _all_providers_unsuited(refusals: Sequence[Refused]) -> bool:
+    """Whether each rejection only means that its provider cannot send such a message, but another may."""
     return all(refused.elsewhere for refused in refusals)
 
 
 def _is_own_response(response: ProviderResponse | None) -> TypeGuard[ProviderResponse]:
-    """Whether there is an answer that is about this message."""
+    """Whether there is a response, and it is about this message instead of another one in its batch."""
     return isinstance(response, ProviderAccepted) or (response is not None and not response.of_batch)
 
 
@@ -408,6 +436,7 @@ def _is_ambiguous(response: ProviderResponse | None) -> TypeGuard[Refused]:
 
 
 def _should_fail_over(refused: Refused, when_ambiguous: WhenAmbiguous) -> bool:
+    """Whether to try the next provider after this rejection."""
     match refused.owner:
         case ErrorOwner.RECIPIENT | ErrorOwner.CONTENT:
             return refused.elsewhere

@@ -20,21 +20,21 @@ from tidings.kit.telemetry.logs import current_span, set_log_ids
 from tidings.kit.telemetry.tracing.spans import tracing
 
 QUICK_SECONDS: Final = 0.005
-"""Connections that get their answers within this time take their turns together, in one call."""
+"""Connections that get their responses within this time share one call to the ledger."""
 BATCH_SECONDS: Final = 0.002
 """How long one of them waits for the others."""
 SLOW_SECONDS: Final = 0.05
-"""A provider is slow if its answer comes this long after the claim."""
+"""A provider is slow if its response comes this long after the claim."""
 RESUME_SECONDS: Final = 0.02
 """How long a recorded message may wait while its connection sends others, whose records it would delay."""
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class InFlightSend(Send[Any, Any]):
-    """A send as the pipeline knows it. Only a test email has no `claim`.
+    """A send in progress, with its ledger claim and its breaker permit. Only a test email has no `claim`.
 
-    `prepare_record` turns the provider's answer into the one that is recorded. `result` is that answer, the outcome
-    that stopped the claim, or None if the provider was paused before the send was claimed.
+    `prepare_record` turns the provider's response into the one that is recorded. `result` is that response,
+    the outcome that stopped the claim, or None if the provider was paused before the send was claimed.
     """
 
     provider: Provider[Any, Any]
@@ -47,7 +47,7 @@ class InFlightSend(Send[Any, Any]):
     since: float = field(default_factory=monotonic)
     claimed_at: float = 0.0
     seconds: float = 0.0
-    """How long the answer took."""
+    """How long the response took."""
 
     def begin(self) -> None:
         self.since = monotonic()
@@ -80,13 +80,13 @@ class InFlightSend(Send[Any, Any]):
             await self.budget.pace(self.outbound.message.priority)
 
     def end(self, result: ProviderResponse | Outcome | None) -> None:
-        """Let the message continue."""
+        """Set the send's result, which wakes the task that waits for it."""
         if not self.result.done():
             self.result.set_result(result)
 
 
 class _LedgerBatch:
-    """The turns that share one call to the ledger."""
+    """The finished sends to record and the next sends to claim, which share one call to the ledger."""
 
     __slots__ = ("accepted", "callers", "changes", "following", "is_due")
 
@@ -99,7 +99,10 @@ class _LedgerBatch:
 
 
 class LedgerBatcher:
-    """The `Turn` of all providers of a worker. A caller that is cancelled does not stop its records."""
+    """Batches a worker's ledger writes. One Redis call records finished sends and claims the next ones.
+
+    Providers call it as their `RecordAndClaim`. If a caller is cancelled, its sends are still recorded.
+    """
 
     def __init__(self, arbiter: ClaimArbiter) -> None:
         self._arbiter = arbiter
@@ -108,7 +111,7 @@ class LedgerBatcher:
         self._timer = DeadlineTimer(self._schedule_flush)
         self._running: set[asyncio.Task[None]] = set()
         self._awaited: set[InFlightSend] = set()
-        """The sends of the last round that have no answer yet."""
+        """The sends of the last batch that have no response yet."""
         self._recorded: dict[InFlightSend, ProviderAccepted] = {}
         self.providers_are_slow = False
         """Whether the last accepted send had a slow provider."""
@@ -118,16 +121,20 @@ class LedgerBatcher:
         responses: Sequence[tuple[Send[Any, Any], ProviderResponse]],
         following: Sequence[Send[Any, Any]],
     ) -> Sequence[bool]:
-        """Record the answers, and claim the following sends. Returns which of these may be sent."""
+        """Record the responses, and claim the following sends. Returns which of these may be sent."""
         sends = cast("Sequence[InFlightSend]", following)
-        batch, at, is_quick = self._batch, monotonic(), False
+        batch = self._batch
+        at = monotonic()
+        is_quick = False
         for send, given in cast("Sequence[tuple[InFlightSend, ProviderResponse]]", responses):
             self._awaited.discard(send)
-            send.seconds, response = at - send.since, send.prepare_record(given)
+            send.seconds = at - send.since
+            response = send.prepare_record(given)
             is_quick = at - send.claimed_at < QUICK_SECONDS
             if send.claim is not None and isinstance(response, ProviderAccepted):
                 self.providers_are_slow = at - send.claimed_at > SLOW_SECONDS
-                batch.accepted[send] = record = send.claim.finish_accepted(response)
+                record = send.claim.finish_accepted(response)
+                batch.accepted[send] = record
                 batch.changes += send.claim.changes_for(record)
             else:
                 self.resume()  # the breaker counts failures in a row
@@ -137,26 +144,32 @@ class LedgerBatcher:
         elif not batch.callers:
             self._timer.set(BATCH_SECONDS)
         batch.following += sends
-        batch.callers.append(done := self._loop.create_future())
-        if (bug := await done) is not None:
+        done = self._loop.create_future()
+        batch.callers.append(done)
+        bug = await done
+        if bug is not None:
             raise redacted_bug(bug)
         return [not send.result.done() for send in sends]
 
     def resume(self) -> None:
-        """Let the recorded messages continue."""
-        recorded, self._recorded = self._recorded, {}
+        """Wake the tasks whose sends have been recorded in the ledger."""
+        recorded = self._recorded
+        self._recorded = {}
         for send, response in recorded.items():
             send.end(response)
 
     def _schedule_flush(self) -> None:
-        """Make the call in the next pass of the event loop. Turns can join it until then."""
+        """Flush the batch in the next iteration of the event loop. Callers can join it until then."""
         if not self._batch.is_due:
             self._batch.is_due = True
-            self._running.add(task := self._loop.create_task(self._flush_batch()))
+            task = self._loop.create_task(self._flush_batch())
+            self._running.add(task)
             task.add_done_callback(self._running.discard)
 
     async def _flush_batch(self) -> None:
-        batch, self._batch = self._batch, _LedgerBatch()
+        """Write the current batch to the ledger, and wake its callers."""
+        batch = self._batch
+        self._batch = _LedgerBatch()
         self._timer.clear()
         if len(batch.callers) > 1:
             set_log_ids({})
@@ -177,6 +190,7 @@ class LedgerBatcher:
             self.resume()
 
     async def _record_and_claim(self, batch: _LedgerBatch) -> None:
+        """Make the ledger call of a batch, and end each send whose claim is denied."""
         requests = _collect_claim_requests(batch.following, batch.changes)
         if requests:
             self._awaited = {send for send, _, _ in requests}
@@ -196,24 +210,32 @@ class LedgerBatcher:
                 )
         for claim in unused_claims:
             await claim.release()
-        if late := [(one, one.claim) for one in batch.following if one.claim and one.claim.needs_recheck()]:
+        late = [(one, one.claim) for one in batch.following if one.claim and one.claim.needs_recheck()]
+        if late:
             await asyncio.gather(*(_recheck_send(send, claim) for send, claim in late))
         at = monotonic()
         for send in batch.following:
             if not send.result.done():
-                send.is_claimed, send.claimed_at = True, at
+                send.is_claimed = True
+                send.claimed_at = at
 
 
 async def _recheck_send(send: InFlightSend, claim: SendClaim) -> None:
     """End a send that has waited, if a change or a limit stops it now. A repeated request continues."""
-    if not (send.is_claimed or send.result.done()) and (stopped := await claim.recheck()):
+    if send.is_claimed or send.result.done():
+        return
+    stopped = await claim.recheck()
+    if stopped:
         send.end(stopped)
 
 
 def _collect_claim_requests(
     sends: Sequence[InFlightSend], changes: list[EntryChange]
 ) -> list[tuple[InFlightSend, SendClaim, SendClaimRequest]]:
-    """End the sends that are stopped. Returns the new claims, and adds moved ones to `changes`."""
+    """List the claims that these sends need, and end the sends that are stopped.
+
+    If an existing claim only has to be updated, that update is added to `changes`.
+    """
     requests = []
     for send in sends:
         if send.is_given_up:
@@ -230,12 +252,12 @@ def _collect_claim_requests(
 
 
 def redacted_bug(error: Exception) -> Exception:
-    """An error for the timelines of several sends. It has no text that could quote the secret of one."""
+    """Wrap an unexpected error that several sends share. Its text is left out: it may quote a secret."""
     bug = RuntimeError(f"{type(error).__name__} while it was sent with other messages")
     bug.__cause__ = error
     return bug
 
 
 def joined_span_ids(sends: Sequence[InFlightSend]) -> str | None:
-    """The spans to which a shared call is linked."""
+    """The tracing spans of these sends, separated by commas, to which their shared call is linked."""
     return ",".join(filter(None, (send.context.get(current_span) for send in sends))) or None

@@ -1,4 +1,4 @@
-"""Turns the responses of providers into what timelines show."""
+"""Prepares the responses of providers for timelines."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -13,15 +13,15 @@ from tidings.delivery.outcome import DETAIL_CHARS, ProviderAccepted, ProviderRes
 
 
 def short_result(response: ProviderResponse) -> str:
-    """The result without the provider's text, which often repeats the address.
+    """Describe a response in a few words: the provider, and its acceptance or the owner of the error.
 
-    The timeline contains that text.
+    The provider's own text is left out, because it often repeats the address. The timeline contains it.
     """
     return f"{response.provider}: {'taken' if isinstance(response, ProviderAccepted) else response.owner}"
 
 
 def with_hidden_secrets(response: ProviderResponse, outbound: OutboundMessage[Any, Any]) -> ProviderResponse:
-    """A response that everyone may read. Providers quote codes and links in their errors."""
+    """Redact the message's secrets in a response. Providers quote codes and links in their errors."""
     message = outbound.message
     if not message.secrets or not response.detail:
         return response

@@ -43,7 +43,7 @@ CREDENTIAL_REFUSED = Gauge(
 class Route(Generic[Content, Target]):
     """One provider with its breaker, its budget, the senders that it rejects, and recent calls.
 
-    Its answers are for messages of one `lane`, because lower priorities use up their budget sooner.
+    A route applies to messages of one `lane`, because lower priorities use up their budget sooner.
     """
 
     provider: Provider[Content, Target]
@@ -58,13 +58,13 @@ class Route(Generic[Content, Target]):
         return Route(self.provider, self.breaker, self.budget, self.senders, self.calls, lane=lane)
 
     def first_waiting_lane(self) -> "Route[Content, Target]":
-        """The provider for the highest of its lanes that has to wait; for this lane if none has to."""
+        """The route of the highest priority that has to wait for this provider; otherwise this route."""
         return next(
             (route for route in map(self.for_lane, self.budget.lanes) if route.seconds_until_ready()), self
         )
 
     def seconds_until_ready(self) -> float:
-        """Seconds until the provider may be tried; 0 if the message only has to wait for its turn."""
+        """Seconds until the breaker and the budget let the provider be tried; 0 if it is not paused."""
         return max(self.breaker.seconds_until_ready(), self.budget.seconds_until_ready(self.lane))
 
     def capacity(self) -> float:
@@ -80,15 +80,18 @@ class Route(Generic[Content, Target]):
 
     @property
     def detail(self) -> str:
-        """The reason for people, with the provider's response."""
+        """A readable explanation of why the provider cannot be tried, with its response."""
         return self.budget.detail[self.lane] if self.reason is Reason.BUDGET_SPENT else self.breaker.detail
 
     def explain(self) -> str:
-        """The reason and its end for people, with the provider's response."""
+        """Describe why and until when the provider is paused, with its response."""
         return f"{self.provider.name} {self._format_pause_end()} ({self.detail[:DETAIL_CHARS]})"
 
     def skip_reason(self) -> str:
-        """The reason and its end, without the provider's response, which may name other recipients."""
+        """Describe why and until when the provider is skipped.
+
+        The provider's response is left out, because it may name other recipients.
+        """
         return f"{self.provider.name}: {self.reason} {self._format_pause_end()}"
 
     def _format_pause_end(self) -> str:
@@ -97,9 +100,9 @@ class Route(Generic[Content, Target]):
     async def admit(
         self, max_wait: float, batch_size: int = 1, *, is_counted: bool = False
     ) -> CallPermit | None:
-        """Get permission for a call, or None if the budget has no place within `max_wait` seconds.
+        """Get the breaker's permit and a slot in the budget; None if not possible within `max_wait` seconds.
 
-        Up to `batch_size` messages share a place for one request. `is_counted`: its batch was admitted.
+        Up to `batch_size` messages share a slot for one request. `is_counted`: its batch was admitted.
         """
         if not is_counted and self.budget.seconds_until_ready(self.lane):
             return None
@@ -123,7 +126,7 @@ class Route(Generic[Content, Target]):
         )
 
     def record_response(self, response: ProviderResponse, seconds: float) -> None:
-        """Take note of the provider's response after this time."""
+        """Add a response and its latency to the provider's statistics."""
         self.calls.add(response, seconds)
 
     async def check(self) -> None:
@@ -168,17 +171,18 @@ class SenderRoute(Route[Content, Target]):
 
     @property
     def _is_rejected(self) -> bool:
+        """Whether the sender's own pause, and not the provider's, is what delays its messages."""
         paused = self.senders.is_paused(self._sender)
         return paused and self.senders.seconds_until_ready(self._sender) >= super().seconds_until_ready()
 
 
 def rejected_senders(route: Route[Content, Target]) -> list[SenderRoute[Content, Target]]:
-    """The provider for each sender that it rejects."""
+    """A route for each sender that is paused because this provider rejects it."""
     return [SenderRoute(route, sender) for sender in route.senders.paused()]
 
 
 class Routes(Generic[Content, Target]):
-    """All providers of a channel."""
+    """The routes of all providers of a channel, by name and by lane."""
 
     def __init__(
         self,
@@ -209,11 +213,11 @@ class Routes(Generic[Content, Target]):
             _register_gauges(channel, route)
 
     def capacity(self, lane: Priority) -> float:
-        """How many messages of a lane may be in work at the same time, over all providers."""
+        """How many messages of a lane may be in progress at the same time, over all providers."""
         return sum(route.capacity() for route in self.by_lane[lane].values())
 
     def hold_outcome(self, among: Iterable[Route[Content, Target]]) -> Held:
-        """The reason why none of these routes can be tried, and when the first one can."""
+        """Build the `Held` outcome that says why none of these routes can be tried, and for how long."""
         routes = list(among)
         soonest = min(routes, key=Route.seconds_until_ready)
         detail = ", ".join(route.explain() for route in routes)
@@ -246,12 +250,15 @@ class Routes(Generic[Content, Target]):
 
 
 def _lanes_of(name: str, file: Providers) -> set[Priority]:
+    """The priorities that use the provider `name`."""
     return {lane for lane, steps in file.lanes.items() for step in steps for one, _ in step if one == name}
 
 
 def _register_gauges(channel: Channel, route: Route[Any, Any]) -> None:
     """Set the gauges from the breaker, because a pause also ends without an event."""
-    name, breaker, senders = route.provider.name, route.breaker, route.senders
+    name = route.provider.name
+    breaker = route.breaker
+    senders = route.senders
     for state in BreakerState:
         STATE.labels(channel, name, state).set_function(partial(_state_gauge_value, breaker, state))
     refused = CREDENTIAL_REFUSED.labels(channel, name)
@@ -259,4 +266,5 @@ def _register_gauges(channel: Channel, route: Route[Any, Any]) -> None:
 
 
 def _state_gauge_value(breaker: Breaker, state: BreakerState) -> float:
+    """1 if the breaker is in this state, and otherwise 0."""
     return float(breaker.state is state)

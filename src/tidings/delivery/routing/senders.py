@@ -55,7 +55,7 @@ class RejectedSenders:
         return found is not None and found.pause > 0
 
     def detail(self, sender: str) -> str:
-        """The reason for the pause, for people."""
+        """A readable explanation of why the sender is paused."""
         found = self._find_refusals(sender)
         return f"it rejects the sender {sender}: {found.detail}" if found else ""
 
@@ -71,11 +71,12 @@ class RejectedSenders:
             return True
         if self.seconds_until_ready(sender):
             return False
-        found.until, found.probed = self._clock() + PROBE_SECONDS, True
+        found.until = self._clock() + PROBE_SECONDS
+        found.probed = True
         return True
 
     def record_response(self, sender: str, response: ProviderResponse) -> None:
-        """Take note of the provider's response to a message from this sender."""
+        """Count a rejection of this sender, or end its pause if the provider accepted its message."""
         if isinstance(response, ProviderAccepted):
             found = self._by_sender.pop(sender, None)
             if found and found.pause:
@@ -93,6 +94,7 @@ class RejectedSenders:
         return found
 
     def _record_refusal(self, sender: str, refused: Refused) -> None:
+        """Count a rejection, and start or double the sender's pause if there were enough."""
         found = self._by_sender.setdefault(sender, _Refusals())
         found.count += 1
         found.detail = refused.detail
@@ -100,7 +102,8 @@ class RejectedSenders:
         if found.count < REFUSALS_IN_A_ROW or (found.pause and not found.probed):
             return
         found.pause = min(found.pause * 2 or FIRST_PAUSE, LONGEST_PAUSE)
-        found.until, found.probed = self._clock() + found.pause, False
+        found.until = self._clock() + found.pause
+        found.probed = False
         log.error(
             "sender_left_alone",
             alert=True,

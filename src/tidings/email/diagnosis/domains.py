@@ -21,7 +21,8 @@ from tidings.kit.production import is_reserved
 
 def domain_checks(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
     """The checks for all domains in these settings. Reserved example domains are never looked up."""
-    records, configs = DnsRecords(settings.dns_server), settings.providers().configs
+    records = DnsRecords(settings.dns_server)
+    configs = settings.providers().configs
     checks: list[DiagnosticCheck] = []
     returns: dict[str, list[str]] = {}  # the servers that send for a return path, which domains can share
     mailboxes = set()
@@ -38,7 +39,8 @@ def domain_checks(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
             returns.setdefault(domain.bounce_domain or domain.name, []).extend(relays)
             mailboxes.add(domain.bounce_domain)
         if relays or any(isinstance(config, MailgunConfig) for config in allowed):
-            signer, relayed = domain.signer, bool(relays)
+            signer = domain.signer
+            relayed = bool(relays)
             checks.append(_dkim(records, signer) if signer else _unsigned(records, domain, relayed=relayed))
     for name, relays in returns.items():
         mailbox = (settings.ehlo_name or name) if name in mailboxes else None
@@ -55,7 +57,8 @@ def _spf(records: DnsRecords, name: str, relays: Sequence[str]) -> DiagnosticChe
 
 
 def _dkim(records: DnsRecords, signer: DkimSigner) -> DiagnosticCheck:
-    name, key = signer.record_name.lower(), signer.public_key
+    name = signer.record_name.lower()
+    key = signer.public_key
 
     async def judged(subject: Subject) -> Finding:
         texts = await records.texts(name)

@@ -58,7 +58,8 @@ def dmarc_record(domain: str, records: Sequence[str]) -> DnsRecord:
 
 def mail_server_record(domain: str, hosts: Sequence[str], mailbox: str | None) -> DnsRecord:
     """The MX record for bounces. It names the host of our `mailbox`, if there is one."""
-    value, found = f"10 {mailbox}" if mailbox else None, tuple(sorted(filter(None, hosts)))
+    value = f"10 {mailbox}" if mailbox else None
+    found = tuple(sorted(filter(None, hosts)))
     return DnsRecord(kind="MX", type="MX", name=domain, value=value, found=found)
 
 

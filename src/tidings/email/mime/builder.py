@@ -108,7 +108,8 @@ def _kept(error: Exception) -> Exception:
 
 def headers_of(outbound: OutboundEmail) -> Headers:
     """The headers with sender, recipients and subject. Raises the same errors as `write_email`."""
-    message, sender = outbound.message, outbound.content.sender
+    message = outbound.message
+    sender = outbound.content.sender
     parts = parts_of(outbound)
     shown = from_of(outbound)
     to = _shown(parts.shown_to) if parts.shown_to else None
@@ -139,7 +140,8 @@ def automatic_headers(outbound: OutboundEmail) -> Headers:
     own = set(map(str.lower, parts_of(outbound).headers))
     if outbound.unsubscribe_url:
         headers += (("List-Unsubscribe", _angled(outbound.unsubscribe_url)), _ONE_CLICK)
-        category, sender = outbound.content.category, outbound.content.sender
+        category = outbound.content.category
+        sender = outbound.content.sender
         if category and "list-id" not in own:
             headers.append(("List-Id", _list_id(category, sender.shown.name, sender.domain.name)))
     if "auto-submitted" not in own:
@@ -152,7 +154,8 @@ def feedback_identifiers(outbound: OutboundEmail) -> list[str]:
 
     Source: https://support.google.com/mail/answer/6254652
     """
-    parts, category = outbound.message.email, outbound.content.category
+    parts = outbound.message.email
+    category = outbound.content.category
     if parts is None or parts.broadcast_id is None or "feedback-id" in map(str.lower, parts.headers):
         return []
     return [str(parts.broadcast_id), *([category.replace(".", "-")] if category else [])]

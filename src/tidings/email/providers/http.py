@@ -35,7 +35,8 @@ class HttpEmailProvider(HttpProvider[ComposedEmail, str]):
         return target.rpartition("@")[0].isascii()
 
     async def _build_request(self, outbound: OutboundEmail) -> ApiRequest | Refused:
-        parts, sender = parts_of(outbound), outbound.content.sender
+        parts = parts_of(outbound)
+        sender = outbound.content.sender
         # The headers name each cc, also if copies are sent apart.
         shown = (sender.address, *parts.cc, *parts.replies)
         if not all(map(self.can_reach, (*shown, reader_of(outbound), *copies_of(outbound).values()))):

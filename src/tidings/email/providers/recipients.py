@@ -45,7 +45,8 @@ def recipients(outbound: OutboundEmail) -> Recipients:
         to = NamedAddress(on_one_line(name or ""), ascii_address(reader_of(outbound)))
     except UnusableAddress as error:
         raise Unaddressable(*error.args) from error
-    copies, seen = copies_of(outbound).items(), {to.address.casefold()}
+    copies = copies_of(outbound).items()
+    seen = {to.address.casefold()}
     cc, bcc = ([one for key, one in copies if key.startswith(field)] for field in ("cc", "bcc"))
     return Recipients(to, _unseen(cc, seen), _unseen(bcc, seen))
 
@@ -59,7 +60,8 @@ class EmailFields:
     """
 
     def __init__(self, outbound: OutboundEmail) -> None:
-        email, parts = outbound.content.email, parts_of(outbound)
+        email = outbound.content.email
+        parts = parts_of(outbound)
         self.whom = recipients(outbound)
         self.sender = from_of(outbound)
         self.replies = parts.replies

@@ -141,7 +141,8 @@ async def bounce_mailbox(
     Raises:
         SettingsError: the port is in use, or this process may not open it.
     """
-    handler, connections = _Handler(paths, publish), SmtpConnections(MAX_CONNECTIONS)
+    handler = _Handler(paths, publish)
+    connections = SmtpConnections(MAX_CONNECTIONS)
 
     def failed(error: OSError) -> SettingsError:
         return SettingsError(f"The bounce mailbox cannot listen on {host}:{port}: {error}")

@@ -70,7 +70,8 @@ def parse_bounce_mail(mail: bytes) -> BounceMail:
     reports: defaultdict[str, list[Fields]] = defaultdict(list)
     returned = ""
     for part in parts:
-        kind, subtype = part.get_content_maintype(), part.get_content_subtype()
+        kind = part.get_content_maintype()
+        subtype = part.get_content_subtype()
         if subtype in _REPORTS:
             reports[subtype.removeprefix("global-")] += fields_of(_text_of(part))
         elif kind == "message" or subtype == "rfc822-headers":
@@ -81,7 +82,8 @@ def parse_bounce_mail(mail: bytes) -> BounceMail:
         texts.append(("plain", _text_of(parts[0])))  # a multipart without its boundaries
     plain = [text for subtype, text in texts if subtype != "html" and text.strip()]
     explanation, rest = _parted("\n".join(plain or [_without_tags(text) for _, text in texts]))
-    status_blocks, feedback = reports["delivery-status"], reports["feedback-report"]
+    status_blocks = reports["delivery-status"]
+    feedback = reports["feedback-report"]
     return BounceMail(parts[0], explanation[:_TEXT_CHARS], status_blocks, feedback, returned or rest)
 
 

@@ -144,7 +144,9 @@ def _verdict(
     Some servers use other words, such as `error`, or none. Then the status decides. `quoted` is the
     reason in the `explanation`, for reports without one in their fields.
     """
-    action, status, diagnostic = _action(fields), fields["status"][0], fields["diagnostic-code"][0]
+    action = _action(fields)
+    status = fields["status"][0]
+    diagnostic = fields["diagnostic-code"][0]
     if action == "delayed":
         return verdicts.DEFERRED
     if action == "delivered":

@@ -104,9 +104,11 @@ def passage_about(text: str, bounced: Bounced) -> Passage:
         indent = len(line) - len(line.lstrip())
         if fitting:
             depth = min(depth, indent) if is_ours else indent
-            address, is_ours = address or fitting, True
+            address = address or fitting
+            is_ours = True
         elif not (is_ours and indent > depth) and _is_about_another(line, found):
-            names_others, is_ours = True, False
+            names_others = True
+            is_ours = False
         if is_ours:
             lines.append(line)
     return Passage(address, "\n".join(lines) or text, "" if names_others else text)
@@ -143,7 +145,8 @@ def addresses_in(text: str) -> list[str]:
 
 def _is_bounce(mail: BounceMail, text: str, address: str | None, bounced: Bounced) -> bool:
     """Whether a server reports a failure. An automatic reply comes from the recipient's own address."""
-    subject, sender = _decoded(mail, "subject"), _decoded(mail, "from")
+    subject = _decoded(mail, "subject")
+    sender = _decoded(mail, "from")
     if any(name in mail.headers for name in _AUTO_REPLY_HEADERS) or _AUTO_REPLY.search(subject):
         return False
     if "x-failed-recipients" in mail.headers:

@@ -88,7 +88,8 @@ def cause_of(text: str, status: str = "", *, after_body: bool = False) -> Cause 
 
 
 def _weighed(reply: str, own: str, code: str) -> Cause | None:
-    named, coded = phrases.cause_in(reply), cause_of_code(code)
+    named = phrases.cause_in(reply)
+    coded = cause_of_code(code)
     if named is None or (coded in _SURE and (named not in _SURE or (own and named is not Cause.CONNECTIONS))):
         return coded
     if named is Cause.SYSTEM and coded is Cause.FULL:

@@ -60,7 +60,8 @@ class InboxProvider(Provider[FiledMessage, UUID]):
     async def send(self, outbound: OutboundInbox, before_body: BeforeBody) -> ProviderResponse:
         """Store a message. If PostgreSQL is not responding or the inbox is locked, the message is retried."""
         await before_body()
-        message, filed = outbound.message, outbound.content
+        message = outbound.message
+        filed = outbound.content
         kept = KeptInbox(**msgspec.structs.asdict(filed.message), without_secrets=filed.without_secrets)
         arrival = Arrival(
             outbound.target,

@@ -59,7 +59,7 @@ class ArrivalStore(SqlStore):
 
 # Inboxes are locked in the order of their keys, as everywhere, which prevents deadlocks. `latest` is the last
 # message from before this statement: marks also increment the revision, so it says nothing about arrivals.
-# Setting `lock_timeout` here costs no round trip. It ends before the commit, where all notifiers take turns.
+# Setting `lock_timeout` here costs no round trip. It ends before the commit, where notifiers are serialised.
 _ADD = f"""
 with given as (
     select * from unnest(

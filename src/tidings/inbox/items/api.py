@@ -94,7 +94,8 @@ async def read_inbox(
     if_none_match: IfNoneMatch = None,
 ) -> Response[InboxPage | None]:
     """Lists messages in the order of their arrival, latest first, with the counts of the same moment."""
-    person, position = _owner_of(request.user), position_before(before)
+    person = _owner_of(request.user)
+    position = position_before(before)
     if if_none_match is not None:
         tag = _tag(request, await item_store.version(person))
         if is_known(if_none_match, tag):
@@ -223,7 +224,9 @@ def _marks_in(change: InboxChange | InboxMark) -> Marks:
     Raises:
         Unprocessable: the request changes nothing, or contradicts itself.
     """
-    seen, read, archived = change.seen, change.read, change.archived
+    seen = change.seen
+    read = change.read
+    archived = change.archived
     if seen is None and read is None and archived is None:
         raise invalid_field("$", "Give at least one of `seen`, `read` and `archived`")
     if seen is False and (read or archived):

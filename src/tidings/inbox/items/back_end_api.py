@@ -56,7 +56,8 @@ async def read_inbox_of_user(
     sandbox: Sandbox = False,
 ) -> InboxPage:
     """Lists messages as the user sees them, but with dots for secrets. Nothing is marked."""
-    person, position = _person(user_id, request, sandbox=sandbox), position_before(before)
+    person = _person(user_id, request, sandbox=sandbox)
+    position = position_before(before)
     listed = await item_store.page(Part(person, topic, category), status, before=position, limit=limit)
     return listed.page
 

@@ -57,7 +57,7 @@ class RetentionStore(SqlStore):
         return number
 
     async def erase(self, erasures: Sequence[Erasure]) -> None:
-        """Delete the messages of erased users, and look again for messages that are on their way."""
+        """Delete the messages of erased users, and check again for messages that are on their way."""
         moment = now()
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             ids = [one.user_id for one in erasures]

@@ -32,7 +32,8 @@ class Trimmer:
 
     async def trim(self) -> None:
         """Trim these inboxes. After an error, their next messages cause another attempt."""
-        people, self._full = self._full, set()
+        people = self._full
+        self._full = set()
         await self._store.trim(people, most=self._most)
 
 

@@ -41,7 +41,8 @@ class GatewayFeed:
     def offer(self, line: bytes) -> None:
         """Add a line."""
         if len(self._lines) >= MAX_WAITING:
-            self._lines, line = [], _ALL
+            self._lines = []
+            line = _ALL
         self._lines.append(line)
         self.woken.set()
 
@@ -49,7 +50,8 @@ class GatewayFeed:
         """All new lines; an empty one if there are none for some seconds."""
         await is_set_within(self.woken, HEARTBEAT_SECONDS)
         self.woken.clear()
-        lines, self._lines = self._lines, []
+        lines = self._lines
+        self._lines = []
         return b"".join(lines) or b"\n"
 
 

@@ -121,7 +121,8 @@ def _body(app_id: str, outbound: OutboundPush, content: bytes) -> bytes:
 
 def _content(outbound: OutboundPush) -> bytes:
     """The content for the device. OneSignal requires every text in English, whatever its real language."""
-    content, manner = outbound.content, outbound.content.manner
+    content = outbound.content
+    manner = outbound.content.manner
     if manner.silent:
         return msgspec.json.encode({"content_available": True, "data": app_data(outbound)})
     # The push has only a title, but `contents` is required.

@@ -56,15 +56,21 @@ def build_worker_report(worker: str, routes: Routes[Any, Any], file: Providers) 
 
 
 def _build_provider_report(route: Route[Any, Any], file: Providers) -> ProviderReport:
-    name, wait, at = route.provider.name, route.seconds_until_ready(), now()
+    name = route.provider.name
+    wait = route.seconds_until_ready()
+    at = now()
     config = file.configs[name]
     is_paused = wait > 0 or route.breaker.state is not BreakerState.CLOSED
     rejected = next(iter(rejected_senders(route)), None)
     if rejected is not None and not is_paused:
-        route, is_paused, wait = rejected, True, rejected.seconds_until_ready()
+        route = rejected
+        is_paused = True
+        wait = rejected.seconds_until_ready()
     lanes = lane_positions(name, file.lanes)
     if not is_paused and (held := route.first_waiting_lane()).seconds_until_ready():
-        route, is_paused, wait = held, True, held.seconds_until_ready()
+        route = held
+        is_paused = True
+        wait = held.seconds_until_ready()
     higher = RANKED[: RANKED.index(route.lane)]
     return ProviderReport(
         name=name,
@@ -84,7 +90,7 @@ def _build_provider_report(route: Route[Any, Any], file: Providers) -> ProviderR
 
 
 def lane_positions(name: str, lanes: Mapping[Priority, Lane]) -> list[LanePlace]:
-    """The provider's place in each lane that uses it."""
+    """The provider's position in the failover order, and its share of traffic, in each lane that uses it."""
     positions = []
     for lane, steps in lanes.items():
         for position, step in enumerate(steps, 1):

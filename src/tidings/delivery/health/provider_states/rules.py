@@ -48,7 +48,7 @@ def remedy_for(reason: Reason | None, response: str) -> str | None:
 def merge_reports(
     channel: Channel, reports: Sequence[WorkerReport], budgets: Mapping[str, BudgetLeft]
 ) -> list[ProviderState]:
-    """Each provider once, in the order of the providers file."""
+    """Merge the workers' reports into one state for each provider, in the order of the providers file."""
     by_name: dict[str, dict[str, ProviderReport]] = {}
     for report in reports:
         for one in report.providers:
@@ -64,6 +64,7 @@ def merge_reports(
 def _merge_provider_reports(
     channel: Channel, by_worker: Mapping[str, ProviderReport], budget: BudgetLeft | None, recent: RecentCalls
 ) -> ProviderState:
+    """Merge the workers' reports on one provider. The worst state wins."""
     reports = list(by_worker.values())
     worst = min(reports, key=_severity_rank)
     alike = [one for one in reports if _severity_rank(one) == _severity_rank(worst)]

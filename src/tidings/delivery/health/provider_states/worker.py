@@ -37,7 +37,7 @@ log = structlog.get_logger(__name__)
 
 
 class ChannelProviders:
-    """The state of a channel's providers in all of its workers. Deliveries never wait for it."""
+    """Shares the health of a channel's providers among its workers. Deliveries never wait for it."""
 
     def __init__(self, channel: Channel, routes: Routes[Any, Any], file: Providers, redis: Redis) -> None:
         self._channel = channel
@@ -63,7 +63,8 @@ class ChannelProviders:
             others = [one for one in await self._exchange.read() if one.worker != self._worker]
             gap = None
         except UNREACHABLE:
-            others, gap = [], WITHOUT_REDIS
+            others = []
+            gap = WITHOUT_REDIS
         reports = [own, *others]
         budgets = {} if gap else await self._read_budgets()
         return ChannelStates(

@@ -115,7 +115,8 @@ class PostmarkWebhook:
     def _receipt(self, event: _Event) -> Receipt | None:
         mail = read_reference((event.metadata or {}).get("notification_id"), self._paths)
         verdict = _verdict(event)
-        at, address = event.delivered_at or event.bounced_at, event.recipient or event.email
+        at = event.delivered_at or event.bounced_at
+        address = event.recipient or event.email
         if mail is None or verdict is None or at is None:
             return None
         return Receipt(

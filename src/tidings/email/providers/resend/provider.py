@@ -104,7 +104,8 @@ class ResendProvider(BatchEmailProvider):
         if reply.status == HTTPStatus.OK:
             ref = reply.field("id")
             return AcceptedMessage(ref) if ref else None
-        name, error = reply.field("name"), reply.field("message")
+        name = reply.field("name")
+        error = reply.field("message")
         text = f"{name}: {error}"
         if name == _ALREADY_SENT:
             # The key belongs to this notification. So Resend has sent an earlier attempt, whose body was

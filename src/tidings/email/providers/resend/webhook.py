@@ -98,7 +98,8 @@ class ResendWebhook:
 
     async def read(self, request: WebhookRequest) -> Sequence[Receipt | None]:
         """Verify the HMAC-SHA256 over id, time and raw body, then read the one event."""
-        message_id, timestamp = request.headers.get("svix-id", ""), request.headers.get("svix-timestamp", "")
+        message_id = request.headers.get("svix-id", "")
+        timestamp = request.headers.get("svix-timestamp", "")
         signed = f"{message_id}.{timestamp}.".encode() + request.body
         expected = b"v1," + b64encode(hmac.digest(self._key, signed, "sha256"))
         shown = request.headers.get("svix-signature", "").encode().split(b" ")
@@ -108,7 +109,8 @@ class ResendWebhook:
         return [self._receipt(message_id, decode_json(request.body, _Event))]
 
     def _receipt(self, message_id: str, event: _Event) -> Receipt | None:
-        mail, verdict = read_reference(_tag(event.data.tags), self._paths), _verdict(event)
+        mail = read_reference(_tag(event.data.tags), self._paths)
+        verdict = _verdict(event)
         if mail is None or verdict is None:
             return None
         data = event.data

@@ -117,7 +117,8 @@ class SendGridWebhook:
         )
 
     def _receipt(self, event: _Event) -> Receipt | None:
-        mail, verdict = read_reference(event.notification_id, self._paths), _verdict(event)
+        mail = read_reference(event.notification_id, self._paths)
+        verdict = _verdict(event)
         if mail is None or verdict is None:
             return None
         return Receipt(

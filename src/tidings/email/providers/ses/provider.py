@@ -104,7 +104,8 @@ class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
         if reply.status == HTTPStatus.OK:
             ref = reply.field("MessageId")
             return AcceptedMessage(ref) if ref else None
-        code, error = error_code(reply), reply.field("message") or reply.field("Message")
+        code = error_code(reply)
+        error = reply.field("message") or reply.field("Message")
         owner = _BY_CODE.get(code)
         if owner is None:
             return None

@@ -224,7 +224,8 @@ def _bounced(bounce: _Bounce) -> Iterator[_Finding]:
     for one in bounce.bounced_recipients:
         if kind == ("Transient", "General") and not one.is_reported:
             continue  # an automatic reply: the email arrived
-        reply, status = one.diagnostic_code or "", one.status or ""
+        reply = one.diagnostic_code or ""
+        status = one.status or ""
         verdict = eased(
             _BOUNCES.get(kind, verdicts.BLAMELESS), reply, status=status, address=one.email_address
         )

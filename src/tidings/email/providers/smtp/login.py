@@ -64,7 +64,8 @@ class FreshToken:
                 kept = max(
                     grant.expires_in - RENEW_AHEAD_SECONDS, min(grant.expires_in, _SHORTEST_LIFE_SECONDS)
                 )
-                self._token, self._renew_at = grant.access_token, monotonic() + kept
+                self._token = grant.access_token
+                self._renew_at = monotonic() + kept
             return self._token
 
     def forget(self) -> None:

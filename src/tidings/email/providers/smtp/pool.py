@@ -26,7 +26,7 @@ CONNECTS = Counter(
 class SmtpPool:
     """At most `size` connections, and fewer if the server allows fewer. The last one used is used first.
 
-    Each place of the `scheduler` may `take` one connection. A connection is used again if every command got a
+    Each slot of the `scheduler` may `take` one connection. A connection is used again if every command got a
     reply. All others are closed.
     """
 
@@ -61,11 +61,11 @@ class SmtpPool:
         return monotonic() >= max(self._sends_ahead_from, self._joins_from)
 
     def pause_joining(self, seconds: float) -> None:
-        """Announce no email behind another one for this time."""
+        """For this time, do not send the next envelope together with a body."""
         self._joins_from = monotonic() + seconds
 
     def pause_sending_ahead(self, seconds: float) -> None:
-        """Send nothing ahead for this time."""
+        """For this time, send DATA only after the replies to the envelope."""
         self._sends_ahead_from = max(self._sends_ahead_from, monotonic() + seconds)
 
     async def take(self, *, fresh: bool = False) -> SmtpSession:
@@ -75,9 +75,11 @@ class SmtpPool:
             SmtpError: no connection was possible.
         """
         while self._idle and not fresh:
-            session, is_ready = self._idle.pop(), False
+            session = self._idle.pop()
+            is_ready = False
             try:
-                if is_ready := await session.ready():
+                is_ready = await session.ready()
+                if is_ready:
                     return session
                 await session.quit()
             finally:
@@ -107,8 +109,9 @@ class SmtpPool:
         return is_limit and self.scheduler.reduce_limit(reductions)
 
     async def check(self, *, fresh: bool = False) -> None:
-        """Wait for a place, and raise SmtpError unless a connection works."""
-        request, reductions = SlotRequest(Priority.NORMAL), self.scheduler.reductions
+        """Wait for a slot, and raise SmtpError unless a connection works."""
+        request = SlotRequest(Priority.NORMAL)
+        reductions = self.scheduler.reductions
         self.scheduler.add(request)
         try:
             await request.until_taken()
@@ -127,7 +130,8 @@ class SmtpPool:
     async def close(self) -> None:
         """Close every idle connection with QUIT. Others are closed after their email."""
         self._closed = True
-        idle, self._idle = self._idle, []
+        idle = self._idle
+        self._idle = []
         self._open -= len(idle)
         await asyncio.gather(*(session.quit() for session in idle))
 

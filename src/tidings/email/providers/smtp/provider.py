@@ -30,7 +30,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
 
     The commands are separate, so the stage of a failure is known: a connection that is lost before the body
     is an outage; after it, the outcome is ambiguous. A rejected copy (cc, bcc) is left out. If that is
-    temporary, the answer lists it as `deferred`, and the pipeline sends the same email to it alone later.
+    temporary, the response lists it as `deferred`, and the pipeline sends the same email to it alone later.
 
     Raises:
         SettingsError: a setting is missing, or two contradict each other.
@@ -69,7 +69,8 @@ class SmtpProvider(Provider[ComposedEmail, str]):
             await self._pool.check()
         except SmtpError as error:
             if refusal_from_error(self.name, error).owner is ErrorOwner.CREDENTIAL:
-                self._rejected_login, self._rejected_until = error, monotonic() + REJECTED_LOGIN_SECONDS
+                self._rejected_login = error
+                self._rejected_until = monotonic() + REJECTED_LOGIN_SECONDS
             raise
 
     async def probe(self) -> ProbeResult | Refused:
@@ -101,12 +102,12 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         finally:
             for email in queued:
                 self._withdraw(email)
-            await _wait_until_ended(queued)  # an answer that has come is still recorded
+            await _wait_until_ended(queued)  # a response that has come is still recorded
 
     async def _build_emails(
         self, sends: Sequence[EmailSend], record_and_claim: RecordAndClaim
     ) -> list[QueuedEmail]:
-        """The emails that can be written. The others get their answer."""
+        """Build the MIME message and the envelope of each send. Those that cannot be built are rejected."""
         emails: list[QueuedEmail] = []
         responses: list[tuple[EmailSend, ProviderResponse]] = []
         outbounds = [send.outbound for send in sends]
@@ -144,7 +145,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         send_loop.task.add_done_callback(lambda _: self._send_loops.discard(send_loop))
 
     def _withdraw(self, email: QueuedEmail) -> None:
-        """End an email without an answer, unless it has one."""
+        """End an email without a response, unless it has one."""
         if not (email.has_response or email.has_ended):
             email.end()
             self._pool.scheduler.withdraw(email)

@@ -1,4 +1,4 @@
-"""Turns the end of an SMTP conversation into the provider's answer."""
+"""Turns the end of an SMTP conversation into the provider's response."""
 
 import re
 from collections.abc import Sequence
@@ -29,11 +29,14 @@ _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f]+")
 def accepted_response(
     provider: str, reply: SmtpReply, envelope: Envelope, replies: Sequence[SmtpReply], apart: Sequence[str]
 ) -> ProviderAccepted:
-    """The answer for an accepted body. `replies` are those to RCPT; the detail names rejected copies.
+    """The response for an accepted body. `replies` are those to RCPT; the detail names rejected copies.
 
     Copies that go `apart` also count as deferred, so that workers which know only that list send them.
     """
-    detail, recipients, deferred, refused = str(reply), envelope.recipients, [], []
+    detail = str(reply)
+    recipients = envelope.recipients
+    deferred = []
+    refused = []
     # Without copies, the only recipient was accepted.
     copies = zip(recipients[1:], replies[1:], strict=True) if len(recipients) > 1 else None
     if copies and (rejected := [(address, one) for address, one in copies if not one.positive]):
@@ -50,13 +53,14 @@ def accepted_response(
 
 
 def refusal_from_error(provider: str, error: SmtpError, recipients: Sequence[str] = ()) -> Refused:
-    """The answer for a conversation that ended early."""
+    """The response for a conversation that ended early."""
     if isinstance(error, ConversationLost):
         owner = ErrorOwner.AMBIGUOUS if error.stage is Stage.BODY else ErrorOwner.OUTAGE
         return Refused(provider, owner, to_detail(error))
     if not isinstance(error, ReplyRefused):
         return Refused(provider, ErrorOwner.CREDENTIAL, to_detail(error))
-    reply, stage = error.reply, error.stage
+    reply = error.reply
+    stage = error.stage
     blame = blame_for(reply.code, reply.text, stage)
     final = blame.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}
     one_mailbox = blame.owner is ErrorOwner.THROTTLE and blame.affects is Affected.ADDRESS

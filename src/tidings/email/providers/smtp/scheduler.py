@@ -22,7 +22,7 @@ LATE_FACTOR: Final = 4
 
 
 class SlotRequest:
-    """An email, or a check of the login, that asks for a place. It `is_taken` when it leaves the queue."""
+    """An email, or a check of the login, that asks for a slot. It `is_taken` when it leaves the queue."""
 
     def __init__(self, lane: Priority) -> None:
         self.lane = lane
@@ -44,7 +44,7 @@ class SlotRequest:
         return self._changed
 
     def begin(self) -> None:
-        """Start to use a free place, until `SmtpScheduler.leave`. By default, the caller does that."""
+        """Start to use a free slot, until `SmtpScheduler.leave`. By default, the caller does that."""
 
 
 class _Lane:
@@ -67,13 +67,13 @@ class _Lane:
 
 
 class SmtpScheduler:
-    """At most `max_slots` places, and fewer while the server rejects connections.
+    """Assigns up to `max_slots` connections by priority, and fewer while the server rejects connections.
 
-    Bulk emails can use half of the places, and bulk and normal ones together three quarters. So a critical
+    Bulk emails can use half of the slots, and bulk and normal ones together three quarters. So a critical
     email does not have to wait for one of them. If the number is too small, all share it, and critical emails
     go first.
 
-    Of each priority, only as many emails get a place as are needed. One that is late does not count, so a
+    Of each priority, only as many emails get a slot as are needed. One that is late does not count, so a
     server that hangs on some emails does not delay others.
     """
 
@@ -83,15 +83,16 @@ class SmtpScheduler:
         self._raise_at = 0.0
         self._numbers = count()
         self._lanes = {lane: _Lane() for lane in Priority}
-        self._critical, self._bulk = self._lanes[Priority.CRITICAL], self._lanes[Priority.BULK]
+        self._critical = self._lanes[Priority.CRITICAL]
+        self._bulk = self._lanes[Priority.BULK]
         self.taken = 0
         self.limit = max_slots
-        """The current number of places."""
+        """The current number of slots."""
         self.reductions = 0
 
     @property
     def waiting(self) -> int:
-        """How many emails wait for a place."""
+        """How many emails wait for a slot."""
         return sum(len(lane.waiting) for lane in self._lanes.values())
 
     def late_after(self, lane: Priority) -> float:
@@ -113,14 +114,14 @@ class SmtpScheduler:
             state.large_left.set()
 
     def add(self, *requests: SlotRequest) -> None:
-        """Let requests wait for a place, in the order of arrival."""
+        """Let requests wait for a slot, in the order of arrival."""
         for request in requests:
             request.number = next(self._numbers)
             self._lanes[request.lane].waiting.append(request)
         self._admit_waiters()
 
     def put_back(self, request: SlotRequest) -> None:
-        """Put a request that has no place at the head of its queue again."""
+        """Put a request that has no slot at the head of its queue again."""
         self._lanes[request.lane].waiting.appendleft(request)
         self._admit_waiters()
 
@@ -133,9 +134,9 @@ class SmtpScheduler:
         return True
 
     def successor(self, lane: Priority) -> SlotRequest | None:
-        """The request that would get a place of this priority if it were released. None if that is another's.
+        """The request that would get a slot of this priority if it were released. None if that is another's.
 
-        `take` lets it have the place without a release.
+        `take` lets it have the slot without a release.
         """
         state = self._lanes[lane]
         if not state.waiting:
@@ -153,12 +154,12 @@ class SmtpScheduler:
         return request
 
     def leave(self, lane: Priority) -> None:
-        """Release a place."""
+        """Release a slot."""
         self._count_slots(self._lanes[lane], -1)
         self._admit_waiters()
 
     def record_duration(self, lane: Priority, seconds: float) -> None:
-        """Take note of how long an accepted email had its connection."""
+        """Record how long an accepted email had its connection, and adjust the number of slots needed."""
         state = self._lanes[lane]
         forgotten = state.times[0] if len(state.times) == REMEMBERED else inf
         state.times.append(seconds)
@@ -167,17 +168,18 @@ class SmtpScheduler:
         # The fastest recent reply shows the server's own time. The others also waited for this process.
         state.fastest = min(state.times)
         state.late_after = max(LATE_SECONDS, LATE_FACTOR * state.fastest)
-        before, state.needed = state.needed, MIN_SLOTS + ceil(state.fastest * PER_SECOND)
+        before = state.needed
+        state.needed = MIN_SLOTS + ceil(state.fastest * PER_SECOND)
         if state.needed > before:
             self._admit_waiters()
 
     def count_late(self, lane: Priority, change: int) -> None:
-        """Take note that the reply for a place is late (1), which lets another email in, or has come (-1)."""
+        """Count a reply as late (1), which admits another email, or as arrived (-1)."""
         self._lanes[lane].late += change
         self._admit_waiters()
 
     def reduce_limit(self, reductions: int) -> bool:
-        """Reduce the places, because the server rejected a connection. False if only one is left.
+        """Reduce the slots, because the server rejected a connection. False if only one is left.
 
         `reductions` is their number when the email began. If there was one since then, the email failed for
         the same reason, and changes nothing.
@@ -201,7 +203,7 @@ class SmtpScheduler:
             self.take(state.waiting[0].lane).begin()
 
     def _next_lane(self) -> _Lane | None:
-        """The queue whose first request can get a place now: the critical one, or the longest wait."""
+        """The queue whose first request can get a slot now: the critical one, or the longest wait."""
         if self.limit < self._max_slots and self._clock() >= self._raise_at:
             self.limit += 1
             self._raise_at = self._clock() + RAISED_AFTER_SECONDS

@@ -1,7 +1,7 @@
-"""Sends waiting emails one after the other, in one place of the scheduler.
+"""Sends waiting emails one after the other, in one slot of the scheduler.
 
 The body of an email and the envelope of the next one go out in one write (RFC 2920), so an email takes one
-round trip. One call of `record_and_claim` then records the answer and claims the next email.
+round trip. One call of `record_and_claim` then records the response and claims the next email.
 """
 
 import asyncio
@@ -32,13 +32,13 @@ MISSING_REPLY_SECONDS: Final = 3600.0
 LATE_REPLY_SECONDS: Final = 2.0
 """How long emails are announced separately after a late reply, which also costs a connection."""
 GRACE_SECONDS: Final = 0.01
-"""How long a line waits for replies that should be there already."""
+"""How long a send loop waits for replies that should be there already."""
 
 EmailSend = Send[ComposedEmail, str]
 
 
 class QueuedEmail(SlotRequest):
-    """An email in the queue. It ends when its answer is recorded, it is not allowed, or its caller leaves."""
+    """An email that waits for a connection. It ends when it is recorded, denied its claim, or cancelled."""
 
     def __init__(
         self,
@@ -53,12 +53,12 @@ class QueuedEmail(SlotRequest):
         self.record_and_claim = record_and_claim
         self._start = start
         self.send_loop: SendLoop | None = None
-        """The line that is sending it."""
+        """The loop that is sending it."""
         self.has_ended = False
         self.has_response = False
 
     def begin(self) -> None:
-        """Start a line with this email."""
+        """Start a send loop with this email."""
         self._start(self)
 
     def end(self) -> None:
@@ -71,7 +71,7 @@ class QueuedEmail(SlotRequest):
 
 
 class SendLoop:
-    """One task that sends `first`, and then emails of the same priority and any list while they are next.
+    """A task that sends `first`, and then further queued emails of its priority, over one connection.
 
     `data_seconds` limits the wait for the reply to a body.
     """
@@ -86,14 +86,16 @@ class SendLoop:
         self._following: QueuedEmail | None = None
         """The email that was announced together with the current body."""
         self._unrecorded: tuple[QueuedEmail, ProviderResponse] | None = None
-        """The answer that the next turn records."""
+        """The response that the next call to the ledger records."""
         self._timer = DeadlineTimer(self._on_timeout)
-        self._is_timed = self._is_in_grace = self._is_late = False
+        self._is_timed = False
+        self._is_in_grace = False
+        self._is_late = False
         # The context of the first email's caller would put its ids into the log lines of all others.
         self.task = asyncio.create_task(self._run(), context=Context())
 
     def abort(self) -> None:
-        """Stop, because the current email's caller is gone. An answer for another email is recorded first."""
+        """Stop, because the current email was cancelled. Another email's response is recorded first."""
         if self._unrecorded is None:
             self.task.cancel()
 
@@ -103,7 +105,7 @@ class SendLoop:
         except Exception as error:  # noqa: BLE001 - a bug, which ends only the current email
             if self._current is not None:
                 self._current.send.fail(error)
-            # If the turn itself has failed, the pipeline ends the answered send as one without an answer.
+            # If the ledger call has failed, the pipeline ends the unrecorded send as one without a response.
             with suppress(Exception):
                 await self._record_and_claim()
         finally:
@@ -122,20 +124,26 @@ class SendLoop:
             email.send_loop = self
             email.send.begin()
             is_finished = await self._send_with_reconnect(email, is_announced=is_announced)
-            email.send_loop = self._current = None
+            email.send_loop = None
+            self._current = None
             self._stop_timer()
             if not is_finished:
                 self._put_back_following()
                 self._put_back(email)
                 break
             is_announced = self._following is not None
-            self._current, self._following = self._following or self._take_next(), None
+            self._current = self._following or self._take_next()
+            self._following = None
         self._release_session()
         await self._record_and_claim()
 
     async def _send_with_reconnect(self, email: QueuedEmail, *, is_announced: bool) -> bool:
-        """Bring an email to its answer. False if it must wait, because the server limits connections."""
-        fresh, reductions = False, self._scheduler.reductions
+        """Send an email, over a new connection if the old one has ended.
+
+        Returns False if the email must wait, because the server limits connections.
+        """
+        fresh = False
+        reductions = self._scheduler.reductions
         while True:
             try:
                 response = await self._send_email(email, is_announced=is_announced and not fresh, fresh=fresh)
@@ -170,8 +178,10 @@ class SendLoop:
     async def _send_email(
         self, email: QueuedEmail, *, is_announced: bool, fresh: bool
     ) -> ProviderResponse | None:
-        """The conversation for one email. None if the email must not be sent."""
-        mail, session, since = email.mail, self._session, None
+        """Send the envelope, claim the email, and send its body. None if the email must not be sent."""
+        mail = email.mail
+        session = self._session
+        since = None
         if is_announced and session is not None and session.is_announced:
             if session.is_waiting and not await session.responds_within(GRACE_SECONDS):
                 await self._record_and_claim()
@@ -182,7 +192,8 @@ class SendLoop:
             if email.has_ended or (email.send.is_stopped and not await self._record_and_claim(email)):
                 return None
             self._start_timer()
-            session = self._session = await self._pool.take(fresh=fresh)
+            session = await self._pool.take(fresh=fresh)
+            self._session = session
             if obstacle := session.obstacle(mail):
                 return Refused(self._pool.name, ErrorOwner.CONTENT, obstacle, elsewhere=True)
             since = monotonic()
@@ -191,13 +202,14 @@ class SendLoop:
             return None
         since = since or monotonic()
         self._start_timer()
-        following = self._following = None if mail.is_large else self._take_next(session)
+        following = None if mail.is_large else self._take_next(session)
+        self._following = following
         reply = await session.send_body(mail, self._data_seconds, following.mail if following else None)
         self._scheduler.record_duration(self._lane, monotonic() - since)
         return accepted_response(self._pool.name, reply, mail.envelope, replies, email.send.outbound.apart)
 
     async def _record_and_claim(self, email: QueuedEmail | None = None) -> bool:
-        """Record the last answer, if there is one, and claim `email`. Returns whether it may be sent."""
+        """Record the last response, if there is one, and claim `email`. Returns whether it may be sent."""
         unrecorded = self._unrecorded
         responses = [(unrecorded[0].send, unrecorded[1])] if unrecorded else []
         following = [email.send] if email and not email.has_ended else []
@@ -216,7 +228,7 @@ class SendLoop:
         return is_allowed
 
     def _take_next(self, session: SmtpSession | None = None) -> QueuedEmail | None:
-        """The next email for this place. With a `session`, only one that can be announced with its body."""
+        """The next email for this slot. With a `session`, only one that can be announced with its body."""
         email = self._scheduler.successor(self._lane)
         if not isinstance(email, QueuedEmail):
             return None
@@ -229,12 +241,14 @@ class SendLoop:
 
     def _start_timer(self) -> None:
         if not self._is_timed:
-            self._is_timed, self._is_in_grace = True, False
+            self._is_timed = True
+            self._is_in_grace = False
             # A large email is certain to be late, so others get another connection immediately.
             is_large = self._current is not None and self._current.mail.is_large
             self._timer.set(0 if is_large else self._scheduler.late_after(self._lane))
 
     def _on_timeout(self) -> None:
+        """Mark the reply as late, after a short grace period."""
         if self._is_in_grace:
             self._mark_late()
         else:  # if this process was paused, the reply has arrived, but is not read yet
@@ -258,7 +272,8 @@ class SendLoop:
             self._scheduler.count_late(self._lane, -1)
 
     def _put_back_following(self) -> None:
-        following, self._following = self._following, None
+        following = self._following
+        self._following = None
         if following is not None:
             self._put_back(following)
 
@@ -267,7 +282,8 @@ class SendLoop:
             self._scheduler.put_back(email)
 
     def _release_session(self) -> None:
-        session, self._session = self._session, None
+        session = self._session
+        self._session = None
         if session is not None:
             if session.awaits_body:
                 self._pool.pause_sending_ahead(UNSENT_BODY_SECONDS)

@@ -114,7 +114,8 @@ class SmtpSession:
 
     async def ready(self) -> bool:
         """Whether an idle connection can send the next email."""
-        idle, self.is_reused = monotonic() - self._used_at, True
+        idle = monotonic() - self._used_at
+        self.is_reused = True
         if not self.usable or self._emails >= EMAILS_PER_CONNECTION or idle > IDLE_SECONDS:
             return False
         if not self._is_clean or idle >= UNPROBED_SECONDS:
@@ -144,8 +145,11 @@ class SmtpSession:
             ReplyRefused: the server rejects the sender or the first recipient, or closes the connection.
             ConversationLost: no reply.
         """
-        recipients, sent = mail.envelope.recipients, self._announced
-        self._data_reply, self._announced, self._is_clean = None, 0, False
+        recipients = mail.envelope.recipients
+        sent = self._announced
+        self._data_reply = None
+        self._announced = 0
+        self._is_clean = False
         self._emails += 1
         if not self._pipelines:
             mail_from, *rcpts = self._envelope_commands(mail, ahead=False)
@@ -180,16 +184,15 @@ class SmtpSession:
         Raises:
             ReplyRefused, ConversationLost: at stage BODY, the server may have received some of the content.
         """
-        data_reply, self._data_reply = (
-            self._data_reply or await self._send_command(Stage.DATA, b"DATA\r\n"),
-            None,
-        )
+        data_reply = self._data_reply or await self._send_command(Stage.DATA, b"DATA\r\n")
+        self._data_reply = None
         if data_reply.code != _START_INPUT:
             raise ReplyRefused(Stage.DATA, data_reply)
         commands = self._envelope_commands(following, ahead=True) if following else []
         # If this write fails, nothing was sent.
         self._write(Stage.DATA, *_dot_stuff(mail.content), *commands, answers=1 + len(commands))
-        self._announced, self.is_reused = len(commands), True
+        self._announced = len(commands)
+        self.is_reused = True
         reply = await self._read_positive_reply(Stage.BODY, seconds)
         self._is_clean = True
         return reply

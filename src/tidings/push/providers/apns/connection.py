@@ -181,8 +181,9 @@ class Http2Connection(asyncio.Protocol):
         return stream
 
     def _proceed(self) -> None:
-        """Wake the requests that wait for a place. Close the connection if it is no longer needed."""
-        waiters, self._waiting = self._waiting, deque()
+        """Wake the requests that wait for a slot. Close the connection if it is no longer needed."""
+        waiters = self._waiting
+        self._waiting = deque()
         for waiter in waiters:
             if not waiter.done():
                 waiter.set_result(None)

@@ -32,7 +32,8 @@ def headers(outbound: OutboundPush, topic: str) -> Mapping[str, str]:
 
     The id is derived from the notification and the device, so that Apple's logs can be compared with ours.
     """
-    silent, expires_at = outbound.content.manner.silent, outbound.message.expires_at
+    silent = outbound.content.manner.silent
+    expires_at = outbound.message.expires_at
     calm = silent or urgency(outbound) in {"low", "very-low"}
     fields = {
         "apns-id": str(uuid5(outbound.message.notification_id, outbound.target.token)),
@@ -46,7 +47,8 @@ def headers(outbound: OutboundPush, topic: str) -> Mapping[str, str]:
 
 
 def _aps(outbound: OutboundPush) -> dict[str, Any]:
-    content, manner = outbound.content, outbound.content.manner
+    content = outbound.content
+    manner = outbound.content.manner
     if manner.silent:
         return {"content-available": 1}
     fields = {

@@ -51,7 +51,8 @@ class ProviderTokens:
         """
         date = date_at(now())
         if date > self._dated:
-            self._token, self._dated = self._signed(date), date
+            self._token = self._signed(date)
+            self._dated = date
         return self._token
 
     def another(self, token: str) -> str | None:
@@ -68,7 +69,9 @@ class ProviderTokens:
         moment = now().replace(microsecond=0)
         if moment - self._disputed_at < LEAST_AGE:
             return None
-        self._token, self._dated, self._disputed_at = self._signed(moment), moment, moment
+        self._token = self._signed(moment)
+        self._dated = moment
+        self._disputed_at = moment
         return self._token
 
     def _signed(self, date: datetime) -> str:

@@ -29,7 +29,8 @@ class Transport:
         self._seconds = seconds
         self._quiet_seconds = quiet_seconds
         parts = urlsplit(url)
-        self._scheme, self._authority = parts.scheme, parts.netloc
+        self._scheme = parts.scheme
+        self._authority = parts.netloc
         self._host = parts.hostname or ""
         self._port = parts.port or (443 if parts.scheme == "https" else 80)
         self._tls = _tls() if parts.scheme == "https" else None

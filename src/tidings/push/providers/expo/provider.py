@@ -145,7 +145,8 @@ class _Receipts(msgspec.Struct):
 
 
 def _body(outbound: OutboundPush) -> bytes:
-    content, manner = outbound.content, outbound.content.manner
+    content = outbound.content
+    manner = outbound.content.manner
     fields: dict[str, Any] = {
         "to": outbound.target.token,
         "data": app_data(outbound),

@@ -114,7 +114,8 @@ class GoogleAccessTokens:
     def forget(self, token: str) -> None:
         """Request a new token for the next call, because this one was rejected."""
         if token == self._token:  # another caller may have renewed it already
-            self._token, self._renew_at = "", _LONG_AGO
+            self._token = ""
+            self._renew_at = _LONG_AGO
 
     def _renewed(self, _task: asyncio.Task[None]) -> None:
         self._renewal = None

@@ -65,7 +65,8 @@ def _shown(outbound: OutboundPush) -> dict[str, Any]:
 def _let_the_app_show(outbound: OutboundPush, message: dict[str, Any]) -> None:
     """Move the displayed content from the message, where it applies to all platforms, to each platform."""
     content = outbound.content
-    shown, android = message.pop("notification"), message["android"]
+    shown = message.pop("notification")
+    android = message["android"]
     detail = {name: text for name, text in shown.items() if name != "image"}
     message["apns"].setdefault("payload", {}).setdefault("aps", {})["alert"] = detail
     message["webpush"]["notification"] |= shown
@@ -77,7 +78,8 @@ def _let_the_app_show(outbound: OutboundPush, message: dict[str, Any]) -> None:
 
 
 def _android(outbound: OutboundPush) -> dict[str, Any]:
-    content, manner = outbound.content, outbound.content.manner
+    content = outbound.content
+    manner = outbound.content.manner
     left = None if outbound.message.expires_at is None else time_to_live(outbound)
     shown = {"tag": tag(outbound), "sound": manner.sound, "notification_count": content.badge}
     return present(
@@ -91,7 +93,8 @@ def _android(outbound: OutboundPush) -> dict[str, Any]:
 
 
 def _apns(outbound: OutboundPush) -> dict[str, Any]:
-    content, manner = outbound.content, outbound.content.manner
+    content = outbound.content
+    manner = outbound.content.manner
     expires_at = outbound.message.expires_at
     calm = manner.silent or urgency(outbound) in {"low", "very-low"}
     headers = {
@@ -111,7 +114,8 @@ def _apns(outbound: OutboundPush) -> dict[str, Any]:
 
 
 def _webpush(outbound: OutboundPush) -> dict[str, Any]:
-    content, manner = outbound.content, outbound.content.manner
+    content = outbound.content
+    manner = outbound.content.manner
     left = None if outbound.message.expires_at is None else time_to_live(outbound)
     headers = {
         "TTL": None if left is None else str(left),

@@ -104,7 +104,8 @@ class FcmProvider(HttpPushProvider):
         """The request with an access token, for the project that the key names."""
         tokens = tokens or self._tokens
         try:
-            token, project = await tokens.token(), tokens.account().project_id
+            token = await tokens.token()
+            project = tokens.account().project_id
         except CredentialProblem as error:
             return Refused(self.name, ErrorOwner.CREDENTIAL, str(error), retry_after=error.retry_after)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:

@@ -44,7 +44,8 @@ def payload(outbound: OutboundPush, report_url: ReportUrl | None = None) -> byte
 
     `title` is always there, as it is never empty.
     """
-    content, manner = outbound.content, outbound.content.manner
+    content = outbound.content
+    manner = outbound.content.manner
     reports = report_url and report_url(outbound.message.notification_id, outbound.target.id)
     fields = {
         "notification_id": str(outbound.message.notification_id),
@@ -148,7 +149,8 @@ class WebPushProvider(PushProvider):
 
     def _answer(self, reply: Fetched) -> ProviderResponse:
         if HTTPStatus.OK <= reply.status < HTTPStatus.MULTIPLE_CHOICES:
-            ref, detail = reply.headers.get("Location"), f"HTTP {reply.status}"
+            ref = reply.headers.get("Location")
+            detail = f"HTTP {reply.status}"
             return ProviderAccepted(provider=self.name, provider_ref=ref, detail=detail, at=now())
         return refusal(self.name, reply)
 

@@ -48,7 +48,8 @@ _NUMBER: Final = "DestinationPhoneNumber"
 
 def rejection(reply: ApiReply) -> RejectedMessage | None:
     """The meaning of an exception; None if the status decides."""
-    code, reason = error_code(reply), reply.field("Reason")
+    code = error_code(reply)
+    reason = reply.field("Reason")
     owner = _BY_CODE.get(code)
     if owner is None:
         return None

@@ -24,7 +24,8 @@ from tidings.sms.providers.resources import SmsResources
 
 NOTIFICATION: Final = "notification_id"
 """The name of our id in the context, which events repeat."""
-LEAST_SECONDS, MAX_SECONDS = 5, 259_200
+LEAST_SECONDS = 5
+MAX_SECONDS = 259_200
 _ACCESS_DENIED: Final = "AccessDeniedException"
 
 RegisteredId = Annotated[str, Meta(pattern=r"^\S{1,64}$")]

@@ -82,7 +82,8 @@ class AwsSmsWebhook:
         )
 
     def _receipt(self, event: _Event) -> Receipt | None:
-        kind, notification_id = _kind(event), uuid_of(event.context.get(NOTIFICATION, ""))
+        kind = _kind(event)
+        notification_id = uuid_of(event.context.get(NOTIFICATION, ""))
         if kind is None or notification_id is None:
             return None
         paid = f"for {event.total_message_price:g} USD" if event.total_message_price else None

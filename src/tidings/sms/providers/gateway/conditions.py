@@ -1,4 +1,4 @@
-"""Conditions on the response of a gateway, and the places of values in it."""
+"""Conditions on the response of a gateway, and the locations of values in it."""
 
 import re
 from collections.abc import Sequence
@@ -11,7 +11,7 @@ from msgspec import Meta
 from tidings.delivery.providers.http import ApiReply
 
 Path = Annotated[str, Meta(min_length=1, max_length=200)]
-"""The place of a value in JSON, such as `messages.0.status`. `*` stands for each value of a list."""
+"""The location of a value in JSON, such as `messages.0.status`. `*` stands for each value of a list."""
 Status = Annotated[int, Meta(ge=200, le=599)]
 Value = str | int | float | bool
 
@@ -35,7 +35,7 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields
     """A condition on a response. All fields that are set must apply.
 
     `text` is a part of the body, in upper or lower case, and `pattern` is a regular expression that matches a
-    part of it. `field` is a place in the JSON, whose value must be one of `is`. If the place contains `*`,
+    part of it. `field` is a location in the JSON, whose value must be one of `is`. If it contains `*`,
     this applies to each of its values.
     """
 
@@ -72,12 +72,13 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields
         )
 
     def _fits(self, response: ResponseBody, field: str) -> bool:
-        found, expected = texts_at(response.json, field), [as_text(value) for value in listed(self.is_)]
+        found = texts_at(response.json, field)
+        expected = [as_text(value) for value in listed(self.is_)]
         return bool(found) and all(value in expected for value in found)
 
 
 class ValueLocation(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The place of a value in a response: a `field` of its JSON, or the first group of a `pattern`."""
+    """The location of a value in a response: a `field` of its JSON, or the first group of a `pattern`."""
 
     field: Path | None = None
     pattern: str | None = None

@@ -72,22 +72,27 @@ class GatewayProvider(HttpSmsProvider):
         return response
 
     def _request(self, outbound: OutboundSms) -> ApiRequest:
-        config, values = self._config, self._values(outbound)
+        config = self._config
+        values = self._values(outbound)
         url = filled_url(config.url, values)
         if query := urlencode(_texts(filled(config.query, values))):
             url = f"{url}{'&' if '?' in url else '?'}{query}"
-        body, headers = b"", self._headers
+        body = b""
+        headers = self._headers
         if config.json is not None:
-            body, headers = msgspec.json.encode(filled(config.json, values)), {**JSON, **headers}
+            body = msgspec.json.encode(filled(config.json, values))
+            headers = {**JSON, **headers}
         elif config.form is not None:
-            body, headers = urlencode(_texts(filled(config.form, values))).encode(), {**_FORM, **headers}
+            body = urlencode(_texts(filled(config.form, values))).encode()
+            headers = {**_FORM, **headers}
         method = config.method or ("POST" if body else "GET")
         return ApiRequest(URL(str(exact_url(url)), encoded=True), headers, body, method)
 
     def _interpret_reply(
         self, reply: ApiReply, outbound: OutboundSms
     ) -> AcceptedMessage | RejectedMessage | None:
-        response, config = ResponseBody(reply), self._config
+        response = ResponseBody(reply)
+        config = self._config
         text = reply.text
         for meaning, owner in _OWNERS.items():
             if any(one.applies(response) for one in listed(getattr(config.rejected, meaning))):
@@ -121,7 +126,9 @@ class GatewayProvider(HttpSmsProvider):
 
     def _values(self, outbound: OutboundSms) -> Mapping[str, str]:
         """The values of all placeholders."""
-        config, text, notification_id = self._config, outbound.content.text, outbound.message.notification_id
+        config = self._config
+        text = outbound.content.text
+        notification_id = outbound.message.notification_id
         seconds = seconds_left(outbound, now(), minimum=1, maximum=LONGEST_SECONDS) or LONGEST_SECONDS
         values = {
             "to": outbound.target,

@@ -20,7 +20,8 @@ _PLACEHOLDER: Final = re.compile(r"\{\{([^{}]*)\}\}")
 def filled(value: Any, values: Mapping[str, str]) -> Any:  # noqa: ANN401 - whatever JSON can hold
     """The same value with its placeholders replaced, also in lists and objects."""
     if isinstance(value, str):
-        whole, text = _PLACEHOLDER.fullmatch(value), _replaced(value, values, str)
+        whole = _PLACEHOLDER.fullmatch(value)
+        text = _replaced(value, values, str)
         return int(text) if whole and whole[1].strip() in NUMBERS else text
     if isinstance(value, Mapping):
         return {name: filled(part, values) for name, part in value.items()}

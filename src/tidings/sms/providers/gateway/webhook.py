@@ -88,7 +88,8 @@ class GatewayWebhook:
             if not _is_signature(shown, expected):
                 raise Forged("The signature does not match the body. Compare the `secret` with the gateway's")
             return None
-        token, notification_id = query.get(TOKEN, "").encode(), uuid_of(query.get(NOTIFICATION, ""))
+        token = query.get(TOKEN, "").encode()
+        notification_id = uuid_of(query.get(NOTIFICATION, ""))
         if notification_id and hmac.compare_digest(token, token_for(secret, notification_id).encode()):
             return notification_id
         if hmac.compare_digest(token, secret.encode()):
@@ -99,7 +100,8 @@ class GatewayWebhook:
         self, report: Report, certain: UUID | None, known: Mapping[str, UUID], arrived: datetime
     ) -> Sequence[WebhookEvent | Unrecognised]:
         """A receipt if the request has a state and names a notification. Otherwise it may be a reply."""
-        reports, replies = self._reports, self._reports.replies
+        reports = self._reports
+        replies = self._reports.replies
         status = _first(report, reports.status)
         about = (
             certain
@@ -133,7 +135,8 @@ class GatewayWebhook:
         self, report: Report, replies: Replies, phone: str, certain: UUID | None, arrived: datetime
     ) -> Sequence[WebhookEvent]:
         """The events of a reply. At the address of one text message, only its number can opt out or in."""
-        text, to = _text_of(report, replies), _first(report, replies.to)
+        text = _text_of(report, replies)
+        to = _first(report, replies.to)
         # Some reports repeat our sender and our text, which may contain a secret.
         if not text or phone.removeprefix("+") in self._own:
             return []

@@ -60,9 +60,11 @@ class TwilioProvider(HttpSmsProvider):
     """Creates a message. Twilio does not recognise a repeated request, and would send it again."""
 
     def __init__(self, name: str, config: TwilioConfig, resources: SmsResources) -> None:
-        user, password = config.account_sid, config.auth_token
+        user = config.account_sid
+        password = config.auth_token
         if config.api_key and config.api_key_secret:
-            user, password = config.api_key, config.api_key_secret
+            user = config.api_key
+            password = config.api_key_secret
         login = b64encode(f"{user}:{password}".encode()).decode()
         secrets = (login, password, config.auth_token)
         super().__init__(name, resources.session, config.url, config.seconds, secrets=secrets)
@@ -88,7 +90,8 @@ class TwilioProvider(HttpSmsProvider):
         self, reply: ApiReply, outbound: OutboundSms
     ) -> AcceptedMessage | RejectedMessage | None:
         if reply.status == HTTPStatus.CREATED:
-            sid, price = reply.field("sid"), reply.field("price")
+            sid = reply.field("sid")
+            price = reply.field("price")
             # Usually, there is no price yet. It is negative, because it is taken from the balance.
             paid = f"{price.removeprefix('-')} {reply.field('price_unit')}".strip() if price else None
             return accepted(outbound, sid, paid) if sid else None

@@ -88,11 +88,13 @@ class TwilioWebhook:
             )
 
     def _status(self, fields: Mapping[str, str], notification_id: UUID) -> Iterator[WebhookEvent]:
-        status, code = fields["MessageStatus"], _number(fields.get("ErrorCode"))
+        status = fields["MessageStatus"]
+        code = _number(fields.get("ErrorCode"))
         kind = _failure(code, fields.get("From", "")) if status in _FAILED else _KINDS.get(status)
         if kind is None:
             return
-        sid, phone = fields.get("MessageSid", ""), fields.get("To")
+        sid = fields.get("MessageSid", "")
+        phone = fields.get("To")
         yield Receipt(
             event_id=f"{sid}:{status}",
             kind=kind,
@@ -118,7 +120,8 @@ class TwilioWebhook:
         self, text: str, event_id: str, fields: Mapping[str, str], *, theirs: str, ours: str
     ) -> Sequence[WebhookEvent]:
         """The events for the phone in the field `theirs`. The field `ours` contains our number."""
-        phone, service = fields.get(theirs, ""), fields.get("MessagingServiceSid")
+        phone = fields.get(theirs, "")
+        service = fields.get("MessagingServiceSid")
         return self._replies.events(
             text, event_id=event_id, phone=phone, to=fields.get(ours), service=service
         )
