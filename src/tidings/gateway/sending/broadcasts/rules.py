@@ -40,7 +40,7 @@ FEW_UNTRIED: Final = 1_500
 MAX_UNTRIED: Final = 5_000
 """The number of notifications that can wait for fast workers. That is more than two seconds of work."""
 RESERVE_SECONDS: Final = 1.5
-"""The work that is left when a step adds more. Notifications that wait long need a mark (`QueuedMarks`)."""
+"""The work that is left when a step adds more. Long waits cost an extra write (`QueuedStatusWriter`)."""
 MAX_HELD: Final = 10_000
 """If more notifications than this are retried, and more than 5 % of all, a provider is probably down."""
 MAX_IN_QUIET_HOURS: Final = 100_000
