@@ -39,9 +39,42 @@ type Users = UserName | Iterable<UserName>;
 type Mute = Omit<Schemas["Mute"], "topic">;
 
 /** Seconds between the first reads of `wait`. Later ones are two seconds apart. */
-const LOOKS = [0.1, 0.1, 0.2, 0.4, 0.8];
+const POLL_SECONDS = [0.1, 0.1, 0.2, 0.4, 0.8];
 /** For writes whose retry needs the first response. Others get no key, so that the gateway stores no response. */
 const ONCE = { once: true };
+/** The arguments of each method. Those in braces must be objects, because the client reads their fields. */
+const ARGUMENTS: Record<keyof Tidings, string> = {
+  send: "to, template, variables, {options}",
+  sendToFollowers: "topic, template, variables, {options}",
+  sendMany: "notifications, {defaults}",
+  read: "id, {options}",
+  find: "{filters}",
+  wait: "id, {options}",
+  cancel: "id, {options}",
+  cancelMany: "which",
+  sendBroadcast: "audience, template, variables, {options}",
+  readBroadcast: "id",
+  pauseBroadcast: "id",
+  resumeBroadcast: "id",
+  stopBroadcast: "id",
+  putUser: "externalId, details",
+  updateUser: "user, changes",
+  findUser: "externalId",
+  eraseUser: "user, {options}",
+  preferences: "user",
+  setPreferences: "user, changes, {options}",
+  addDevice: "user, device",
+  removeDevice: "user, id",
+  addDestination: "user, destination",
+  removeDestination: "user, id",
+  changeFollowers: "topic, {changes}",
+  mute: "user, topic, {options}",
+  unmute: "user, topic, {options}",
+  mutes: "user, {options}",
+  inboxToken: "externalId, {options}",
+  putCallbackEndpoint: "name, url, {options}",
+  call: "operation, {input}",
+};
 
 /**
  * An installation of Tidings. One client is enough for a whole program.
@@ -53,7 +86,7 @@ export class Tidings {
   readonly #gateway: Gateway;
 
   static {
-    guardArguments(this.prototype);
+    guardArguments(this.prototype, ARGUMENTS);
   }
 
   constructor(settings: Settings = {}) {
@@ -104,7 +137,7 @@ export class Tidings {
     const until = now() + seconds;
     for (let look = 0;; look++) {
       const found = await this.read(id, { signal });
-      const pause = LOOKS[look] ?? 2;
+      const pause = POLL_SECONDS[look] ?? 2;
       if (found.settled || now() + pause > until) return found;
       await sleep(pause, signal);
     }

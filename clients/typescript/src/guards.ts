@@ -1,52 +1,18 @@
 // Refuses calls that would silently do more or less than their caller meant. No guard relies on types.
-import type { Tidings } from "./client.js";
 import { invalid } from "./errors.js";
 import { FIELDS } from "./generated/writes.js";
 import { type Json, kindOf } from "./values.js";
 
-/** The arguments of each method. Those in braces must be objects, because the client reads their fields. */
-const ARGUMENTS: Record<keyof Tidings, string> = {
-  send: "to, template, variables, {options}",
-  sendToFollowers: "topic, template, variables, {options}",
-  sendMany: "notifications, {defaults}",
-  read: "id, {options}",
-  find: "{filters}",
-  wait: "id, {options}",
-  cancel: "id, {options}",
-  cancelMany: "which",
-  sendBroadcast: "audience, template, variables, {options}",
-  readBroadcast: "id",
-  pauseBroadcast: "id",
-  resumeBroadcast: "id",
-  stopBroadcast: "id",
-  putUser: "externalId, details",
-  updateUser: "user, changes",
-  findUser: "externalId",
-  eraseUser: "user, {options}",
-  preferences: "user",
-  setPreferences: "user, changes, {options}",
-  addDevice: "user, device",
-  removeDevice: "user, id",
-  addDestination: "user, destination",
-  removeDestination: "user, id",
-  changeFollowers: "topic, {changes}",
-  mute: "user, topic, {options}",
-  unmute: "user, topic, {options}",
-  mutes: "user, {options}",
-  inboxToken: "externalId, {options}",
-  putCallbackEndpoint: "name, url, {options}",
-  call: "operation, {input}",
-};
 const RECIPIENTS = ["to", "user_id"];
 const ADDRESSES = { email: "email", sms: "phone", push: "device" };
 const IDENTIFYING = /(^|_)id$|^(email|phone|address)$/;
 
 /** Let each method check its arguments first. Its errors then reject its promise. */
-export function guardArguments(methods: Tidings): void {
-  for (const [name, signature] of Object.entries(ARGUMENTS)) {
+export function guardArguments(methods: object, signatures: Record<string, string>): void {
+  for (const [name, signature] of Object.entries(signatures)) {
     const method = Reflect.get(methods, name);
     const names = signature.split(", ");
-    Reflect.set(methods, name, async function (this: Tidings, ...given: unknown[]) {
+    Reflect.set(methods, name, async function (this: object, ...given: unknown[]) {
       // As a callback of `map`, a method also gets the index and the list.
       if (typeof given[1] === "number" && Array.isArray(given[2])) given.length = 1;
       // A lost option, such as `request_id` or `dry_run`, would change what is sent or cancelled.
