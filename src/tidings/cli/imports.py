@@ -92,7 +92,9 @@ async def import_(
     anyway. You can run the command again, and no user is stored twice.
     """
     options |= {"columns": dict(map(_correction, corrections)), "with_rejected": rejected is not None}
-    content, audience, dry_run = file.read(), options.get("audience"), options["dry_run"]
+    content = file.read()
+    audience = options.get("audience")
+    dry_run = options["dry_run"]
     if audience and not is_slug(audience):
         example = slug_of(audience) or "newsletter"
         raise CannotContinue(f"--audience needs the id of a list, such as {example}, and not its title.")
@@ -153,7 +155,9 @@ async def _import(client: Tidings, content: bytes, options: TableOptions) -> Imp
 
 
 async def _follow(client: Tidings, content: bytes, options: TableOptions) -> Imported:
-    shown_at, result, lines = monotonic(), Imported(), None
+    shown_at = monotonic()
+    result = Imported()
+    lines = None
     try:
         async for step in client.users.follow_import(content, **options):
             lines = step.lines

@@ -63,8 +63,11 @@ async def migrate(*, services: tuple[str, ...], check: bool, prepare_rollback: b
     up_to_date = True
     for service, settings in wanted.items():
         configure_logging("migrate", settings.log_level, settings.log_format)
-        url, direct, package = settings.database_url, settings.database_direct_url, f"tidings.{service}"
-        migrator, lacking = Migrator(url, service, package, direct), []
+        url = settings.database_url
+        direct = settings.database_direct_url
+        package = f"tidings.{service}"
+        migrator = Migrator(url, service, package, direct)
+        lacking = []
         if check:
             missing = await migrator.missing()
             lacking = [*missing.migrations, *(f"index {name}" for name in missing.indexes)]

@@ -31,7 +31,8 @@ async def requeue() -> None:
     """
     settings = load_settings(MigrationSettings, "gateway", os.environ)
     configure_logging("requeue", settings.log_level, settings.log_format)
-    count, last = 0, UUID(int=0)
+    count = 0
+    last = UUID(int=0)
     url = settings.database_direct_url or settings.database_url
     async with open_database(url, schema="gateway", package="tidings.gateway", pool_size=1) as database:
         store = DispatchStore(database)

@@ -110,7 +110,8 @@ def show_schedule(one: Schedule) -> None:
 
 def _row(one: Schedule) -> tuple[str, ...]:
     following = moment(one.next_at[0]) if one.next_at else "-"
-    counts, template = (str(one.made), str(one.skipped)), one.notification.template_id or INLINE_ID
+    counts = (str(one.made), str(one.skipped))
+    template = one.notification.template_id or INLINE_ID
     return (str(one.id), one.status, following, *counts, template, one.rrule, one.name or "-")
 
 

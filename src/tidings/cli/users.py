@@ -45,7 +45,9 @@ async def change_in_parts(
 ) -> None:
     """Add or remove users, in requests of 1,000, and print the progress after each one."""
     users = [*named, *_read_ids(listed)]
-    done, cancelled, unknown = 0, 0, list[str]()
+    done = 0
+    cancelled = 0
+    unknown = list[str]()
     for start in range(0, len(users), MAX_CHANGES):
         changed = await change(**{verb: users[start : start + MAX_CHANGES]})
         done += changed.added + changed.removed

@@ -69,9 +69,11 @@ async def _server_events(
         RemoteUnavailable: no stream for `patience` seconds in a row.
     """
     clock = asyncio.get_running_loop().time
-    pause, give_up_at = FIRST_PAUSE, clock() + patience
+    pause = FIRST_PAUSE
+    give_up_at = clock() + patience
     while True:
-        opened, ended = False, RemoteUnavailable("The stream of events was cut off")
+        opened = False
+        ended = RemoteUnavailable("The stream of events was cut off")
         try:
             headers = {} if after is None else {"Last-Event-ID": after}
             async with http.stream(path, params=params, headers=headers, silence=SILENCE_SECONDS) as lines:

@@ -180,7 +180,8 @@ class ServiceHttp:
         body = sendable(body) if self._checks_numbers else body
         content = None if body is None else encode_json(given(body))
         request = partial(self._request, method, path, content, params, headers, longer=longer)
-        places, breaker = self._places.get(longer > 1), self._breakers[longer > 1]
+        places = self._places.get(longer > 1)
+        breaker = self._breakers[longer > 1]
         is_worth_repeating = partial(self._is_worth_repeating, breaker)
         until = asyncio.get_running_loop().time() + self._seconds * LONGEST_WAIT if places else None
         async for attempt in stamina.retry_context(

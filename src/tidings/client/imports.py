@@ -120,8 +120,10 @@ async def follow_table(
         name: one for name, one in options.items() if one and name not in {"columns", "encoding"}
     }
     columns = [f"{name}={meaning}" for name, meaning in options.get("columns", {}).items()]
-    params, headers = {**query(**asked), "column": columns}, _media_type(content, options.get("encoding"))
-    events, rest = list[ImportEvent](), b""
+    params = {**query(**asked), "column": columns}
+    headers = _media_type(content, options.get("encoding"))
+    events = list[ImportEvent]()
+    rest = b""
     async with http.stream(path, params=params, headers=headers, silence=SILENCE, upload=content) as body:
         async for chunk in body.iter_any():  # a line can be longer than aiohttp allows
             *lines, rest = (rest + chunk).split(b"\n")
@@ -146,7 +148,8 @@ async def import_each(
         RemoteProblem: the import was rejected.
         RemoteUnavailable: it broke off; some items may be stored.
     """
-    headers, total = {"Content-Type": "application/x-ndjson"}, Imported()
+    headers = {"Content-Type": "application/x-ndjson"}
+    total = Imported()
     for content in _requests(things):
         # `Raw` is sent unchanged.
         answer = await http.call(

@@ -112,7 +112,9 @@ async def open_app(settings: ConsoleSettings) -> AsyncIterator[Litestar]:
             optional_checks={"gateway": contexts.ping},
             provides=[pages, contexts, settings, findings, openid, DestinationFinder()],
         )
-        app.state.pages, app.state.console, app.state.contexts = pages, settings, contexts
+        app.state.pages = pages
+        app.state.console = settings
+        app.state.contexts = contexts
         yield app
 
 

@@ -58,7 +58,8 @@ class Certificates:
         context.load_cert_chain(*self._files)
         self.chain = Path(self._files[0]).read_bytes()
         """The certificates in use (PEM)."""
-        self._newest, self._read = context, state
+        self._newest = context
+        self._read = state
 
     def _use_newest(self, connection: ssl.SSLSocket | ssl.SSLObject, *_: object) -> None:
         connection.context = self._newest

@@ -196,7 +196,8 @@ class IntakeSmtp(BoundedSmtp):
             with self._memory.reserve() as reserved:
                 await self.push("354 End data with <CR><LF>.<CR><LF>")
                 self.envelope.content = await EmailReader(self._reader, reserved).read()
-                await self.push(await self._call_handler_hook("DATA"))
+                status = await self._call_handler_hook("DATA")
+                await self.push(status)
         except Rejected as rejected:
             await self.push(rejected.reply)
         finally:

@@ -54,7 +54,9 @@ class CertificateCheck:
 
 
 def _judge_dates(certificate: x509.Certificate) -> Iterable[Finding]:
-    begins, ends, at = certificate.not_valid_before_utc, certificate.not_valid_after_utc, now()
+    begins = certificate.not_valid_before_utc
+    ends = certificate.not_valid_after_utc
+    at = now()
     if ends < at:
         message = f"The certificate expired at {format_time(ends)}, so programs cannot send emails over TLS"
         yield _SUBJECT.error(message, _RENEW)

@@ -59,11 +59,15 @@ def options_of(email: Part) -> EmailOptions:
     authors = _texts_of(email, "From")
     if not _is_accepted(FROM_HEADER, ", ".join(authors)):
         authors = [str(one) for one in addresses_in(email, "From")]  # this shortens long names
-    headers, subjects = {}, _texts_of(email, "Subject")[1:]
+    headers = {}
     for name, values, too_long in (
         (UNUSABLE_HEADER, unusable, "Too many addresses in To, Cc and Reply-To are not valid. Correct them"),
         (FROM_HEADER, authors, "From is too long. Write only one name and one address there"),
-        (SUBJECTS_HEADER, subjects, "There are several Subject headers. Write only one"),
+        (
+            SUBJECTS_HEADER,
+            _texts_of(email, "Subject")[1:],
+            "There are several Subject headers. Write only one",
+        ),
     ):
         if value := on_one_line(", ".join(filter(None, values))):
             if not _is_accepted(name, value):
@@ -93,17 +97,21 @@ def _texts_of(email: Part, name: str) -> list[str]:
 
 def priority_of(email: Part) -> Priority | None:
     value = email.headers.get(PRIORITY_HEADER, "").lower()
+    if not value:
+        return None
     try:
-        return Priority(value) if value else None
+        return Priority(value)
     except ValueError as error:
         raise UnreadableEmail(f"{PRIORITY_HEADER} must be one of: {', '.join(Priority)}") from error
 
 
 def category_of(email: Part) -> str | None:
     value = email.headers.get(CATEGORY_HEADER, "")
-    if value and not is_slug(value):
+    if not value:
+        return None
+    if not is_slug(value):
         raise UnreadableEmail(f"{CATEGORY_HEADER} must be the id of a category, such as {DEFAULT_CATEGORY}")
-    return value or None
+    return value
 
 
 def is_confidential(email: Part) -> bool:
@@ -116,7 +124,8 @@ def is_confidential(email: Part) -> bool:
 
 def _with_others(first: dict[str, str], email: Part) -> dict[str, str]:
     """The `first` headers, and those of the email that the API accepts. It takes each name only once."""
-    headers, spellings = dict(first), {name.lower(): name for name in first}
+    headers = dict(first)
+    spellings = {name.lower(): name for name in first}
     for written_name, written in email.headers.items():
         known = written_name.lower()
         if known.startswith("x-tidings-") and known not in _OWN_HEADERS:
@@ -124,7 +133,8 @@ def _with_others(first: dict[str, str], email: Part) -> dict[str, str]:
                 f"There is no header {written_name}. Use {CATEGORY_HEADER}, {PRIORITY_HEADER} or "
                 f"{CONFIDENTIAL_HEADER}"
             )
-        name, value = spellings.setdefault(known, written_name), on_one_line(decoded(written))
+        name = spellings.setdefault(known, written_name)
+        value = on_one_line(decoded(written))
         if is_structured(name) and not value.isascii():
             value = " ".join(_PHRASE.sub(_in_ascii, value).split())
         if known == "references":

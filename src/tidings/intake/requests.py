@@ -106,7 +106,8 @@ def read_email(raw: bytes) -> ReadEmail:
     """
     email = read_part(raw)
     content = content_of(email)
-    subject, files = on_one_line(decoded(email.headers.get("Subject", ""))), content.files
+    subject = on_one_line(decoded(email.headers.get("Subject", "")))
+    files = content.files
     if len(subject) > MAX_SUBJECT_CHARS:
         files = (*files, text_file("subject.txt", subject))
     text = content.text or (None if content.html else "\n")  # some providers reject emails without any text
@@ -146,7 +147,8 @@ def _identified(
     found = _MESSAGE_ID.search(written_id) or _MESSAGE_ID.fullmatch(f"<{written_id}>")
     message_id = found[0] if found else None
     if key := on_one_line(email.headers.get("Idempotency-Key", "")):
-        identity, digest = key, sha256(key.encode()).digest()
+        identity = key
+        digest = sha256(key.encode()).digest()
     else:
         # Without an id, nothing tells a repetition from a second email that says the same.
         identity = message_id or written_id.strip("<> ") or secrets.token_hex(16)
@@ -156,7 +158,8 @@ def _identified(
         identity = message_id or "smtp"
         if message_id is not None:
             defaults = _referring_to(message_id, defaults)
-    identity, warnings = identity[:_MAX_KEY_CHARS], warnings_about(email, defaults.email or EmailOptions())
+    identity = identity[:_MAX_KEY_CHARS]
+    warnings = warnings_about(email, defaults.email or EmailOptions())
     return ReadEmail(sender, defaults, names, identity, digest, with_crlf, bool(key), warnings)
 
 

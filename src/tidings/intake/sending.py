@@ -91,7 +91,8 @@ class EmailSubmitter:
 
     async def _send_once(self, email: ReadEmail, key: str, recipients: Sequence[str]) -> list[BatchItem]:
         """Send an email. Returns the results, except for those that were sent before from another sender."""
-        sender, own_key = await self._sender_of(email, key), await self._own_key(key)
+        sender = await self._sender_of(email, key)
+        own_key = await self._own_key(key)
         while recipients:
             batch = email.batch(recipients, sender, own_key)
             try:

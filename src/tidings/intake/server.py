@@ -33,7 +33,8 @@ async def serve_smtp(
     # aiosmtpd logs addresses and parts of emails, and warns about one of its own attributes at each login.
     logging.getLogger("mail.log").setLevel(logging.CRITICAL)
     tls = None if certificates is None else certificates.context
-    connections, memory = SmtpConnections(MAX_CONNECTIONS), EmailMemory()
+    connections = SmtpConnections(MAX_CONNECTIONS)
+    memory = EmailMemory()
     commands = SmtpCommands(sending.take)
 
     def connect(encrypted: bool) -> IntakeSmtp:  # noqa: FBT001 - for `partial`

@@ -96,21 +96,26 @@ class EmailReader:
         Raises:
             Rejected: the email is too large, or there is no memory for it.
         """
-        # The line end of DATA is the start of `_ENDS` if the email is empty, so it is read once more.
-        self._reader._buffer[:0] = b"\r\n"  # type: ignore[attr-defined]  # noqa: SLF001 - streams cannot unread
-        start = 2
-        while True:
-            try:
-                self._keep((await self._reader.readuntil(_ENDS))[start : 2 - len(_ENDS)])
-                break
-            except asyncio.LimitOverrunError as error:
-                self._keep((await self._reader.readexactly(error.consumed))[start:])
-                start = 0
+        await self._read_pieces()
         if self._reservation.refusal is not None:
             raise self._reservation.refusal
         content = b"".join(self._pieces)
         self._pieces.clear()
         return _without_added_dots(content)
+
+    async def _read_pieces(self) -> None:
+        # The line end of DATA is the start of `_ENDS` if the email is empty, so it is read once more.
+        self._reader._buffer[:0] = b"\r\n"  # type: ignore[attr-defined]  # noqa: SLF001 - streams cannot unread
+        start = 2
+        while True:
+            try:
+                piece = await self._reader.readuntil(_ENDS)
+            except asyncio.LimitOverrunError as error:
+                self._keep((await self._reader.readexactly(error.consumed))[start:])
+                start = 0
+                continue
+            self._keep(piece[start : 2 - len(_ENDS)])
+            return
 
     def _keep(self, piece: bytes) -> None:
         if self._reservation.admit(len(piece)):

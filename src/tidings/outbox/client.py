@@ -43,7 +43,8 @@ class RelayClient:
         asked = time()
         answer = await self._http.call(method, path, body=body)
         if date := clock_in(answer.headers):
-            theirs, answered = date.timestamp(), time()
+            theirs = date.timestamp()
+            answered = time()
             self._lead = 0 if asked - 1 - NOTICED <= theirs <= answered else theirs - answered
         return answer
 

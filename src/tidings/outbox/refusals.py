@@ -50,7 +50,8 @@ class Refusals:
         results: list[Result] = []
         refused: list[Item] = []
         causes: list[str] = []
-        parts, has_succeeded = [list(items)] if items else [], False
+        parts = [list(items)] if items else []
+        has_succeeded = False
         while parts and (has_succeeded or len(causes) < MAX_ATTEMPTS):
             part = parts.pop()
             try:

@@ -196,7 +196,8 @@ def outcome_of(row: FollowedRow, found: LookedUp | None) -> Outcome:
     """The state of a row, by all notifications of its request. `found` is None if Tidings has none."""
     if found is None:
         status, reason = (row.status, row.reason) if row.finished_for else ("unknown", "unknown_notification")
-        finished, final = True, False
+        finished = True
+        final = False
     else:
         status, reason = _summary(found.counts, row.left_out)
         finished = all(one.status.settled for one in found.counts)

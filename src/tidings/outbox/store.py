@@ -220,7 +220,8 @@ class OutboxStore:
         may_sort = not self.refusals.aside("sort")
         # Sorting begins with the newest rows, so that a backlog does not hide them.
         statement = _DUE.format(table=self._table, order="desc" if may_sort else "asc")
-        turn, sorting = None, []
+        turn = None
+        sorting = []
         try:
             async with self._database.transaction() as connection:
                 found = await connection.fetch(statement, self.refusals.aside("claim"))
@@ -286,7 +287,8 @@ class OutboxStore:
 
     async def record_skipped(self) -> None:
         """Store the answers of rows that the application, or another claim, had locked."""
-        skipped, self._skipped = self._skipped, []
+        skipped = self._skipped
+        self._skipped = []
         await self.record(skipped)
 
     async def to_follow(self) -> list[FollowedRow]:

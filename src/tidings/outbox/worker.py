@@ -153,7 +153,8 @@ class _Attempt:
                 return await self._read(claims[:half]) + await self._read(claims[half:])
             await self._record([rules.rejected(claim, rules.too_large()) for claim in claims])
             return []
-        requests, answers = [], []
+        requests = []
+        answers = []
         for claim in claims:
             if (row := rows.get(claim.id)) is None:
                 continue  # deleted since the claim
@@ -163,7 +164,8 @@ class _Attempt:
                 written_at = row["written_at"]
                 if row["has_to"] and not written_at:
                     written_at = f'"{self._client.on_gateway_clock(claim.written_at).isoformat()}"'
-                body, is_own_time = row["body"].encode(), bool(row["written_at"])
+                body = row["body"].encode()
+                is_own_time = bool(row["written_at"])
                 requests.append(Request(claim, body, row["dedupe_key"], written_at, is_own_time))
         await self._record(answers)
         return requests
@@ -183,7 +185,8 @@ class _Attempt:
             else:
                 await self._record([rules.rejected(claims[0], problem)])
             return
-        answers, again = {}, []
+        answers = {}
+        again = []
         for one, item in zip(batch, items, strict=True):
             if one.written_at and not one.is_own_time and rules.waits_for_upgrade(item):
                 again.append(one._replace(written_at=None))
@@ -228,7 +231,8 @@ def _batches(requests: Sequence[Request]) -> Iterator[list[Request]]:
     for request in sorted(requests, key=lambda one: len(one.body) > BATCH_BYTES):
         if batch and size + len(request.body) > BATCH_BYTES:
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(request)
         size += len(request.body)
     if batch:

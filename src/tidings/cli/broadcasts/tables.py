@@ -41,7 +41,8 @@ def show_list(broadcasts: Sequence[Broadcast]) -> None:
 def show_broadcast(one: Broadcast) -> None:
     """Print a broadcast, and each outcome with its reasons."""
     out(f"{one.id}  {one.status}" + (f" ({one.status_because})" if one.status_because else ""))
-    progress, sent = one.progress, one.notification
+    progress = one.progress
+    sent = one.notification
     local = one.send_at_local and f"{one.send_at_local.isoformat()} in each user's time zone"
     version = f" (version {one.template_version})" if one.template_version else ""
     lines = {

@@ -66,9 +66,11 @@ def _dkim_publication(text: str) -> str:
     """The DNS record for a key: RFC 6376, section 3.6.1; for an Ed25519 key RFC 8463, section 4."""
     key = load_pem_private_key(text.encode(), password=None).public_key()
     if isinstance(key, Ed25519PublicKey):
-        kind, raw = "ed25519", key.public_bytes(Encoding.Raw, PublicFormat.Raw)
+        kind = "ed25519"
+        raw = key.public_bytes(Encoding.Raw, PublicFormat.Raw)
     else:
-        kind, raw = "rsa", key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+        kind = "rsa"
+        raw = key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     record = f"v=DKIM1; k={kind}; p={b64encode(raw).decode()}"
     parts = " ".join(f'"{record[at : at + TXT_BYTES]}"' for at in range(0, len(record), TXT_BYTES))
     return (

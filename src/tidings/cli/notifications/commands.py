@@ -129,7 +129,8 @@ async def explain(*, notification_id: UUID, as_json: bool, client: Tidings) -> N
 async def _follow(client: Tidings, notification_id: UUID, seconds: float) -> Notification:
     """The finished notification, or its digest. The cause of a delay is printed immediately."""
     console = Console(stderr=True, soft_wrap=True)
-    started, printed = monotonic(), ""
+    started = monotonic()
+    printed = ""
     with console.status("accepted") as line:
         while True:
             found = await client.notifications.read(notification_id)

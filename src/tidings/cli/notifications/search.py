@@ -108,12 +108,15 @@ async def cancel(
 
 
 async def _cancel_all(client: Tidings, matching: NotificationFilter, reason: str | None) -> None:
-    cancelled, refused, before = 0, 0, None
+    cancelled = 0
+    refused = 0
+    before = None
     while True:
         part = await client.notifications.cancel_many(
             NewCancels(filter=matching, before=before, reason=reason)
         )
-        cancelled, refused = cancelled + part.cancelled, refused + part.refused
+        cancelled = cancelled + part.cancelled
+        refused = refused + part.refused
         for one in part.items:
             if one.problem:
                 click.echo(f"{one.id}  {one.problem.detail} ({one.problem.code})", err=True)

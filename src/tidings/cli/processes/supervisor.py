@@ -92,7 +92,8 @@ class Supervised:
 
 
 async def _end(child: Child, limit: float, hurry: asyncio.Event) -> None:
-    ended, hurried = asyncio.ensure_future(child.wait()), asyncio.ensure_future(hurry.wait())
+    ended = asyncio.ensure_future(child.wait())
+    hurried = asyncio.ensure_future(hurry.wait())
     await asyncio.wait((ended, hurried), timeout=limit, return_when=asyncio.FIRST_COMPLETED)
     hurried.cancel()
     if not ended.done():

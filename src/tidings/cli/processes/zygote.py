@@ -138,7 +138,8 @@ class Zygote:
         # Otherwise, many signals at the same time would exceed the limit for recursion.
         self._signalled = True
         while self._signalled and not self._reaping:
-            self._reaping, self._signalled = True, False
+            self._reaping = True
+            self._signalled = False
             self._collect_ended()
             self._reaping = False
 

@@ -126,7 +126,8 @@ def _lacking_rights(user: _User, place: _SchemaState) -> Iterator[str]:
 
 
 async def _settle(connection: asyncpg.Connection, user: _User, place: _SchemaState, password: str) -> None:
-    role, schema = _quoted(place.role), _quoted(place.schema)
+    role = _quoted(place.role)
+    schema = _quoted(place.schema)
     if not place.has_role:
         # This statement takes no parameters. Our password only contains letters, digits, - and _.
         await connection.execute(f"create role {role} with login password '{password}'")

@@ -28,9 +28,11 @@ def lint(*, only: tuple[str, ...], folder: Path) -> None:
 
     This needs no server. Exits with code 1 if a file has errors.
     """
-    printer, contents = Printer(folder), Folder(folder).read(only)
+    printer = Printer(folder)
+    contents = Folder(folder).read(only)
     faults = dict.fromkeys([*contents.faults, *_broken_partials(contents)])
-    broken, warnings = {fault.path for fault in faults}, list[FileFault]()
+    broken = {fault.path for fault in faults}
+    warnings = list[FileFault]()
     with printer.progress("checking", len(contents.templates)) as advance:
         for template_id in contents.templates:
             try:

@@ -177,7 +177,8 @@ class PeopleClient(HttpClient):
         recipient made the change, for example on a settings page of yours. It then counts as their own
         choice.
         """
-        path, params = path_of(user_id, "preferences"), {"by": "recipient"} if by_recipient else {}
+        path = path_of(user_id, "preferences")
+        params = {"by": "recipient"} if by_recipient else {}
         return await self._http.repeatable(Preferences, "PATCH", path, body=patch, params=params)
 
     async def add_device(self, user_id: UserName, device: NewPushToken) -> PushToken:
@@ -198,7 +199,8 @@ class PeopleClient(HttpClient):
         The call is not retried if it generates a `secret`, because only the first response contains that.
         """
         generates = destination.provider == "webhook" and destination.secret is None
-        path, attempts = path_of(user_id, "destinations"), 1 if generates else REPEATS
+        path = path_of(user_id, "destinations")
+        attempts = 1 if generates else REPEATS
         answer = await self._http.call("POST", path, body=destination, attempts=attempts)
         return answer.read(AddedDestination)
 

@@ -241,7 +241,8 @@ def read_engagement(secrets: Sequence[str], token: str) -> EngagementLink:
 
 
 def _path(secret: str, purpose: str, link: RecipientLink) -> str:
-    user, is_by_phone = link.user_id.bytes, _is_by_phone(link.channel)
+    user = link.user_id.bytes
+    is_by_phone = _is_by_phone(link.channel)
     sealed = _sealed(secret, user, link.address, is_by_phone=is_by_phone) if link.address else None
     if link.channel is Channel.EMAIL:
         claims = {

@@ -72,7 +72,8 @@ class RecipientsClient:
             if tries and current_traffic_class.get() in self._waited_in_vain:
                 raise RemoteUnavailable("Another transaction in PostgreSQL has locked this user")
             await asyncio.sleep(LOCK_PAUSES[tries])
-            found, tries = await self._find(wanted, dry_run=dry_run), tries + 1
+            found = await self._find(wanted, dry_run=dry_run)
+            tries = tries + 1
 
     async def _find(
         self, wanted: list[WantedRecipient], *, dry_run: bool = False, attempts: int = REPEATS
@@ -97,7 +98,9 @@ class RecipientsClient:
     async def _find_shared(self, wanted: list[WantedRecipient]) -> Sequence[_Unconfirmed | Exception]:
         """The recipients of several requests. One that the service cannot handle fails no other."""
         found: dict[int, _Unconfirmed | Exception] = {}
-        parts, failures, works = [whole := range(len(wanted))], 0, False
+        parts = [whole := range(len(wanted))]
+        failures = 0
+        works = False
         while parts:
             part = parts.pop(0)
             if not works and failures >= MAX_FAILURES // 2 and len(part) > 1:

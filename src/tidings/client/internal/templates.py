@@ -121,7 +121,8 @@ class TemplatesClient:
         return self._keep(answer)
 
     async def _read_newest(self, template_id: str) -> CompiledTemplate:
-        seen, asked_at = self._newest.get(template_id), monotonic()
+        seen = self._newest.get(template_id)
+        asked_at = monotonic()
         answer = await self._get(template_id, tag=seen.tag if seen else None)
         if seen is not None and answer.status == HTTPStatus.NOT_MODIFIED:
             found = _Seen(seen.template, seen.tag, asked_at)

@@ -64,7 +64,8 @@ async def ask_for_audience(context: SignedIn) -> Response[str]:
 @routes.post("/new-audience")
 async def add_audience(context: SignedIn) -> Response[Any]:
     """Add an audience, but never replace one. The other buttons of the form only show who matches."""
-    form, page = context.form, _AudiencePage(context)
+    form = context.form
+    page = _AudiencePage(context)
     draft = typed_draft(form)
     if form.text("do") != "save":
         return await page.show(draft, matches=await page.matches(draft))
@@ -89,7 +90,8 @@ async def show_audience(
 ) -> Response[str]:
     """An audience, with a form to change it. `count` also shows who is in it, which may take seconds."""
     audience = await context.tidings.audiences.read(audience_id)
-    page, members = _AudiencePage(context, audience), {"field": "audience", "is": audience.id}
+    page = _AudiencePage(context, audience)
+    members = {"field": "audience", "is": audience.id}
     return await page.show(
         draft_of(audience.name, audience.filter),
         matches=await context.tidings.audiences.preview(members) if count else None,
@@ -116,7 +118,8 @@ async def change_members(audience_id: FromPath[str], context: SignedIn) -> Respo
     form = context.form
     audience = await context.tidings.audiences.read(audience_id)
     page = _AudiencePage(context, audience)
-    draft, named = draft_of(audience.name, None), form.text("people").split()
+    draft = draft_of(audience.name, None)
+    named = form.text("people").split()
     removing = form.text("do") == "remove"
     fault = "" if named else "Enter at least one address or ID"
     if len(named) > MAX_CHANGES:
@@ -196,7 +199,8 @@ class _AudiencePage:
         """Whether people with an address or id are in the audience, and which conditions they meet."""
         if self._audience is None or not person:
             return None
-        found, names = [], await broadcast_names(self._context, self._audience.filter)
+        found = []
+        names = await broadcast_names(self._context, self._audience.filter)
         for user in await people_known_as(self._context.tidings, person):
             if user.erased_at is None:
                 membership = await self._context.tidings.audiences.check_member(self._audience.id, user.id)
@@ -243,10 +247,12 @@ async def _change_list(
     done = await change(named)
     people = await _people_at(context, (one for one in done.unknown if "@" in one))
     ids = list(dict.fromkeys(one for found in people.values() for one in found))
-    added, removed = done.added, done.removed
+    added = done.added
+    removed = done.removed
     for start in range(0, len(ids), MAX_CHANGES):
         more = await change(ids[start : start + MAX_CHANGES])
-        added, removed = added + more.added, removed + more.removed
+        added = added + more.added
+        removed = removed + more.removed
     unknown = [one for one in done.unknown if not people.get(one)]
     return msgspec.structs.replace(done, added=added, removed=removed, unknown=unknown)
 

@@ -105,7 +105,8 @@ def _condition(row: Row) -> dict[str, Any]:
     value = row.value if kind.value is None else kind.value
     operator = kind.operator
     if operator == "is" and kind.value is None and "," in row.value:
-        operator, value = "in", [one.strip() for one in row.value.split(",") if one.strip()]
+        operator = "in"
+        value = [one.strip() for one in row.value.split(",") if one.strip()]
     elif operator != "is" and kind.value is None:
         value = _number(row.value)
     condition = {"field": f"{kind.field}{row.attribute}", operator: value}

@@ -49,7 +49,8 @@ async def audit_log(
     """All changes in all services, newest first, with the person or key that made them."""
     context.require(Scope.AUDIT_LOG_READ)
     asked = {"actor": actor, "action": action, "subject": subject.strip(), "since": since}
-    page, fault = AuditEntries(entries=[]), ""
+    page = AuditEntries(entries=[])
+    fault = ""
     keys = asyncio.create_task(_keys(context))
     try:
         found = await submit(_find(context, asked, partial=True).page(cursor=cursor or None))

@@ -133,7 +133,8 @@ class LogLine:
 
 def missing_from(service: str) -> str:
     """A sentence about the entries that are missing while a service is not responding."""
-    changes, name = LOGS.get(service, f"{service} messages"), service.removesuffix("s")
+    changes = LOGS.get(service, f"{service} messages")
+    name = service.removesuffix("s")
     return f"Changes to {changes} are missing, because the {name} service is not responding."
 
 

@@ -68,7 +68,8 @@ class BroadcastContent:
     @property
     def forgotten(self) -> str:
         """The part of an email, `text` or `html`, that is unchanged although the other one was corrected."""
-        old, new = self.saved.content and self.saved.content.email, self.own and self.own.email
+        old = self.saved.content and self.saved.content.email
+        new = self.own and self.own.email
         if not old or not new:
             return ""
         parts = {"text": (old.text or "", new.text or ""), "html": (old.html or "", new.html or "")}
@@ -77,7 +78,8 @@ class BroadcastContent:
 
     def notification(self) -> BroadcastNotification:
         """The notification that everyone gets."""
-        draft, options = self.draft, self.saved.email
+        draft = self.draft
+        options = self.saved.email
         if draft.sender or options:
             options = msgspec.structs.replace(options or EmailOptions(), sender=draft.sender or None)
         is_unnamed = self.saved.category is None and self.category == DEFAULT_CATEGORY
@@ -114,7 +116,8 @@ async def content_of(
 async def _own(context: RequestContext, form: Form, saved: BroadcastNotification | None) -> BroadcastContent:
     channel = next((one for one in context.channels if one == form.text("channel")), Channel.EMAIL)
     saved = saved or BroadcastNotification(channel=channel)
-    channel, kind = saved.channel, INLINE[saved.channel]
+    channel = saved.channel
+    kind = INLINE[saved.channel]
     draft = await draft_of(context, Form({**form.fields, "template": []}))
     if channel is not Channel.EMAIL:
         draft = replace(draft, senders={}, sender="")
@@ -135,7 +138,8 @@ async def _own(context: RequestContext, form: Form, saved: BroadcastNotification
 
 async def content_fields(context: RequestContext, broadcast: Broadcast) -> dict[str, str]:
     """The form fields with the notification of a broadcast."""
-    saved, version = broadcast.notification, broadcast.template_version
+    saved = broadcast.notification
+    version = broadcast.template_version
     fields = {"channel": str(saved.channel), "sender": (saved.email and saved.email.sender) or ""}
     if saved.template_id is None:
         part = saved.content.on(saved.channel) if saved.content else None

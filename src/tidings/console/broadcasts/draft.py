@@ -94,7 +94,9 @@ async def draft_of(context: RequestContext, form: Form) -> BroadcastDraft:
 
 def _timed(draft: BroadcastDraft, context: RequestContext) -> BroadcastDraft:
     """The draft with its start, or what is wrong with it."""
-    form, faults, times = draft.form, dict[str, str](), dict[str, Any]()
+    form = draft.form
+    faults = dict[str, str]()
+    times = dict[str, Any]()
     start = form.text("start")
     if start in {"at", "local"}:
         try:

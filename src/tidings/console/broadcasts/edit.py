@@ -51,7 +51,8 @@ async def ask_for_correction(broadcast_id: FromPath[UUID], context: SignedIn) ->
 @routes.post()
 async def correct_broadcast(broadcast_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     """Save the form, send a test, or only update its fields and the preview."""
-    form, faults = context.form, dict[str, str]()
+    form = context.form
+    faults = dict[str, str]()
     broadcast = await context.tidings.broadcasts.read(broadcast_id)
     content = await content_of(context, form, broadcast.notification)
     if form.text("do") == "test":
@@ -63,7 +64,8 @@ async def correct_broadcast(broadcast_id: FromPath[UUID], context: SignedIn) -> 
 
 async def _save(context: RequestContext, broadcast: Broadcast, content: BroadcastContent) -> dict[str, str]:
     """Change the broadcast. Returns the errors by form field."""
-    form, template = context.form, content.draft.template
+    form = context.form
+    template = content.draft.template
     pace = pace_of(form)
     if faults := {**content.faults, **pace.faults}:
         return faults
@@ -94,7 +96,8 @@ async def _page(
     content: BroadcastContent,
     result: StepView,
 ) -> Response[str]:
-    template, faults = content.draft.template, result.faults
+    template = content.draft.template
+    faults = result.faults
     newest = await context.tidings.authoring.template(template.id) if template else None
     last = newest.value.version if newest else 0
     versions = {*range(max(last - VERSIONS, 0) + 1, last + 1), *([template.version] if template else [])}

@@ -104,7 +104,8 @@ async def _go(context: RequestContext, draft: BroadcastDraft, wanted: str) -> St
 
 async def _planned(context: RequestContext, draft: BroadcastDraft) -> StepView:
     """The confirmation with the number of recipients, or the step with a value that the API rejects."""
-    required, client = "", context.tidings.broadcasts
+    required = ""
+    client = context.tidings.broadcasts
     plan = await submit(client.plan(draft.request(confirm_required=False)), unless=NO_ACCESS)
     if isinstance(plan, Rejection) and plan.code == REQUIRED:
         required = draft.content.category
@@ -135,7 +136,8 @@ async def send_test(context: RequestContext, content: BroadcastContent) -> StepV
     """Send a test to the typed address or person."""
     if faults := content.faults:
         return StepView("what", {**faults, "user": "Complete the notification first"})
-    person, address = content.draft.person, content.draft.new_address
+    person = content.draft.person
+    address = content.draft.new_address
     if person is None and address is None:
         several = "Several users match. Enter the ID of one user"
         fault = several if content.draft.people else "No user has this address or ID"
@@ -157,7 +159,8 @@ def _rejected(rejection: Rejection) -> StepView:
 
 
 async def _page(context: RequestContext, draft: BroadcastDraft, shown: StepView) -> Response[str]:
-    form, step = draft.form, shown.step
+    form = draft.form
+    step = shown.step
     values: dict[str, Any] = {"faults": shown.faults}
     if step in {"what", "check"}:
         values = await writing_values(context, draft.content, form.text("audience").strip(), shown.faults)

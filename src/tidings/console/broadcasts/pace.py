@@ -30,7 +30,8 @@ class TypedPace:
 
 def pace_of(form: Form) -> TypedPace:
     """The pace in a form."""
-    faults, numbers = dict[str, str](), dict[str, int]()
+    faults = dict[str, str]()
+    numbers = dict[str, int]()
     for name, largest in _LARGEST.items():
         if text := form.text(name).strip():
             numbers[name] = whole_number(text) or 0

@@ -68,7 +68,8 @@ async def resume(endpoint_id: FromPath[str], context: SignedIn) -> Redirect:
 @routes.post("/{endpoint_id:str}/recover")
 async def recover(endpoint_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Send failed and missed events again: 5,000 at a time, until the page has requested all of them."""
-    its_id, form = _id(endpoint_id), context.form
+    its_id = _id(endpoint_id)
+    form = context.form
     since = _since(form.text("since"), context)
     if isinstance(since, str):
         return await _endpoint_page(its_id, context, fault=since)
@@ -88,7 +89,8 @@ async def delivery(
     endpoint_id: FromPath[str], delivery_id: FromPath[str], context: SignedIn
 ) -> Response[str]:
     """One event: its body, and the response to each attempt."""
-    its_id, callbacks = _id(endpoint_id), context.tidings.callbacks
+    its_id = _id(endpoint_id)
+    callbacks = context.tidings.callbacks
     found, to = await asyncio.gather(callbacks.delivery(its_id, _id(delivery_id)), callbacks.read(its_id))
     return context.render(
         "callbacks/delivery.html",
@@ -118,7 +120,8 @@ async def _name_of_key(context: RequestContext, key_id: str) -> str:
 async def _endpoint_page(
     its_id: UUID, context: RequestContext, *, tested: CallbackTest | None = None, fault: str = ""
 ) -> Response[str]:
-    asked, callbacks = context.query, context.tidings.callbacks
+    asked = context.query
+    callbacks = context.tidings.callbacks
     typed = (context.form.text("since") or asked.get("since", "")).strip()
     since = _since(typed, context)
     state = asked.get("status", "")

@@ -76,7 +76,8 @@ async def show_category(
 @routes.post("/categories/{category_id:str}")
 async def save_category(category_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Change a category."""
-    category, form = await context.tidings.categories.read(category_id), context.form
+    category = await context.tidings.categories.read(category_id)
+    form = context.form
     if is_outdated(form, category):
         return await _form(context, form, category=category, faults={"": OUTDATED})
     return await _saved(category_id, form, context, category=category)
@@ -124,7 +125,8 @@ async def _saved(
 
 
 def _digest(form: Form) -> Digest | None:
-    template_id, every = form.text("digest").strip(), form.text("every").strip()
+    template_id = form.text("digest").strip()
+    every = form.text("every").strip()
     if not (template_id or every):
         return None
     return Digest(template_id=template_id, every=every, per_topic=bool(form.text("per_topic")))

@@ -101,7 +101,8 @@ async def typed_into(
         expires=form.text("expires"),
         revision=form.number("revision") or 0,
     )
-    authoring, name = context.tidings.authoring, before.message.template_id
+    authoring = context.tidings.authoring
+    name = before.message.template_id
     made_of, chosen = await asyncio.gather(
         authoring.template(name, version=form.number("made_of") or None),
         authoring.template(name, version=sent.chosen_version),
@@ -196,7 +197,8 @@ def expiry_of(text: str, zone: ZoneInfo) -> datetime | None:
 
 def written(letter: DeadLetterDetail, zone: ZoneInfo) -> dict[str, str] | None:
     """The saved fields of content without a template; None with a template, or if the content was deleted."""
-    message, content = letter.message, _content(letter)
+    message = letter.message
+    content = _content(letter)
     if message is None or content is None:
         return None
     part = content.on(message.channel)
@@ -210,7 +212,9 @@ def rewritten(letter: DeadLetterDetail, form: Form, zone: ZoneInfo) -> DeadLette
     Raises:
         ValueError: the expiry is not a valid time.
     """
-    message, content, saved = letter.message, _content(letter), written(letter, zone)
+    message = letter.message
+    content = _content(letter)
+    saved = written(letter, zone)
     if message is None or content is None or saved is None:
         return None
     typed = {name: form.text(name) for name in saved}

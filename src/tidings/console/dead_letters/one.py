@@ -54,7 +54,9 @@ async def correct(letter_id: FromPath[UUID], context: SignedIn) -> Response[Any]
 
     A dead letter without a template has no `correction`, and no preview.
     """
-    form, letter, zone = context.form, await context.tidings.dead_letters.read(letter_id), context.zone
+    form = context.form
+    letter = await context.tidings.dead_letters.read(letter_id)
+    zone = context.zone
     correction = None
     if written(letter, zone) is None:
         correction = await typed_into(context, letter, form)
@@ -78,7 +80,8 @@ async def _carried_out(
         await context.tidings.dead_letters.edit(letter_id, patch)
     if form.text("do") == "save":
         return redirect(f"/dead-letters/{letter_id}?saved=yes")
-    again, key = bool(form.text("again")), form.text("key") or None
+    again = bool(form.text("again"))
+    key = form.text("key") or None
     moved = bool(form.text("to_current_address"))
     made = await context.tidings.dead_letters.replay(
         letter_id, again=again, to_current_address=moved, key=key
@@ -90,7 +93,8 @@ async def _rejected(
     context: RequestContext, letter_id: UUID, correction: DeadLetterCorrection | None, rejection: Rejection
 ) -> Response[str]:
     """The form with its errors. If someone else has saved changes meanwhile, it shows them too."""
-    letter, form = await context.tidings.dead_letters.read(letter_id), context.form
+    letter = await context.tidings.dead_letters.read(letter_id)
+    form = context.form
     correction = correction and replace(correction, revision=letter.revision)
     if rejection.code == CHANGED:
         theirs = differences(letter, correction) if correction else []
@@ -161,7 +165,9 @@ async def _preview(context: RequestContext, correction: DeadLetterCorrection | N
     message = correction.message
     if correction.faults:
         return unreadable(message.channel, correction.faults)
-    version, locale, variables = correction.chosen_version, correction.locale or None, correction.variables
+    version = correction.chosen_version
+    locale = correction.locale or None
+    variables = correction.variables
     return await preview_of(
         context.tidings, message.template_id, message.channel, variables, version=version, locale=locale
     )

@@ -105,7 +105,8 @@ async def plan_of(context: RequestContext, chosen: ChosenFilter, terms: ReplayCh
 async def start(context: SignedIn) -> Response[Any]:
     """Start a job, or preview it with other options. A form starts one job, however often it is sent."""
     form = context.form
-    chosen, terms = await read_filter(context, form.typed()), ReplayChoices.typed(form)
+    chosen = await read_filter(context, form.typed())
+    terms = ReplayChoices.typed(form)
     if chosen.fault or form.text("do") != "replay":
         return await _plan_page(context, chosen, terms, chosen.fault)
     job = await submit(
@@ -127,7 +128,8 @@ async def replays(context: SignedIn) -> Response[str]:
 @routes.get("/{job_id:uuid}")
 async def replay(job_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """The progress of a job, and the result for each dead letter."""
-    letters, asked = context.tidings.dead_letters, context.query
+    letters = context.tidings.dead_letters
+    asked = context.query
     outcome = asked.get("outcome") or None
     job, page = await asyncio.gather(
         letters.job(job_id),

@@ -123,7 +123,8 @@ class _ImportPage:
             yield self._page(fault=INTERRUPTED if self._storing else TOO_SLOW)
 
     async def _look(self) -> None:
-        upload, tidings = self._upload, self._context.tidings
+        upload = self._upload
+        tidings = self._context.tidings
         if self._context.may(Scope.USERS_READ):
             self._lists = {one.id: one.name async for one in tidings.audiences.find() if one.filter is None}
         self._outline = await tidings.users.outline_import(
@@ -136,7 +137,8 @@ class _ImportPage:
     async def _audience(self) -> str | None:
         """The id of the chosen list. A new list never replaces an audience."""
         if self._list == NEW_LIST:
-            audiences, name = self._context.tidings.audiences, self._list_name()
+            audiences = self._context.tidings.audiences
+            name = self._list_name()
             slug = (slug_of(name) or "import")[:50].rstrip("-")
             found = await submit(audiences.read(slug))
             if not isinstance(found, Rejection) or found.code != "unknown_audience":
@@ -159,7 +161,8 @@ class _ImportPage:
         )
 
     def _page(self, result: Imported | None = None, *, fault: str = "") -> Response[str]:
-        upload, read = self._upload, result.columns if result else list[ImportColumn]()
+        upload = self._upload
+        read = result.columns if result else list[ImportColumn]()
         is_done = self._storing and result is not None
         is_sample = bool(self._is_sampling and result and result.lines == SAMPLE and result.ended_by)
         return self._context.render_form(

@@ -56,7 +56,8 @@ class Upload:
         finally:
             await sent.close()
         fields = {name: [one for one in sent.getall(name) if isinstance(one, str)] for name in sent}
-        mark, form = f"{len(content)}-{crc32(content)}", Form(fields)
+        mark = f"{len(content)}-{crc32(content)}"
+        form = Form(fields)
         if form.text("mark") != mark:
             form = Form({name: one for name, one in fields.items() if name == "list"})
         elif form.text("sheet") != form.text("shown_sheet"):

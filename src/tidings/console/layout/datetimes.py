@@ -70,7 +70,8 @@ def shown(moment: datetime, zone: ZoneInfo, *, seconds: bool = False) -> str:
 
 def _day(moment: datetime, zone: ZoneInfo, *, month: str = "%b") -> str:
     """The day in front of a time: nothing for today, "yesterday", "3 May" or "3 May 2027"."""
-    local, today = moment.astimezone(zone), now().astimezone(zone).date()
+    local = moment.astimezone(zone)
+    today = now().astimezone(zone).date()
     match today - local.date():
         case timedelta(days=0):
             return ""

@@ -64,7 +64,8 @@ async def _decoded(body: bytes) -> list[tuple[str, str]]:
 
 
 async def _text(encoded: bytes) -> str:
-    decoded, start = bytearray(), 0
+    decoded = bytearray()
+    start = 0
     while start < len(encoded):
         end = start + AT_ONCE_BYTES
         if end < len(encoded):

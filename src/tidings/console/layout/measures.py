@@ -56,7 +56,8 @@ class Measure:
         return self.count(counted) >= SEVERAL, self.value(counted) or 0
 
     def read(self, counted: Counted, limits: ComplaintLimits) -> Reading:
-        value, count = self.value(counted), self.count(counted)
+        value = self.value(counted)
+        count = self.count(counted)
         if value is None or (self is DELIVERED and not count):
             return Reading(self.name, self.word, "–")  # noqa: RUF001 - a dash
         note = f"{count:,}" if self.is_share and count else ""

@@ -200,7 +200,8 @@ def begun_cookie(value: str | None, *, secure: bool) -> Cookie:
 
 
 def _cookie(name: str, value: str, site: Literal["strict", "lax"], *, secure: bool, seconds: int) -> Cookie:
-    key, age = SECURE + name if secure else name, seconds if value else 0
+    key = SECURE + name if secure else name
+    age = seconds if value else 0
     return Cookie(key=key, value=value, path="/", httponly=True, secure=secure, samesite=site, max_age=age)
 
 

@@ -47,7 +47,8 @@ async def stop_some(context: SignedIn) -> Response[Any]:
     """Cancel the next thousand. The page continues automatically while there are any."""
     form = context.form
     wanted = await read_list_filter(form.query(), context)
-    before, reason = uuid_of(form.text("before")), form.text("note").strip()
+    before = uuid_of(form.text("before"))
+    reason = form.text("note").strip()
     if wanted.faults:
         return _back(wanted)
     answer = await context.tidings.notifications.cancel_many(

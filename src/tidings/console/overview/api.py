@@ -38,7 +38,8 @@ async def overview(
 ) -> Response[str]:
     """The overview: whether unusually many or few notifications are sent, and what needs attention."""
     choice = CHOICES.get(period, CHOICES["day"])
-    span, statistics = span_of(choice, context.zone, now()), context.tidings.statistics
+    span = span_of(choice, context.zone, now())
+    statistics = context.tidings.statistics
     counted, templates, needs, backlog, before = await asyncio.gather(
         statistics.read(since=span.earlier, until=span.until, by=choice.interval, time_zone=context.zone.key),
         statistics.results(since=span.since, until=span.until, split=ResultSplit.TEMPLATE_ID),

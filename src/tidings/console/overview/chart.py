@@ -118,7 +118,8 @@ def draw(periods: Sequence[Period], choice: TimeChoice, zone: ZoneInfo) -> Chart
 
 def _bar(period: Period, earlier: Period, place: float, slot: float, top: int) -> Bar:
     counts = [outcome.count(period.counts) for outcome in OUTCOMES]
-    segments, ground = [], 100.0
+    segments = []
+    ground = 100.0
     for outcome, count in zip(OUTCOMES, counts, strict=True):
         if count:
             height = max(MIN_FAILURE_HEIGHT if outcome.tone == "bad" else 0, 100 * count / top)
@@ -159,7 +160,8 @@ def _path(bars: Sequence[Bar], slot: float, top: int) -> str:
 
 def _times(bars: Sequence[Bar], choice: TimeChoice, zone: ZoneInfo) -> Iterable[Label]:
     """Labels at Mondays, midnights or some hours, in the reader's time zone."""
-    whole, hours = bars[-1].until - bars[0].since, -(-len(bars) // MAX_TIMES)
+    whole = bars[-1].until - bars[0].since
+    hours = -(-len(bars) // MAX_TIMES)
     for bar in bars:
         local = bar.since.astimezone(zone)
         if bar.slot > 100 - ROOM_FOR_LABEL:

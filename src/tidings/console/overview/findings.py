@@ -167,7 +167,8 @@ class Findings:
 
 async def _ask(answer: _CachedFindings, look: FindingSource, context: RequestContext) -> None:
     try:
-        answer.found, answer.lacking = list(await look(context)), False
+        answer.found = list(await look(context))
+        answer.lacking = False
     except (RemoteProblem, RemoteUnavailable) as error:
         # The rest of the page is still useful.
         log.warning("overview_lacks", error=str(error))

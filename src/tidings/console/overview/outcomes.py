@@ -48,7 +48,8 @@ def compared(count: int, earlier: int, when: str) -> CountComparison | None:
     """Whether there are far more or fewer than before; None if there is nothing to compare with."""
     if not earlier:
         return None
-    ratio, those = count / earlier, f"the {earlier:,} {when}"
+    ratio = count / earlier
+    those = f"the {earlier:,} {when}"
     odd = max(count, earlier) >= FEW and not _HALF < ratio < _TWICE
     if abs(ratio - 1) <= _ALIKE:
         words = f"About as many as {those}"

@@ -54,9 +54,11 @@ class ChartSpan:
 def span_of(choice: TimeChoice, zone: ZoneInfo, at: datetime) -> ChartSpan:
     """The latest hours or days. The one that contains `at` is included in full."""
     if choice.interval is Interval.HOUR:
-        length, until = HOUR, at.replace(minute=0, second=0, microsecond=0) + HOUR
+        length = HOUR
+        until = at.replace(minute=0, second=0, microsecond=0) + HOUR
     else:
-        length, until = DAY, day_of(at, zone).replace(hour=0, minute=0, second=0, microsecond=0) + DAY
+        length = DAY
+        until = day_of(at, zone).replace(hour=0, minute=0, second=0, microsecond=0) + DAY
     since = until - choice.bars * length
     # Counts are stored by UTC hours. An end within an hour would add a bar for the rest of that hour.
     edges = (since - choice.shift * length, since, until)

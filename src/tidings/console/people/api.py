@@ -53,7 +53,8 @@ async def people(
 async def find_people(context: SignedIn) -> Response[str]:
     """People by the beginning of their name or address. The text is not in the address of the page."""
     form = context.form
-    text, locale = form.text("text").strip(), form.text("locale").strip()
+    text = form.text("text").strip()
+    locale = form.text("locale").strip()
     if not text:
         return await _listed(context, {"locale": locale})
     users = await context.tidings.users.search(text[:MAX_CHARACTERS], limit=MAX_FOUND)

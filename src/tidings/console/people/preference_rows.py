@@ -65,7 +65,8 @@ def rows_of(
     refused = {(one.category, one.channel): one.since for one in user.opt_outs}
 
     def switch(category: str | None, channel: Channel, *, on: bool) -> Switch:
-        name, since = f"{category or ''}/{channel}", refused.get((category, channel))
+        name = f"{category or ''}/{channel}"
+        since = refused.get((category, channel))
         return Switch(name, channel, on if since or turned is None else name in turned, since)
 
     whole = [switch(None, channel, on=getattr(user.preferences, channel)) for channel in channels]
@@ -98,7 +99,8 @@ def quiet_channels(hours: Mapping[str, Any], channels: Iterable[Channel]) -> lis
 
 def hours_in(form: Form) -> list[dict[str, Any]]:
     """The quiet hours as they were typed, without rows that have no times."""
-    starts, ends = form.texts("start"), form.texts("end")
+    starts = form.texts("start")
+    ends = form.texts("end")
     return [
         {
             "start": start,

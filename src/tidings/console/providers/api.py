@@ -27,7 +27,8 @@ async def providers(context: SignedIn) -> Response[str]:
 
 
 def _row(provider: ProviderState) -> dict[str, object]:
-    recent, standing = provider.recent, provider_mark(provider)
+    recent = provider.recent
+    standing = provider_mark(provider)
     return {
         "of": provider,
         "mark": standing,

@@ -80,7 +80,8 @@ def _columns(rows: Sequence[Counted], view: ResultView) -> list[Measure]:
 
 def _table(found: Results, view: ResultView, names: Mapping[str, str]) -> dict[str, Any]:
     """The groups, sorted by the chosen figure. Their small charts have the same scale."""
-    without, order = DIMENSIONS[view.split].without, view.measure or TOTAL
+    without = DIMENSIONS[view.split].without
+    order = view.measure or TOTAL
     groups = sorted((one for one in found.groups if one.name or without), key=order.rank, reverse=True)
     columns = _columns(groups, view)
     drawn: Sequence[Measure] = (view.measure,) if view.measure else LOST

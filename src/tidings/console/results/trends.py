@@ -47,7 +47,8 @@ class Trend:
 
 def trend_of(results: Results, measures: Sequence[Measure], by: Interval, zone: ZoneInfo) -> Trend:
     """A chart of the periods of the results."""
-    first, slot = measures[0], 100 / len(results.periods)
+    first = measures[0]
+    slot = 100 / len(results.periods)
     unit = STEPS if first.is_share else 1
     top, step = scale(ceil(highest(results.periods, measures) * unit))
     top = min(top, STEPS) if first.is_share else top

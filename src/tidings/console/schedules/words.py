@@ -57,7 +57,8 @@ def _sentence(parts: Mapping[str, str], start: datetime) -> str:
     Raises:
         KeyError: there are no words for a value.
     """
-    frequency, interval = parts["FREQ"], int(parts.get("INTERVAL", "1"))
+    frequency = parts["FREQ"]
+    interval = int(parts.get("INTERVAL", "1"))
     if frequency == "DAILY" and "BYDAY" in parts and interval == 1:
         frequency = "WEEKLY"
     period = _PERIODS[frequency]
@@ -93,7 +94,8 @@ def _weekdays(codes: Sequence[str], *, monthly: bool) -> str:
         return "from Monday to Friday"
     days = []
     for code in codes:
-        place, day = int(code[:-2] or 0), _DAYS[code[-2:]]
+        place = int(code[:-2] or 0)
+        day = _DAYS[code[-2:]]
         days.append(f"the {_PLACES[place]} {day}" if place else f"every {day}" if monthly else day)
     return f"on {listed(days)}"
 

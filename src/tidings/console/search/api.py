@@ -65,7 +65,8 @@ async def _results(
     context: RequestContext, destination_finder: DestinationFinder, typed: str
 ) -> Response[Any]:
     text = typed.strip()[:MAX_CHARACTERS]
-    found, destinations = SearchResults(), list[Destination]()
+    found = SearchResults()
+    destinations = list[Destination]()
     if text:
         # Reading all names again costs a fifth of a search, so addresses and numbers use the recent ones.
         is_name = address_in(text) is None and any(map(str.isalpha, text))
@@ -104,7 +105,8 @@ async def ask_for_subject(context: SignedIn) -> Response[str]:
 @routes.post("/subjects")
 async def search_subjects(context: SignedIn) -> Response[str]:
     """The newest matches, or the next ones after a cursor."""
-    text, cursor = context.form.text("text").strip()[:MAX_CHARACTERS], context.form.text("cursor")
+    text = context.form.text("text").strip()[:MAX_CHARACTERS]
+    cursor = context.form.text("cursor")
     if not text:
         return context.render("search/subjects.html", text="")
     found = await submit(

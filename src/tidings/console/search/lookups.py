@@ -131,7 +131,8 @@ def _is_exactly(text: str, user: User) -> bool:
 async def _people(context: RequestContext, text: str) -> Sequence[User]:
     if not context.may("users:read"):
         return ()
-    users, address = context.tidings.users, address_in(text)
+    users = context.tidings.users
+    address = address_in(text)
     read, found = await asyncio.gather(
         _known(users.read(one) for one in ids_in(text)),
         _known([context.tidings.users.search(address or text, limit=MAX_RESULTS)]),

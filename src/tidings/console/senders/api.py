@@ -70,7 +70,8 @@ async def show_sender(
 @routes.post("/senders/{sender_id:str}")
 async def save_sender(sender_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Change a sender."""
-    sender, form = await context.tidings.senders.read(sender_id), context.form
+    sender = await context.tidings.senders.read(sender_id)
+    form = context.form
     if is_outdated(form, sender):
         return await _form(context, form, sender=sender, faults={"": OUTDATED})
     return await _saved(sender_id, form, context, sender=sender)

@@ -91,7 +91,8 @@ def own_path(path: str) -> str:
     for _ in range(MAX_DECODINGS):
         if not decoded.startswith("/") or decoded.startswith(("//", "/\\")) or not decoded.isprintable():
             return "/"
-        encoded, decoded = decoded, unquote(decoded)
+        encoded = decoded
+        decoded = unquote(decoded)
         if decoded == encoded:
             return path if path.isprintable() else "/"
     return "/"

@@ -62,7 +62,8 @@ async def finish(
     """Exchange the provider's code for a session."""
     if provider is None:
         raise NotFoundException
-    secure, query = is_secure(console), request.query_params
+    secure = is_secure(console)
+    query = request.query_params
     begun = PendingSignIn.read(begun_in(request.cookies, secure=secure) or "", state=query.get("state", ""))
     code = query.get("code")
     if not code:

@@ -77,7 +77,9 @@ async def add(context: SignedIn) -> Response[Any]:
     form = context.form
     if form.text("do") == "fill":
         return _adding(context, form)
-    text, day, reason = form.text("address").strip(), form.text("until"), form.text("reason")
+    text = form.text("address").strip()
+    day = form.text("until")
+    reason = form.text("reason")
     if len(text) < SHORTEST_TOKEN and kind_of(text) is None:
         return _adding(context, form, {"address": "Enter an email address, a phone number or a device token"})
     try:
@@ -117,7 +119,9 @@ async def remove(entry_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
 
 async def _matching(context: RequestContext, asked: Mapping[str, str]) -> Response[str]:
     """The list with a filter. `email` can also be a phone number or the token of a device."""
-    text, reason, expired = asked.get("email", "").strip(), asked.get("reason"), bool(asked.get("expired"))
+    text = asked.get("email", "").strip()
+    reason = asked.get("reason")
+    expired = bool(asked.get("expired"))
     known = SuppressionReason(reason) if reason in set(SuppressionReason) else None
     found = context.tidings.suppressions.find(**_named(text), reason=known, expired=expired)
     both = asyncio.gather(

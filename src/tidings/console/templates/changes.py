@@ -137,7 +137,8 @@ def _common(one: Sequence[str], other: Sequence[str]) -> int:
 
 
 def _replaced(old: str, new: str) -> Iterator[str]:
-    before, after = old.split("\n") if old else [], new.split("\n") if new else []
+    before = old.split("\n") if old else []
+    after = new.split("\n") if new else []
     start = _common(before, after)
     end = _common(before[start:][::-1], after[start:][::-1])
     yield from (f" {line}" for line in before[max(0, start - AROUND) : start])

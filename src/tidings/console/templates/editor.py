@@ -107,7 +107,8 @@ async def save(template_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Save the draft. If this fails, the page keeps everything that was typed."""
     form = context.form
     fields: Fields = typed_fields(form)
-    tag, action = form.text("tag"), form.text("step")
+    tag = form.text("tag")
+    action = form.text("step")
     if form.text("do"):
         return await show_samples(context, template_id, form)
     if action == "add":
@@ -116,7 +117,8 @@ async def save(template_id: FromPath[str], context: SignedIn) -> Response[Any]:
         return await complete(context, template_id, form, translate=action == "translate")
     if action == "merge":
         theirs = await _latest(context, template_id)
-        fields, tag = merge(form.text("mark"), fields, fields_of(theirs.value)).fields, form.text("theirs")
+        fields = merge(form.text("mark"), fields, fields_of(theirs.value)).fields
+        tag = form.text("theirs")
     values = await _save(context, template_id, fields, tag=tag, mark=form.text("mark"))
     status = 200 if "saved" in values else 422
     if context.region == STATE:

@@ -43,7 +43,8 @@ async def editor_page(
     **values: Any,  # noqa: ANN401 - what a template shows
 ) -> Response[str]:
     """The editor with these `fields`."""
-    categories, fields = await _categories(context), with_all_fields(fields)
+    categories = await _categories(context)
+    fields = with_all_fields(fields)
     values.setdefault("samples", sample_fields(fields.get("sample", "")))
     return context.render(
         "templates/edit.html",
@@ -76,7 +77,8 @@ async def _categories(context: RequestContext) -> dict[str, str]:
 
 async def add_language(context: RequestContext, template_id: str, form: Form) -> Response[str]:
     """The editor with another language, which starts with the texts of the default one."""
-    fields, code = typed_fields(form), language_code(form.text("new_locale"))
+    fields = typed_fields(form)
+    code = language_code(form.text("new_locale"))
     faults: list[SourceFault] = []
     if code is None:
         fault = "Choose a language from the list, or enter its tag, such as de, or pt-BR for one region"
@@ -110,7 +112,8 @@ async def complete(
 
     With `translate`, sources for other services are also translated into the template language of Tidings.
     """
-    fields, locale = typed_fields(form), form.text("preview_locale")
+    fields = typed_fields(form)
+    locale = form.text("preview_locale")
     faults: Sequence[SourceFault] = ()
     try:
         if translate:

@@ -169,7 +169,8 @@ def faults_in(rejection: Rejection) -> list[SourceFault]:
 
 def _at_field(path: str, message: str) -> SourceFault:
     line, text = split_line_number(message)
-    field, variable = field_at(path), _VARIABLE.match(path)
+    field = field_at(path)
+    variable = _VARIABLE.match(path)
     if not field:  # otherwise the message follows the name of the field, and may begin with a name itself
         text = text[:1].upper() + text[1:]
     return SourceFault(field, text, line, variable[1] if variable else "")
@@ -233,7 +234,8 @@ def _fields(channel: Channel, part: Incoming | None) -> dict[str, str]:
 
 
 def _written(channel: Channel, fields: Fields, prefix: str) -> Incoming | None:
-    names, kind = OTHERS[channel].fields, SOURCE[channel]
+    names = OTHERS[channel].fields
+    kind = SOURCE[channel]
     typed: dict[str, Any] = {name: text for name in names if (text := fields.get(prefix + name, "")).strip()}
     if buttons := buttons_in(channel, fields, prefix):
         typed[ACTIONS] = buttons
@@ -345,7 +347,8 @@ def buttons_in(channel: str, fields: Mapping[str, str], prefix: str) -> list[Any
     Raises:
         UnreadableFields: a button has only a title or only a link.
     """
-    actions, buttons = _actions(channel), []
+    actions = _actions(channel)
+    buttons = []
     for names in buttons_of(channel):
         typed = {
             part: text for part, name in names.items() if (text := fields.get(prefix + name, "")).strip()

@@ -40,7 +40,8 @@ def language_name(code: str) -> str:
 
 def language_code(text: str) -> str | None:
     """The tag of a typed language: a tag, an English name, or the language's own name."""
-    name, code = text.strip().casefold(), text.strip().replace("_", "-")
+    name = text.strip().casefold()
+    code = text.strip().replace("_", "-")
     if name in _english():
         return _english()[name]
     language = code.partition("-")[0]

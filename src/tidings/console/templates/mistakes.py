@@ -32,11 +32,14 @@ _MARKUP = re.compile(r"<[^<>]*+>")
 def outdated_plain_texts(old: Mapping[str, LocalContent], new: Mapping[str, LocalContent]) -> Iterator[str]:
     """A warning for each language whose own plain text did not follow the words and links of its email."""
     for locale, local in new.items():
-        before, after = old[locale].email if locale in old else None, local.email
+        before = old[locale].email if locale in old else None
+        after = local.email
         if before is None or after is None or not after.text:
             continue
-        had, has = _texts(before), _texts(after)
-        plain, shown = _tidy(after.text), " ".join(has)
+        had = _texts(before)
+        has = _texts(after)
+        plain = _tidy(after.text)
+        shown = " ".join(has)
         removed = [text for text in had if text not in has][:MAX_COMPARED]
         left = next((text for text in removed if text in plain and text not in shown), None)
         name = language_name(locale)
@@ -70,7 +73,10 @@ def unshown_in(content: Mapping[str, LocalContent]) -> Iterator[SourceFault]:
 
 def _text_outside(source: str) -> tuple[int, str] | None:
     """The first text outside of all blocks, with its line; None if the source extends no layout."""
-    depth, position, extends, found = 0, 0, False, None
+    depth = 0
+    position = 0
+    extends = False
+    found = None
     for number, part in enumerate(TAGS.split(source)):
         if number % 2:
             tag = Statement(part)

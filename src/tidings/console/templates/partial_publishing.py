@@ -40,7 +40,8 @@ async def publish_all(name: FromPath[str], context: SignedIn) -> Response[str]:
     """
     form = context.form
     note = form.text("note").strip() or f"With the newest version of {name}"
-    failed, published = dict[str, str](), list[str]()
+    failed = dict[str, str]()
+    published = list[str]()
     for chosen in form.texts("template")[:MAX_TEMPLATES]:
         template_id, _, seen = chosen.partition(" ")
         done = await submit(_publish(context, template_id, seen, note), unless=NOT_ALLOWED)

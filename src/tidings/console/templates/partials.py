@@ -56,13 +56,16 @@ async def save_partial(name: FromPath[str], context: SignedIn) -> Response[Any]:
         return done
     met = done.code == "changed_meanwhile"
     faults = [] if met else [fault | {"place": "Source"} for fault in listed(faults_in(done))]
-    typed, tag = context.form.text("source"), context.form.text("tag")
+    typed = context.form.text("source")
+    tag = context.form.text("tag")
     return await _page(context, name, typed=typed, tag=tag, met=met, faults=faults)
 
 
 async def _save(context: RequestContext, name: str) -> Response[Any]:
     form = context.form
-    authoring, tag, typed = context.tidings.authoring, form.text("tag"), form.text("source")
+    authoring = context.tidings.authoring
+    tag = form.text("tag")
+    typed = form.text("source")
     if form.text("step") == "delete":
         await authoring.delete_partial(name, if_match=tag or None)
         return redirect("/partials")

@@ -80,7 +80,8 @@ class Appearance:
 
 def _differs(text: str, html: str) -> bool:
     """Whether few words of the plain text are in the HTML, which happens if only one of them was replaced."""
-    words, email = set(_LONG_WORD.findall(text.lower())), html.lower()
+    words = set(_LONG_WORD.findall(text.lower()))
+    email = html.lower()
     return len(words) >= MIN_WORDS and sum(word in email for word in words) < len(words) / 3
 
 
@@ -185,8 +186,10 @@ async def show_stored(
 async def send_test(template_id: FromPath[str], context: SignedIn) -> Response[str]:
     """Send the typed template to one address."""
     typed = context.form
-    to, locale = typed.text("to").strip(), typed.text("preview_locale")
-    sent, faults = None, list[SourceFault]()
+    to = typed.text("to").strip()
+    locale = typed.text("preview_locale")
+    sent = None
+    faults = list[SourceFault]()
     if "@" not in to:
         faults = [SourceFault("", "Enter the address for the test email")]
     elif to.count("@") > 1:

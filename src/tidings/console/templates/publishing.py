@@ -58,7 +58,8 @@ async def show_next(
 async def publish(template_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Publish the draft as the next version."""
     form = context.form
-    note, tag = form.text("note").strip(), form.text("tag") or None
+    note = form.text("note").strip()
+    tag = form.text("tag") or None
     if not form.text("again") and not form.text("confirmed") and (await _rejections(context, template_id)):
         fault = "Tick the box to confirm that requests will be rejected, or change the draft"
         return await _review(context, template_id, note=note, fault=fault)
@@ -76,7 +77,8 @@ async def _publish(
     context: RequestContext, template_id: str, *, note: str | None, tag: str | None, again: bool
 ) -> WithEtag[Template]:
     """Publish the draft; or, with `again`, the live version with the newest partials."""
-    authoring, author = context.tidings.authoring, context.session.person
+    authoring = context.tidings.authoring
+    author = context.session.person
     if not again:
         return await authoring.publish_draft(template_id, if_match=tag, note=note, published_by=author)
     newest = await authoring.template(template_id)
@@ -160,7 +162,8 @@ async def _rejections(context: RequestContext, template_id: str) -> RejectedRequ
 
 
 async def _hints_on(context: RequestContext, draft: Template) -> list[str]:
-    first, languages = draft.default_locale, [*draft.content][:MAX_LANGUAGES]
+    first = draft.default_locale
+    languages = [*draft.content][:MAX_LANGUAGES]
     requests = (RenderRequest(draft=True, locale=code) for code in languages)
     found = await gather(*(look(context, draft.id, request) for request in requests))
     same = [

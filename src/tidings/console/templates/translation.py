@@ -33,7 +33,8 @@ def from_handlebars(
     fields: Mapping[str, str], names: Iterable[str]
 ) -> tuple[dict[str, str], list[SourceFault]]:
     """The fields with some of them translated. A field stays unchanged if a part of it has no equivalent."""
-    changed, faults = dict(fields), list[SourceFault]()
+    changed = dict(fields)
+    faults = list[SourceFault]()
     for name in names:
         source = fields.get(name, "")
         text, errors = translate(source, dialect_of(source), html=name.endswith(_MARKUP))

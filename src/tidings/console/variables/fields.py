@@ -62,8 +62,10 @@ def _field(shape: Shape, typed: Typed, faults: Mapping[str, str], path: str, lab
     label = shape.label or label
     if path != ROOT and (shape.kind is FieldKind.JSON or path + JSON in typed):
         return _json_field(typed, faults, path, label, shape.hint, required=shape.required)
-    kind, text = str(shape.kind), typed.get(path, "")
-    fields, options = list[FormField](), list[tuple[str, str]]()
+    kind = str(shape.kind)
+    text = typed.get(path, "")
+    fields = list[FormField]()
+    options = list[tuple[str, str]]()
     match shape.kind:
         case FieldKind.GROUP:
             fields = [
@@ -77,7 +79,8 @@ def _field(shape: Shape, typed: Typed, faults: Mapping[str, str], path: str, lab
                 for row in range(rows_of(typed, path))
             ]
         case FieldKind.TRUTH:
-            kind, options = "choice", [(YES, "Yes"), (NO, "No")]
+            kind = "choice"
+            options = [(YES, "Yes"), (NO, "No")]
         case FieldKind.CHOICE:
             options = [
                 (as_json(one), one if isinstance(one, str) and one else as_json(one)) for one in shape.options

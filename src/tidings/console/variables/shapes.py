@@ -66,9 +66,12 @@ def _read(schema: object, whole: Mapping[str, Any], depth: int, *, required: boo
     if not isinstance(schema, dict) or depth > DEEPEST:
         return Shape(FieldKind.JSON, required=required)
     schema, nullable = _resolved(schema, whole)
-    kind, members, item = _kind(schema), {}, None
+    kind = _kind(schema)
+    members = {}
+    item = None
     if kind is FieldKind.GROUP:
-        needed, known = schema.get("required", ()), schema["properties"]
+        needed = schema.get("required", ())
+        known = schema["properties"]
         # Required fields first, in their order: PostgreSQL does not keep the order of properties.
         names = [*(name for name in needed if name in known), *(name for name in known if name not in needed)]
         members = {name: _read(known[name], whole, depth + 1, required=name in needed) for name in names}
@@ -91,13 +94,15 @@ def _resolved(schema: dict[str, Any], whole: Mapping[str, Any]) -> tuple[dict[st
     """The schema with its references resolved, and whether it also allows null."""
     nullable = False
     for _ in range(DEEPEST):
-        reference, either = schema.get("$ref"), schema.get("anyOf") or schema.get("oneOf") or []
+        reference = schema.get("$ref")
+        either = schema.get("anyOf") or schema.get("oneOf") or []
         present = [one for one in either if one != {"type": "null"}]
         if isinstance(reference, str) and reference.startswith(REFERENCE):
             definition = whole.get("$defs", {}).get(reference.removeprefix(REFERENCE))
             found = definition if isinstance(definition, dict) else {}
         elif len(present) == 1 < len(either) and isinstance(present[0], dict):
-            found, nullable = present[0], True
+            found = present[0]
+            nullable = True
         else:
             break
         own = {name: value for name, value in schema.items() if name not in {"$ref", "anyOf", "oneOf"}}
@@ -105,7 +110,8 @@ def _resolved(schema: dict[str, Any], whole: Mapping[str, Any]) -> tuple[dict[st
     types = schema.get("type")
     if isinstance(types, list) and "null" in types:
         rest = [one for one in types if one != "null"]
-        schema, nullable = schema | {"type": rest[0] if len(rest) == 1 else rest}, True
+        schema = schema | {"type": rest[0] if len(rest) == 1 else rest}
+        nullable = True
     return schema, nullable
 
 

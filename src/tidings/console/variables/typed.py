@@ -86,7 +86,9 @@ def without_row(typed: Typed, row: str) -> dict[str, str]:
     found = _ROW.fullmatch(row)
     if found is None or int(found["number"]) >= rows_of(typed, found["list"]):
         return dict(typed)
-    name, gone, moved = found["list"], int(found["number"]), dict[str, str]()
+    name = found["list"]
+    gone = int(found["number"])
+    moved = dict[str, str]()
     for field, text in typed.items():
         inside = (
             re.match(r"\[(\d{1,3})\]", field.removeprefix(name)) if field.startswith(f"{name}[") else None

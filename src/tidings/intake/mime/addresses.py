@@ -73,7 +73,8 @@ def _entries(header: str) -> Iterator[tuple[str, str]]:
             words.append(token)
             has_address = has_address or _is_address(token)
             continue
-        words, has_address = [], False
+        words = []
+        has_address = False
     yield from _without_brackets(words)
 
 

@@ -103,10 +103,12 @@ def decoded(value: str) -> str:
     pieces: list[tuple[str, str, bytearray]] = []  # text before a word, its charset, its bytes
     end = 0
     for word in _ENCODED_WORD.finditer(text):
-        data, charset = _word_bytes(word[1], word[2], word[3]), word[1].lower()
+        data = _word_bytes(word[1], word[2], word[3])
+        charset = word[1].lower()
         if data is None:
             continue
-        before, end = text[end : word.start()], word.end()
+        before = text[end : word.start()]
+        end = word.end()
         if pieces and not before.strip():
             before = ""
             if pieces[-1][1] == charset:

@@ -143,7 +143,8 @@ def _sealed() -> UnreadableEmail:
 
 
 def _text(part: Part) -> str:
-    data, charset = part.content(), part.parameter("charset")
+    data = part.content()
+    charset = part.parameter("charset")
     _check_length(len(data) // _MAX_BYTES_PER_CHAR)
     if part.kind == "text/html" and charset is None and (named := _CHARSET.search(data[:_META_BYTES])):
         charset = named[1].decode()
@@ -157,7 +158,8 @@ def _text(part: Part) -> str:
 
 def _joined(texts: Iterable[str]) -> str:
     """The texts as one, which is rejected as soon as it is too long."""
-    kept, length = [], -1
+    kept = []
+    length = -1
     for text in texts:
         length += len(text) + 1
         _check_length(length)

@@ -49,7 +49,8 @@ def _from_uuencode(body: bytes) -> bytes:
     begin = _BEGIN.search(body)
     if begin is None:
         return body
-    lines, content = BytesIO(body[begin.end() :]), BytesIO()
+    lines = BytesIO(body[begin.end() :])
+    content = BytesIO()
     for written in lines:
         line = written.rstrip(b"\r\n")
         if line.strip() == b"end":

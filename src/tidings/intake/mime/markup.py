@@ -82,7 +82,8 @@ def hides_what_follows(html: str) -> bool:
     while found := _MARKUP.search(html, position):
         if found["unfinished"]:
             return True
-        position, name = found.end(), (found["name"] or "").lower()
+        position = found.end()
+        name = (found["name"] or "").lower()
         if found["end"]:
             unclosed[name] = max(unclosed[name] - 1, 0)
         elif name in _RAW_TEXT:

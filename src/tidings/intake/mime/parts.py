@@ -186,7 +186,8 @@ def split_head(
         ValueError: the headers are too long.
     """
     start = position = found.end() if (found := _MAILBOX_LINE.match(raw)) else 0
-    fields, usual = [], 0
+    fields = []
+    usual = 0
     while position <= MAX_HEAD_BYTES and (
         field := _FIELD.match(raw, position, MAX_HEAD_BYTES + _LONGEST_NAME)
     ):
@@ -206,7 +207,8 @@ def split_head(
     charset = named[1].decode() if named else charset
     headers: Message[str, str] = Message()
     for field in fields:
-        name, value = field[1].decode(), unfolded(header_text(field[2], charset))
+        name = field[1].decode()
+        value = unfolded(header_text(field[2], charset))
         if name.lower().startswith("content-"):
             # The library's time for parameters grows with the square of their number.
             value = ";".join(value[:_LONGEST_PARAMETERS].split(";")[:_MAX_PARAMETERS])

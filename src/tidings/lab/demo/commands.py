@@ -77,7 +77,8 @@ async def _go_on(_then: str, _links: Sequence[StoryLink]) -> None:
 
 
 async def _wait_for_enter(then: str, _links: Sequence[StoryLink]) -> None:
-    loop, typed = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    typed = asyncio.Event()
     click.echo()
     click.secho(f"Press Enter to go on: {then}. ", dim=True, nl=False)
     loop.add_reader(sys.stdin, typed.set)

@@ -94,12 +94,15 @@ class Narrator:
         self._scenes[-1].figures.update(figures)
         self._start("figures", once=True)
         shown = {name: written(value) for name, value in figures.items()}
-        text, at = _wrapped(pattern.format(**shown), f"{INDENT}- ", f"{INDENT}  "), 0
+        text = _wrapped(pattern.format(**shown), f"{INDENT}- ", f"{INDENT}  ")
+        at = 0
         for _, name, _, _ in Formatter().parse(pattern):
             if name and not isinstance(figures[name], str):
                 begin = text.index(shown[name], at)
-                bold, at = click.style(shown[name], bold=True), begin + len(shown[name])
-                text, at = text[:begin] + bold + text[at:], begin + len(bold)
+                bold = click.style(shown[name], bold=True)
+                at = begin + len(shown[name])
+                text = text[:begin] + bold + text[at:]
+                at = begin + len(bold)
         click.echo(text)
 
     def show(self, name: str, label: str, url: str) -> None:
@@ -112,7 +115,8 @@ class Narrator:
 
     async def pause(self, then: str) -> None:
         """Pause, so that people can look at the links since the last pause."""
-        links, self._new = self._new, []
+        links = self._new
+        self._new = []
         await self._pause(then, links)
 
     def _start(self, block: str, *, once: bool = False) -> None:

@@ -63,7 +63,8 @@ class DemoPeople:
 
     async def publish_all(self) -> None:
         """Publish the templates that the shop has at the beginning."""
-        note, templates = "First version of the demo", first_templates()
+        note = "First version of the demo"
+        templates = first_templates()
         await asyncio.gather(*(self.publish(name, content, note) for name, content in templates.items()))
 
     async def publish(self, template_id: str, content: TemplateContent, note: str) -> None:
@@ -92,7 +93,8 @@ class DemoPeople:
         people = [
             one async for one in self._tidings.users.find() if (one.external_id or "").startswith(PREFIX)
         ]
-        places, done = asyncio.Semaphore(AT_ONCE), 0
+        places = asyncio.Semaphore(AT_ONCE)
+        done = 0
 
         async def erase(person: User) -> None:
             nonlocal done
@@ -121,6 +123,8 @@ class DemoPeople:
 
 
 def _customer(number: int) -> NewUser:
-    names, families = _FIRST.split(), _LAST.split()
-    first, last = names[number % len(names)], families[number % len(families)]
+    names = _FIRST.split()
+    families = _LAST.split()
+    first = names[number % len(names)]
+    last = families[number % len(families)]
     return NewUser(name=f"{first} {last}", email=f"{first}.{last}.{number}@{DOMAIN}".lower())

@@ -334,14 +334,18 @@ def _compare(
         placed = OrderComparison(orders, recorded, end.mailboxes)
         findings = compare(len(orders), placed.accepted, recorded, arrivals, run.killer.kills)
         return msgspec.structs.replace(findings, orders=placed.result()), placed.accepted, arrivals
-    responses, mailboxes, digests = callers.responses, None, None
+    responses = callers.responses
+    mailboxes = None
+    digests = None
     if isinstance(callers, BroadcastSender):
         intended = {user: one.id for user, one in responses.items()}
         mailboxes = compare_mailboxes(users, intended, recorded, end.mailboxes)
     elif events:
         by_key = {callers.key_of(event.number): event for event in events}
         found = EventComparison(by_key, responses, recorded, users, end.about_events)
-        responses, arrivals, digests = found.accepted, found.arrivals | end.arrivals, found.result()
+        responses = found.accepted
+        arrivals = found.arrivals | end.arrivals
+        digests = found.result()
     findings = compare(run.notifications, responses, recorded, arrivals, run.killer.kills)
     return msgspec.structs.replace(findings, mailboxes=mailboxes, digests=digests), responses, arrivals
 
@@ -353,7 +357,9 @@ async def _callers(
     users: Sequence[User],
     events: Sequence[Event],
 ) -> Callers | BroadcastSender | Application:
-    channels, rate, name = options.channels, options.rate, f"proof-{options.seed}"
+    channels = options.channels
+    rate = options.rate
+    name = f"proof-{options.seed}"
     if options.broadcast:
         return BroadcastSender(tidings, channels[0], rate=rate, run=name, stall=ours.patience)
     if options.outbox:
@@ -364,8 +370,10 @@ async def _callers(
     def request(number: int) -> dict[str, Any]:
         if events:
             return {"channel": channels[0], **events[number].fields}
-        user, channel = users[number % len(users)], channels[number % len(channels)]
+        user = users[number % len(users)]
+        channel = channels[number % len(channels)]
         return {"user_id": str(user.id), **fields_of(channel, number)}
 
-    each, many = RECIPIENTS if events else 1, options.notifications
+    each = RECIPIENTS if events else 1
+    many = options.notifications
     return Callers(ours.gateway, ours.api_key, request, each=each, many=many, rate=rate, name=name)

@@ -57,7 +57,9 @@ class Application:
     def __init__(self, ours: OwnInstallation, channel: str, *, orders: int, rate: float) -> None:
         self.accepted = 0
         self._channel = channel
-        self._ours, self._orders, self._rate = ours, orders, rate
+        self._ours = ours
+        self._orders = orders
+        self._rate = rate
         self._folder = ours.home.root / APPLICATION
         self._port = ours.ports.http["gateway"] + BLOCK - 1
         self._server = Postgres(
@@ -69,7 +71,8 @@ class Application:
 
     async def start(self) -> None:
         """Start the three processes as parts of the installation, so that they are killed with the others."""
-        ours, stack = self._ours, self._ours.stack
+        ours = self._ours
+        stack = self._ours.stack
         self._folder.mkdir()
         await stack.start_engine(DATABASE, self._server)
         settings = {
@@ -90,7 +93,8 @@ class Application:
 
     async def run(self) -> None:
         """Wait until the shop has finished and each row has an outcome, or until nothing changes any more."""
-        before, since = None, monotonic()
+        before = None
+        since = monotonic()
         while monotonic() - since < self._ours.patience:
             await asyncio.sleep(POLL_SECONDS)
             with suppress(CannotContinue, *shop.DATABASE_ERRORS):  # the database is also killed
@@ -136,7 +140,8 @@ class _ShopProcess:
     stop_signal = signal.SIGTERM
 
     def __init__(self, plan: shop.Plan, home: Home) -> None:
-        self._pid_file, self._log = Path(plan.pid_file), home.log_file(APPLICATION)
+        self._pid_file = Path(plan.pid_file)
+        self._log = home.log_file(APPLICATION)
         self._plan_file = self._pid_file.with_name("plan.json")
         self._pid: int | None = None
         write_private(self._plan_file, msgspec.json.encode(plan))

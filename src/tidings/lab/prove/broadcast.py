@@ -52,7 +52,8 @@ class BroadcastSender:
 
     async def until_finished(self) -> None:
         """Wait until the broadcast is finished or stalls."""
-        before, since = None, monotonic()
+        before = None
+        since = monotonic()
         while self._id and monotonic() - since < self._stall:
             await asyncio.sleep(POLL_SECONDS)
             try:
@@ -65,7 +66,8 @@ class BroadcastSender:
                 return
             counts = (progress.people, progress.waiting, progress.on_hold, progress.sent)
             if counts != before:
-                before, since = counts, monotonic()
+                before = counts
+                since = monotonic()
 
     async def read_recipients(self, recorded: Mapping[UUID, Notification]) -> None:
         """Read which notification the broadcast created for each user."""

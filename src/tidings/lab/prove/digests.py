@@ -66,7 +66,10 @@ class EventComparison:
         mailboxes: Mapping[str, str],
         messages: Collection[Arrival],
     ) -> None:
-        self._events, self._responses, self._recorded, self._messages = events, responses, recorded, messages
+        self._events = events
+        self._responses = responses
+        self._recorded = recorded
+        self._messages = messages
         self._mailboxes = mailboxes
         self._notifications: dict[EventMailbox, Notification] = {
             (events[one.request_id].number, mailboxes.get(one.user_id, one.user_id)): one
@@ -134,7 +137,8 @@ class EventComparison:
                     yield DigestFault(what=name, mailbox=mailbox, fault=fault)
 
     def _fault_at(self, place: EventMailbox) -> str | None:
-        one, messages = self._notifications.get(place), self._found.get(place, [])
+        one = self._notifications.get(place)
+        messages = self._found.get(place, [])
         if one is None:
             return LEFT_OUT
         if len(messages) > 1:
@@ -143,7 +147,8 @@ class EventComparison:
 
     def _wrong_messages(self) -> Iterator[DigestFault]:
         for message in self._messages:
-            mailbox, one = ", ".join(message.mailboxes), self._recorded.get(UUID(message.id))
+            mailbox = ", ".join(message.mailboxes)
+            one = self._recorded.get(UUID(message.id))
             if not message.events or message.count != len(message.events) + len(self._unlisted(message)):
                 yield DigestFault(what=message.id, mailbox=mailbox, fault=MISCOUNTED)
             if message.id in self._digested and not (one and one.settled):

@@ -57,7 +57,8 @@ class InjectedFaults:
 
     async def _create_outages(self) -> None:
         count = max(3, round(self._seconds / EVERY_SECONDS))
-        part, started = self._seconds / count, monotonic()
+        part = self._seconds / count
+        started = monotonic()
         ways = [("stop", self._firsts[:1]), ("refuse", self._firsts), ("stop", self._end.servers)]
         for number in range(count):
             order, failing = ways[number % len(ways)]

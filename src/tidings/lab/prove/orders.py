@@ -80,7 +80,9 @@ class OrderComparison:
         recorded: Mapping[UUID, Notification],
         messages: Mapping[str, Collection[str]],
     ) -> None:
-        self._orders, self._recorded, self._messages = orders, recorded, messages
+        self._orders = orders
+        self._recorded = recorded
+        self._messages = messages
         self._notifications: defaultdict[str, list[Notification]] = defaultdict(list)
         for one in recorded.values():
             self._notifications[MAILBOX.format(one.metadata.get("order"))].append(one)
@@ -109,7 +111,8 @@ class OrderComparison:
 
     def _fault_of(self, order: Order) -> str | None:
         mailbox = MAILBOX.format(order.number)
-        notifications, messages = self._notifications.get(mailbox, []), set(self._messages.get(mailbox, ()))
+        notifications = self._notifications.get(mailbox, [])
+        messages = set(self._messages.get(mailbox, ()))
         if (notifications or messages) and (not order.committed or order.is_cancelled):
             return CANCELLED if order.committed else NOT_COMMITTED
         if len(notifications) > 1:

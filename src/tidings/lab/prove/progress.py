@@ -44,7 +44,8 @@ class Run:
 
     def rows(self) -> dict[str, str]:
         """The values to show, by name."""
-        accepted, arrived = self.callers.accepted, len(self.end.arrivals)
+        accepted = self.callers.accepted
+        arrived = len(self.end.arrivals)
         killed = Counter(kill.component for kill in self.killer.kills)
         down = [*self.killer.down, *self.troubles.now]
         left = max(0.0, self.seconds - self.gone)

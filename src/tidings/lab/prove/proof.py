@@ -155,7 +155,8 @@ def _duplicates(
 ) -> Iterator[SentTwice]:
     for name, all_of_one in arrivals.items():
         if len(all_of_one) > 1:
-            first, notification = all_of_one[0], recorded.get(UUID(name))
+            first = all_of_one[0]
+            notification = recorded.get(UUID(name))
             worker = notification.channel if notification else Channel.EMAIL
             if disruptions is None:
                 why = _why(notification) or _why_forgotten(first, worker, kills)

@@ -47,7 +47,8 @@ async def read_stored_messages(
     """Record each message in the inboxes of these users, if the run has that channel."""
 
     async def read(user: User) -> None:
-        before, mailboxes = None, [mailbox_of(user, Channel.INBOX)]
+        before = None
+        mailboxes = [mailbox_of(user, Channel.INBOX)]
         while True:
             page = await tidings.inboxes.read(user.id, before=before, limit=100)
             for item in page.items:

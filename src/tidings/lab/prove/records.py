@@ -37,10 +37,12 @@ async def count_settled(tidings: Tidings, report: Callable[[int], None]) -> None
 
 async def until_settled(tidings: Tidings, settled: Callable[[], int], *, stall: float) -> None:
     """Wait until all notifications are finished, or until none has finished for `stall` seconds."""
-    before, since = -1, monotonic()
+    before = -1
+    since = monotonic()
     while True:
         if settled() != before:
-            before, since = settled(), monotonic()
+            before = settled()
+            since = monotonic()
         elif monotonic() - since > stall:
             return
         with suppress(RemoteUnavailable):

@@ -184,7 +184,8 @@ class _SmtpConversation(_Conversation):
         content, found, rest = self._buffer.partition(_END)
         if not found:
             return None
-        self._buffer, self._in_body = rest, False
+        self._buffer = rest
+        self._in_body = False
         name = _MESSAGE_ID.search(content)
         notification = name[1].decode(errors="replace") if name else ""
         answers = self._relay.take(notification, self._mailboxes, bytes(content))
@@ -236,7 +237,8 @@ class _WebhookConversation(_HttpConversation):
     """Accepts signed webhooks. Each path is a mailbox."""
 
     def _response(self, head: bytes, _body: bytes) -> bytes | None:
-        name, path = _WEBHOOK_ID.search(head), head.split()[1].decode()
+        name = _WEBHOOK_ID.search(head)
+        path = head.split()[1].decode()
         return _http(b"200 OK") if self._relay.take(name[1].decode() if name else "", [path]) else None
 
 

@@ -106,7 +106,9 @@ def show_report(report: Report) -> None:
     click.secho(report.verdict, fg="green" if report.proven else "red", bold=True)
     out(report.summary)
     out("")
-    boxes, digests, orders = found.mailboxes, found.digests, found.orders
+    boxes = found.mailboxes
+    digests = found.digests
+    orders = found.orders
     states = ", ".join(f"{count:,} {status}" for status, count in found.states.items())
     accepted, last_row = _rows_of_the_run(found)
     missing = "accepted, but did not arrive"

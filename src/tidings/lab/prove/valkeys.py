@@ -65,9 +65,11 @@ def as_cluster(home: Home, password: str, free: Iterator[int], suspect_ms: int =
     ports = [(next(free), next(free)) for _ in range(2 * SHARDS)]
     servers = {}
     for own, (port, bus) in enumerate(ports):
-        name, lines = f"valkey-{own + 1}", [f"vars currentEpoch {SHARDS} lastVoteEpoch 0\n"]
+        name = f"valkey-{own + 1}"
+        lines = [f"vars currentEpoch {SHARDS} lastVoteEpoch 0\n"]
         for number, (its_port, its_bus) in enumerate(ports):
-            shard, myself = number % SHARDS, "myself," if number == own else ""
+            shard = number % SHARDS
+            myself = "myself," if number == own else ""
             slots = f"{shard * SLOTS // SHARDS}-{(shard + 1) * SLOTS // SHARDS - 1}"
             role = f"master - 0 0 {shard + 1} connected {slots}"
             role = role if number == shard else f"slave {shard + 1:040} 0 0 {shard + 1} connected"

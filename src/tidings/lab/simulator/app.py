@@ -63,16 +63,20 @@ async def run(settings: SimulatorSettings) -> None:
     """
     anywhere = settings.host in {"0.0.0.0", "::"}
     url = f"http://{'127.0.0.1' if anywhere else settings.host}:{settings.port}"
-    most, most_bytes = settings.max_messages, settings.max_megabytes * 1024 * 1024
+    most = settings.max_messages
+    most_bytes = settings.max_megabytes * 1024 * 1024
     emails = EmailJournal(max_entries=most, max_bytes=most_bytes, size=lambda stored: len(stored.raw))
     # The body of a chat message is also kept decoded, and as it is shown.
     chats = ChatJournal(max_entries=most, max_bytes=most_bytes, size=lambda stored: 3 * len(stored.body))
-    pushes, text_messages = PushJournal(max_entries=most), SmsJournal(max_entries=most)
-    faults, rates = Faults(), ChatRates()
+    pushes = PushJournal(max_entries=most)
+    text_messages = SmsJournal(max_entries=most)
+    faults = Faults()
+    rates = ChatRates()
     account = await asyncio.to_thread(
         open_service_account, Path(settings.service_account_file), token_uri=f"{url}/oauth/token"
     )
-    sendgrid_key, topics = SendGridKey(account.private_key), sns.Sns(url, account.key())
+    sendgrid_key = SendGridKey(account.private_key)
+    topics = sns.Sns(url, account.key())
     sender = WebhookSender(sendgrid_key, topics)
     storms = Storms(sender)
     app = build_app(

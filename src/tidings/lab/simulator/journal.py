@@ -77,7 +77,8 @@ class Journal(Generic[T]):
     ) -> JournalPage[T]:
         """The newest `limit` entries with ids below `before`, if `only` returns true for them."""
         if only is None:
-            older, total = self._older_than(before), len(self)
+            older = self._older_than(before)
+            total = len(self)
         else:
             matching = [(key, entry) for key, entry in reversed(self._entries.items()) if only(entry)]
             older = ((key, entry) for key, entry in matching if before is None or key < before)

@@ -106,7 +106,8 @@ class AudienceMembers:
 
     async def count(self, selection: Selection) -> AudienceCount:
         """The number of selected users, or a part of it if counting takes too long."""
-        count, reached = 0, None
+        count = 0
+        reached = None
         async for step in steps(
             self._database, selection, Span(), result=lambda _: "null", seconds=COUNT_SECONDS
         ):

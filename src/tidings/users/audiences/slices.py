@@ -121,10 +121,15 @@ class AudienceSlices:
         selection = await self.audiences.selection(audience_id)
         category = CATEGORY.found(await self.categories.find(query.category), query.category)
         sender = query.sender or category.sender or DEFAULT_SENDER
-        end, after, until = query.up_to or await self._greatest(), query.after, monotonic() + REACH_SECONDS
+        end = query.up_to or await self._greatest()
+        after = query.after
+        until = monotonic() + REACH_SECONDS
         everyone = AudienceSliceQuery(channel=query.channel, details=bool(query.details))
-        fates, lacking, zones = Counter[str](), Counter[str](), Counter[str]()
-        countries, by_phone = Counter[str](), CHANNELS[query.channel].address is PHONE_NUMBER
+        fates = Counter[str]()
+        lacking = Counter[str]()
+        zones = Counter[str]()
+        countries = Counter[str]()
+        by_phone = CHANNELS[query.channel].address is PHONE_NUMBER
         while True:
             part = await self._read(selection, Span(start=after or FIRST, end=end), everyone)
             contacts = await self.contacts.contacts([person.user_id for person in part.people])

@@ -67,7 +67,8 @@ class Span:
     def sql(self, column: str, parameters: Parameters) -> str:
         """The SQL condition that the ids in a column are in this span."""
         after, until = ("<", ">=") if self.newest_first else (">", "<=")
-        start, end = parameters.add(self.start, "uuid"), parameters.add(self.end, "uuid")
+        start = parameters.add(self.start, "uuid")
+        end = parameters.add(self.end, "uuid")
         return f"{column} {after} {start} and {column} {until} {end}"
 
 
@@ -90,7 +91,8 @@ async def steps(
     limit: int | None = None,
 ) -> AsyncIterator[Step]:
     """Find up to `limit` users of a selection. After `seconds`, no further step starts."""
-    size, until = SMALLEST_STEP, monotonic() + seconds
+    size = SMALLEST_STEP
+    until = monotonic() + seconds
     while True:
         began = monotonic()
         step = await _step(database, selection, span, result, size=size, limit=limit)

@@ -53,11 +53,13 @@ async def warnings_about(
     checks = list(islice(_checks(node, definitions), MAX_CHECKED))
     if not checks:
         return []
-    seen, is_all = 0, True
+    seen = 0
+    is_all = True
     span = Span(start=LAST, end=FIRST, newest_first=True)
     result = partial(_counts, checks)
     async for step in steps(database, Selection("true"), span, result=result, seconds=SECONDS):
-        seen, is_all = seen + step.count, step.reached is None
+        seen = seen + step.count
+        is_all = step.reached is None
         for check, (present, unreadable, example, missed) in zip(checks, step.result, strict=True):
             check.present += present
             check.unreadable += unreadable

@@ -72,7 +72,8 @@ class CategoryStore(SqlStore):
         """
         if category_id in BUILT_IN and not new.required:
             raise _built_in(category_id)
-        translations, digest = msgspec.to_builtins(new.translations), msgspec.to_builtins(new.digest)
+        translations = msgspec.to_builtins(new.translations)
+        digest = msgspec.to_builtins(new.digest)
         others = {channel: getattr(new, channel) for channel in Channel if channel not in _OWN_COLUMNS}
         fields = (new.name, new.description, new.required, new.email, new.push, others, translations)
         async with self._database.transaction() as connection:

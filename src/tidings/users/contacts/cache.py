@@ -87,8 +87,10 @@ class ContactCache:
     """
 
     def __init__(self, redis: Redis, database: Database) -> None:
-        self._redis, self._call_seconds = redis, redis.connection_pool.connection_kwargs["socket_timeout"]
-        self._keep, self._bar = PerKeyScript(redis, _KEEP), PerKeyScript(redis, _BAR)
+        self._redis = redis
+        self._call_seconds = redis.connection_pool.connection_kwargs["socket_timeout"]
+        self._keep = PerKeyScript(redis, _KEEP)
+        self._bar = PerKeyScript(redis, _BAR)
         self._pause = CachePause(database, seconds=CONTACT_SECONDS + BARRED_SECONDS)
         self._resting_until = self._no_bars_until = 0.0
 

@@ -25,7 +25,8 @@ class CachePause:
     def __init__(self, database: Database, *, seconds: int) -> None:
         self._database = database
         self._seconds = seconds
-        self._applies, self._recheck_at = False, 0.0
+        self._applies = False
+        self._recheck_at = 0.0
         self._known_at = self._ends_at = 0.0
 
     async def applies(self) -> bool:

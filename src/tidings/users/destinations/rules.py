@@ -153,11 +153,13 @@ def _url(written: str) -> SplitResult:
 
 def _as_its_service_wants(url: SplitResult) -> SplitResult:
     """Only known hosts are checked, because other servers imitate these services, and hosts change."""
-    host, query = url.netloc, parse_qs(url.query)
+    host = url.netloc
+    query = parse_qs(url.query)
     if _PAGES.fullmatch(host) or (_DISCORD.fullmatch(host) and not url.path.startswith("/api/")):
         raise ValueError("This link opens the chat. Create a webhook for the channel, and give its URL")
     if _DISCORD.fullmatch(host):
-        path, thread = _DISCORD_PATH.fullmatch(url.path), query.get("thread_id", [""])[0]
+        path = _DISCORD_PATH.fullmatch(url.path)
+        thread = query.get("thread_id", [""])[0]
         if not path:
             raise ValueError("This URL is not complete. It must end with /api/webhooks/<id>/<token>")
         if thread and not (thread.isascii() and thread.isdigit()):

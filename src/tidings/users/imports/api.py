@@ -144,11 +144,13 @@ async def import_users(
     send it again.
     """
     dry_run = dry_run or is_dry_run(request)
-    upload, report = request.stream(), Report(_max_rows(request, max_rows), {} if with_rejected else None)
+    upload = request.stream()
+    report = Report(_max_rows(request, max_rows), {} if with_rejected else None)
     lines = _lines(request, upload, workbooks, sheet, report)
     if audience is not None:
         await import_store.check_audience(audience)
-    phones, corrections = _phones(phone_country or phone_numbers.country), read_corrections(column or ())
+    phones = _phones(phone_country or phone_numbers.country)
+    corrections = read_corrections(column or ())
     options = Options(phones, other_columns, date_order, decimal_mark, corrections)
     rows = (read_ndjson if request.content_type[0] == NDJSON else read_csv)(lines, options, report)
     store = (
@@ -211,7 +213,9 @@ async def import_suppressions(
     `expires_at`, so you can send lists exported from providers unchanged.
     """
     dry_run = dry_run or is_dry_run(request)
-    upload, report, seen = request.stream(), Report(_max_rows(request)), set[str]()
+    upload = request.stream()
+    report = Report(_max_rows(request))
+    seen = set[str]()
     lines = _lines(request, upload, workbooks, sheet, report)
     phones = _phones(phone_country or phone_numbers.country)
 

@@ -112,8 +112,10 @@ async def import_rows(
     Raises:
         UnreadableImport: before anything is stored.
     """
-    counts, import_id = ImportCounts(), new_id()
-    counted, guesses = Counter[str](), list[ImportFault]()
+    counts = ImportCounts()
+    import_id = new_id()
+    counted = Counter[str]()
+    guesses = list[ImportFault]()
     async for batch, end in _batches(rows, report.most_rows):
         if batch is None:
             yield ImportEvent(progress=counts)
@@ -188,7 +190,8 @@ async def _batches(
                 continue
             if len(batch) == BATCH_ROWS or size > BATCH_BYTES:
                 yield batch, None
-                batch, size = [], 0
+                batch = []
+                size = 0
             size += len(msgspec.json.encode(row))
             read += 1
             if read > most:

@@ -73,9 +73,12 @@ async def read_rows(
     A quotation mark that is never closed only invalidates its own line; the following lines are read again.
     The same applies if a row of several lines is invalid.
     """
-    quotes, again, left = Quotes(separator), deque[Line](), MAX_AGAIN
+    quotes = Quotes(separator)
+    again = deque[Line]()
+    left = MAX_AGAIN
     while (first := await _next(again, lines)) is not None:
-        taken, size = [first], len(first.text)
+        taken = [first]
+        size = len(first.text)
         inside = quotes.left_open(first.text)
         while inside and left > 0 and size <= MAX_LINE and (more := await _next(again, lines)) is not None:
             taken.append(more)

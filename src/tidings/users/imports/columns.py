@@ -169,7 +169,8 @@ async def first_header(
     Raises:
         NoHeader: there is no header.
     """
-    seen, separators = list[Line](), SEPARATORS
+    seen = list[Line]()
+    separators = SEPARATORS
     header: ColumnNames | None = None
     latest: ColumnNames | None = None
     async for line in lines:
@@ -283,7 +284,8 @@ def _with_one_name(line: int, cells: Sequence[str], fields: list[str | None]) ->
             fields[text.index(word)] = part
     parts = [part for part in _PARTS if part in fields]
     if "name" in fields and len(parts) == 1:
-        whole, piece = cells[fields.index("name")], cells[fields.index(parts[0])]
+        whole = cells[fields.index("name")]
+        piece = cells[fields.index(parts[0])]
         message = f"The columns {whole!r} and {piece!r} both contain the name. Remove one of them"
         raise UnreadableImport(line, message)
     return fields
@@ -329,7 +331,8 @@ def refuse_twice(line: int, cells: Sequence[str], fields: Sequence[str | None]) 
 
 def _kept(cells: Sequence[str], fields: Sequence[str | None]) -> list[str | None]:
     """The fields, with a different attribute for each unknown column."""
-    kept, numbers = list[str | None](), Counter[str]()
+    kept = list[str | None]()
+    numbers = Counter[str]()
     taken = {one for field in fields if field for one in field.splitlines()}
     for cell, field in zip(cells, fields, strict=True):
         if field is None and cell:

@@ -230,7 +230,8 @@ _AS_ANSWER: dict[_Meaning | None, _Meaning] = {
 
 def _meant(part: ColumnPart, cell: str) -> _Meaning | None:
     """The state of the subscription, from a cell and its column; None if it is unclear."""
-    word, meaning = plain(cell), _meaning_of(cell)
+    word = plain(cell)
+    meaning = _meaning_of(cell)
     if part is ColumnPart.ANY_STATUS:
         return _CLEAR_WORDS.get(word) or (None if MAY_REFUSE.search(word) else _Meaning.AGREED)
     if part not in _YES_MEANS:

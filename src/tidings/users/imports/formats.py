@@ -200,7 +200,8 @@ def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, tabl
         table.warn(
             f"{given['name']!r} is stored as a name. If it means no value, empty those cells", "$.name"
         )
-    consent, unclear = Consent(), ""
+    consent = Consent()
+    unclear = ""
     try:
         choices = [one for one in cells if one[0] in CONSENT]
         consent, unclear = _consent_of(choices, has_phone="phone" in given, keeps_others=keeps_others)

@@ -74,7 +74,9 @@ async def read_lines(chunks: Chunks, charset: str | None = None) -> AsyncIterato
         TooLargeImport: the upload is larger than 64 MiB. The lines before that are returned.
         UnreadableImport: the file is a workbook, the `charset` is unknown, or UTF-16 is damaged.
     """
-    number, parts, size = 1, list[str](), 0
+    number = 1
+    parts = list[str]()
+    size = 0
     try:
         async for text in _decoded(chunks, charset):
             begin = 0
@@ -101,7 +103,8 @@ async def csv_lines(chunks: Chunks, charset: str | None) -> AsyncIterator[Line]:
 
     The encoding is not guessed, because `è` in Paris has the same byte as `č` in Prague.
     """
-    proven, name = False, charset or "UTF-8"
+    proven = False
+    name = charset or "UTF-8"
     async for line in read_lines(chunks, charset):
         if not proven and not line.text.isascii():
             if not line.is_text:
@@ -127,7 +130,9 @@ def _line(number: int, parts: list[str], size: int) -> Line:
 
 
 async def _decoded(chunks: Chunks, charset: str | None) -> AsyncIterator[str]:
-    head, decoder, taken = b"", None, 0
+    head = b""
+    decoder = None
+    taken = 0
     async for chunk in chunks:
         taken += len(chunk)
         if taken > MAX_BYTES:

@@ -42,7 +42,9 @@ def certain_cells(refused: Sequence[str], header: ColumnNames) -> list[str]:
     cells = _bare(refused)
     if _without_data(cells, header):
         return []
-    certain, shifts, surplus = [], {0}, len(cells) - len(header.fields)
+    certain = []
+    shifts = {0}
+    surplus = len(cells) - len(header.fields)
     for place, field in enumerate(header.first_fields[: len(cells)]):
         options = {shift: cells[max(0, place + shift)] for shift in shifts}
         suitable = {shift: one for shift, one in options.items() if len(shifts) == 1 or _suits(field, one)}

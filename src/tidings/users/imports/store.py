@@ -321,7 +321,8 @@ async def _compared(
 ) -> tuple[list[Row], list[ImportFault]]:
     """Compare rows with stored users: the rows, less attributes beyond the limit, and the warnings."""
     people = {row.line: row.person for row in rows if row.person and not row.faults}
-    lines, found = list(people), await find_ids(connection, list(people.values()))
+    lines = list(people)
+    found = await find_ids(connection, list(people.values()))
     ids = {lines[place]: user_id for place, (user_id, _) in found.items()}
     users = {row["id"]: dict(row) for row in await connection.fetch(_STORED, ids.values())} if ids else {}
     stored = {line: users[user_id] for line, user_id in ids.items() if user_id in users}
@@ -365,9 +366,12 @@ def _one_each(rows: Iterable[Row]) -> dict[str, _Imported]:
         if row.person is None or row.faults:
             continue
         key = " ".join(key_of(row.person) or ("line", str(row.line)))
-        person, consent, readings = row.person, row.consent, row.readings
+        person = row.person
+        consent = row.consent
+        readings = row.readings
         if earlier := known.get(key):
-            person, consent = updated(earlier.person, person), earlier.consent | consent
+            person = updated(earlier.person, person)
+            consent = earlier.consent | consent
             readings = {**earlier.readings, **readings}
         known[key] = _Imported(person, consent, readings)
     return known

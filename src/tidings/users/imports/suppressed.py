@@ -109,7 +109,8 @@ async def read_csv(
         )
         header = replace(header, name=lambda cell: _field_of(cell) or IGNORED)
         row_of = partial(_of_cells, phones=phones, reason=reason)
-        table, rescue = Table(header, report), partial(_with_opt_out, row_of=row_of)
+        table = Table(header, report)
+        rescue = partial(_with_opt_out, row_of=row_of)
         async for row in read_table(lines, table, row_of=row_of, refuse=_at_fault, rescue=rescue):
             yield row
 
@@ -129,7 +130,8 @@ def _with_opt_out(
 
 async def _with_header(lines: AsyncIterator[Line]) -> AsyncIterator[Line]:
     """The same lines. A list that has no header gets one, from the cells of its first line."""
-    first, has_header = list[Line](), False
+    first = list[Line]()
+    has_header = False
     while not has_header and len(first) <= MAX_ABOVE and (line := await anext(lines, None)):
         if line.text.strip():
             first.append(line)

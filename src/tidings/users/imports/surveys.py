@@ -82,7 +82,8 @@ class Table:
         surveys = [(place, name, ColumnSurvey(name)) for place, name in self._attributes()]
         statuses = {place: set[str]() for place in self._statuses()}
         ticks = {place: Counter[bool | None]() for place in self._asking()}
-        end, count = None, 0
+        end = None
+        count = 0
         silent_rows = max(1, CELLS_IN_SILENCE // len(self.header.cells))
         with SpooledTemporaryFile(IN_MEMORY) as waiting:
             try:

@@ -124,10 +124,12 @@ def _keep_or_split_row(row: Cells, table: Table, kept_of: Callable[[Cells], Read
 
 async def _fitting(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIterator[Cells]:
     is_marked = any(map(is_added, header.cells))
-    other, fields = 0, list[str | None]()
+    other = 0
+    fields = list[str | None]()
     async for row in read_rows(lines, header.separator, lambda cells: misfit(cells, header) is None):
         if named := other_fields(row.cells, header):
-            other, fields = row.line, named
+            other = row.line
+            fields = named
         # `Email` can also be data, so it only begins a table if the next address stands below it.
         if "external_id" in named or any(map(is_address_for, fields, row.cells)):
             raise Unreadable(row.line, f"Line {other} begins another table, which needs its own file")

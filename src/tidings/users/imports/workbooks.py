@@ -207,7 +207,8 @@ def _chosen(workbook: "CalamineWorkbook", sheet: str | None) -> str:
 
 
 def _as_csv(rows: list[list[object]]) -> Iterator[tuple[int, str]]:
-    line, size = StringIO(newline=""), 0
+    line = StringIO(newline="")
+    size = 0
     writer = csv.writer(line)
     for number, row in enumerate(rows, 1):
         if any(cells := [cell if isinstance(cell, str) else _text(cell) for cell in row]):

@@ -114,7 +114,9 @@ async def change_preferences(
     `by=recipient`, the changes count as the recipient's own, as in the preference centre. Only then can you
     remove the recipient's opt-outs. That needs a live key.
     """
-    person, actor, edit = await store.id_of(user_id), request.user.owner, partial(patched, patch=data)
+    person = await store.id_of(user_id)
+    actor = request.user.owner
+    edit = partial(patched, patch=data)
     if by == "recipient":
         refuse_test_key(request.user)
         changed = await preferences_store.choose(

@@ -144,7 +144,8 @@ class PreferencesStore:
         actor: str,
         detail: dict[str, list[str]] | None = None,
     ) -> None:
-        stored, before = msgspec.to_builtins(new), msgspec.to_builtins(held)
+        stored = msgspec.to_builtins(new)
+        before = msgspec.to_builtins(held)
         await connection.execute(_REPLACE, user_id, stored)
         changed = [name for name, value in stored.items() if value != before[name]]
         if changed or any((detail or {}).values()):

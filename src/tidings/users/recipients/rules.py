@@ -135,7 +135,8 @@ def changes(stored: Mapping[str, Any], named: NamedUser) -> dict[str, Any]:
     """The details of a stored user that a request changes."""
     if not _may_change(stored, named):
         return {}
-    person, older = named.person, named.times.keys() - newer_times(stored, named).keys()
+    person = named.person
+    older = named.times.keys() - newer_times(stored, named).keys()
     given = {name: getattr(person, name) for name in TEXT_FIELDS if name not in {"external_id", *older}}
     changed = {name: value for name, value in given.items() if value is not None and value != stored[name]}
     for kind, address in person.addresses.items():
@@ -191,7 +192,8 @@ def _device(given: Recipient) -> tuple[Device | None, list[FieldFault]]:
 
 
 def _destinations(given: Recipient) -> tuple[tuple[CheckedDestination, ...], list[FieldFault]]:
-    checked, faults = [], []
+    checked = []
+    faults = []
     for place, one in enumerate(given.destinations):
         path = f"$.destinations[{place}]"
         try:

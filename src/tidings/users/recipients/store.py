@@ -73,7 +73,8 @@ class NotStored(Exception):
     """Nothing was stored, because these recipients have the `fault`."""
 
     def __init__(self, keys: Collection[Key], fault: FieldFault) -> None:
-        self.keys, self.fault = keys, fault
+        self.keys = keys
+        self.fault = fault
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -180,7 +181,8 @@ class RecipientStore:
         return found | added | {key: user_id for user_id, key in changed.items()}
 
     async def _take_over(self, connection: Connection, taking: Sequence[NamedUser]) -> None:
-        people, devices = [one.person for one in taking], [one.device for one in taking]
+        people = [one.person for one in taking]
+        devices = [one.device for one in taking]
         by_name = {one.person.external_id: one for one in taking}
         attached = await attach_ids(connection, people, devices)
         named = {user_id: by_name[one.external_id] for user_id, one in attached.items()}

@@ -121,7 +121,8 @@ async def list_topics(
     limit: PageSize = 50,
 ) -> FollowedTopics:
     """Lists the topics by name."""
-    name, after = _name_in(topic, prefix), _position_of(cursor)[0]
+    name = _name_in(topic, prefix)
+    after = _position_of(cursor)[0]
     found = await follower_store.topics(await store.id_of(user_id), name, after=after, limit=limit + 1)
     page, next_cursor = page_of(found, limit, lambda last: _cursor_after(Mute(topic=last.topic)))
     return FollowedTopics(topics=page, next_cursor=next_cursor)
@@ -149,7 +150,8 @@ async def leave_topics(
 
     Notifications about these topics that wait for the user are cancelled. Mutes do not change.
     """
-    person, name = await store.id_of(user_id), _name_in(topic, prefix)
+    person = await store.id_of(user_id)
+    name = _name_in(topic, prefix)
     if name is None:
         raise invalid_field("$.topic", "Name a topic, or a prefix such as `workspace:4/`")
     return await follower_store.leave(person, name, actor=request.user.owner)

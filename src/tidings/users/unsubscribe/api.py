@@ -54,7 +54,8 @@ def _only_test(request: PageRequest, _: LinkOfTest) -> Response[str]:
 
 
 def _failed(request: PageRequest, error: Exception) -> Response[str]:
-    answer, language = render_problem(request, error), _language(request)
+    answer = render_problem(request, error)
+    language = _language(request)
     values = {"heading": language.words.failed, "text": language.words.failed_explained}
     return page("notice.html", language, values, status=answer.status_code or 500, headers=answer.headers)
 
@@ -144,13 +145,17 @@ async def _mute_page(
     if visit.user.erased_at is not None:  # mutes belong to a user, but the address can still opt out
         return _gone(request, None, preferences_url)
     language = _language(request, visit.user.locale)
-    words, held = language.words.topics, {mute_id(one) for one in await centre.mutes(visit)}
-    heading, text = words.ask, words.ask_explained
+    words = language.words.topics
+    held = {mute_id(one) for one in await centre.mutes(visit)}
+    heading = words.ask
+    text = words.ask_explained
     if is_full:
         most = format_decimal(MAX_MUTES, locale=language.tag)
-        heading, text = words.full, filled(words.full_explained, most=most)
+        heading = words.full
+        text = filled(words.full_explained, most=most)
     elif any(mute_id(one) in held for one in visit.offered):
-        heading, text = words.muted, words.muted_explained
+        heading = words.muted
+        text = words.muted_explained
     values = {
         "heading": heading,
         "text": text,
@@ -186,7 +191,9 @@ async def _unsubscribe_page(
 ) -> Response[str]:
     language = _language(request, visit.user.locale).about(visit.channel)
     heading, text = (language.words.resumed, None) if resumed else _heading_and_text(visit, language.words)
-    asks, only_in, mutes = visit.gets_them and not visit.always_gets, None, []
+    asks = visit.gets_them and not visit.always_gets
+    only_in = None
+    mutes = []
     is_stored = visit.user.erased_at is None
     if asks and is_stored and visit.topic and has_name(visit.topic) and visit.category:
         mutes = [
@@ -240,7 +247,8 @@ def _is_one_of_several(sender: PageSender) -> bool:
 def _preferences_page(
     request: PageRequest, visit: RecipientVisit, mutes: Sequence[Mute], *, saved: bool
 ) -> Response[str]:
-    chosen, language = visit.preferences, _language(request, visit.user.locale)
+    chosen = visit.preferences
+    language = _language(request, visit.user.locale)
     legend = language.words.sender_channels if _is_one_of_several(visit.sender) else language.words.channels
     labels = [(channel, language.channels[channel]) for channel in visit.channels]
     values = {
@@ -276,7 +284,8 @@ def _preferences_page(
 def _frequencies(category: Category, visit: RecipientVisit, language: Language) -> list[dict[str, object]]:
     if category.digest is None or visit.user.erased_at is not None:
         return []
-    words, period = language.words.every, category.digest.period
+    words = language.words.every
+    period = category.digest.period
     if isinstance(period, timedelta):
         usual = format_timedelta(period, threshold=2, locale=language.tag)  # "90 minutes", not "2 hours"
     else:

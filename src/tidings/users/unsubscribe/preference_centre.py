@@ -112,8 +112,10 @@ class PreferenceCentre:
         if purpose == UNSUBSCRIBE and is_mute_link(self.secrets, token):
             purpose = MUTE
         link = read_link(self.secrets, purpose, token)
-        user, known = await self.people.user(link.user_id), await self._known()
-        preferences, channels = user.preferences, self.channels
+        user = await self.people.user(link.user_id)
+        known = await self._known()
+        preferences = user.preferences
+        channels = self.channels
         if user.erased_at is not None:
             if link.address is None or (kind := kind_of(link.address)) is None:
                 raise erased_user(user.id)

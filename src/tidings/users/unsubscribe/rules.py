@@ -54,10 +54,8 @@ class PageSender(msgspec.Struct, frozen=True, kw_only=True):
     def everything(self, preferences: Preferences, channel: Channel, *, wanted: bool) -> list[Choice]:
         """Turn a whole channel on or off for this sender, and leave it as it is for the others."""
         key = sender_key(self.id)
-        whole, own = (
-            Choice(channel=channel, wanted=wanted),
-            Choice(channel=channel, category=key, wanted=wanted),
-        )
+        whole = Choice(channel=channel, wanted=wanted)
+        own = Choice(channel=channel, category=key, wanted=wanted)
         if not self.others:
             return [whole, own] if key in preferences.categories else [whole]
         if not wanted or getattr(preferences, channel):

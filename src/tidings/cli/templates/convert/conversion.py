@@ -58,8 +58,10 @@ def convert(
     `postmark templates pull`. If something has no equivalent, this prints its line, does not write the
     template, and exits with code 1.
     """
-    printer, output = Printer(), Folder(folder)
-    faults, written = list[FileFault](), list[str]()
+    printer = Printer()
+    output = Folder(folder)
+    faults = list[FileFault]()
+    written = list[str]()
     for export in read_exports(paths, partials=partials):
         try:
             files = _files(export, output, dialect or export.dialect, subject, locale)

@@ -65,7 +65,8 @@ class Folder:
 
     def texts(self, folder: str) -> dict[str, str]:
         """The texts of a template's parts, or of the partials. Unreadable files are left out."""
-        path, unreadable = self.root / folder, list[FileFault]()
+        path = self.root / folder
+        unreadable = list[FileFault]()
         if not path.is_dir():
             return {}
         named = [file for file in _visible(path) if is_part(file.name) or folder == PARTIALS]

@@ -54,13 +54,15 @@ def dump(value: object) -> str:
 
 def line_of(text: str, path: tuple[str | int, ...]) -> int:
     """The line, from 1, of a key or an item. If it does not exist, that of the nearest one above it."""
-    node, line = yaml.compose(text, Loader=_Loader), 1
+    node = yaml.compose(text, Loader=_Loader)
+    line = 1
     for step in path:
         if isinstance(node, yaml.MappingNode):
             found = next(((key, value) for key, value in node.value if key.value == step), None)
             if found is None:
                 break
-            line, node = found[0].start_mark.line + 1, found[1]
+            line = found[0].start_mark.line + 1
+            node = found[1]
         elif isinstance(node, yaml.SequenceNode) and isinstance(step, int) and step < len(node.value):
             node = node.value[step]
             line = node.start_mark.line + 1

@@ -100,7 +100,8 @@ async def diff(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
 async def _compared(
     target: Target, root: Path, only: Sequence[str], *, force: bool, note: str | None = None
 ) -> AsyncIterator[tuple[Contents, TemplatePush, Printer]]:
-    printer, contents = Printer(root), Folder(root).read(only)
+    printer = Printer(root)
+    contents = Folder(root).read(only)
     async with target.open(AuthoringClient.open) as authoring:
         run = TemplatePush(
             authoring=authoring,

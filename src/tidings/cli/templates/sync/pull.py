@@ -45,7 +45,8 @@ class TemplatePull:
         if template_id == PARTIALS:
             message = "is the folder of the partials, so a template with this id cannot be written"
             raise InvalidFiles(FileFault(PARTIALS, message))
-        files, existing = files_of(content), self._folder.texts(template_id)
+        files = files_of(content)
+        existing = self._folder.texts(template_id)
         for name, text in files.items():
             alone = stands_alone(name, files)
             if name not in existing or not same_meaning(name, existing[name], text, alone=alone):

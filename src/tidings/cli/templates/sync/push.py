@@ -109,7 +109,8 @@ class TemplatePush:
         return made.etag, f"published as version {made.value.version}"
 
     def _faults(self, change: Change, problem: Problem) -> list[FileFault]:
-        path, partial = change.path, change.partial
+        path = change.path
+        partial = change.partial
         if partial is not None:
             path = self.contents.partial_files[partial]
             faults = [

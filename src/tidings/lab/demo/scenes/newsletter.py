@@ -35,7 +35,9 @@ def letter(items: int = len(ARTICLES)) -> BatchDefaults:
 
 async def newsletter(stage: StoryStage) -> None:
     """Thousands of emails, and one that cannot wait for them."""
-    narrator, mia, readers = stage.narrator, stage.mia, [*stage.customers, stage.mia]
+    narrator = stage.narrator
+    mia = stage.mia
+    readers = [*stage.customers, stage.mia]
     narrator.begin(
         "newsletter",
         f"A newsletter goes to {len(readers):,} users, and a code overtakes it",
@@ -44,7 +46,9 @@ async def newsletter(stage: StoryStage) -> None:
         "Newsletters have the priority `bulk`, and codes have `critical`. Each priority has its own queue "
         "and its own capacity in the workers.",
     )
-    begun, before, seconds = now(), await stage.settled(NEWSLETTER), stopwatch()
+    begun = now()
+    before = await stage.settled(NEWSLETTER)
+    seconds = stopwatch()
     each = [{"user_id": str(one.id), "variables": {"name": str(one.name).split()[0]}} for one in readers]
     handed_in = await stage.hand_in(each, letter())
     answered = seconds()

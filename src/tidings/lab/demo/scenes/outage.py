@@ -32,7 +32,8 @@ async def outage(stage: StoryStage) -> None:
         f"The only mail server goes down. Meanwhile, {ORDERS} users order, including Mia. Each of them "
         "should get a confirmation.",
     )
-    begun, before = now(), await stage.settled(ORDER)
+    begun = now()
+    before = await stage.settled(ORDER)
     async with stage.outside.misbehaving(DEAD):
         ids = await stage.hand_in(
             orders(stage, ORDERS), BatchDefaults(channel=Channel.EMAIL, template_id=ORDER)
@@ -62,7 +63,8 @@ async def outage(stage: StoryStage) -> None:
     attempts = [sum(step.status is Status.RETRYING for step in one.timeline) for one in found]
     times = [arrivals.get(one, []) for one in ids]
     last = max((at for one in times for at in one), default=back)
-    twice, most = sum(len(one) > 1 for one in times), max(attempts)
+    twice = sum(len(one) > 1 for one in times)
+    most = max(attempts)
     how_often = "{twice} of them twice" if twice else "each of them once"
     narrator.saw(
         f"{{arrived}} confirmations arrived, {how_often}; the last one {{recovery_seconds}} after the "

@@ -8,7 +8,8 @@ from tidings.lab.demo.templates import NEWSLETTER
 
 async def question(stage: StoryStage) -> None:
     """The console shows the answer with one search."""
-    narrator, mia = stage.narrator, stage.mia
+    narrator = stage.narrator
+    mia = stage.mia
     narrator.begin(
         "question",
         '"Why did I not get it?"',

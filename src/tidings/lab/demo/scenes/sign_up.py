@@ -9,7 +9,8 @@ from tidings.lab.demo.templates import WELCOME
 
 async def sign_up(stage: StoryStage) -> None:
     """Create a user and send a welcome email."""
-    narrator, mia = stage.narrator, stage.mia
+    narrator = stage.narrator
+    mia = stage.mia
     narrator.begin(
         "sign_up",
         "Mia signs up",

@@ -29,7 +29,8 @@ class ChatRates:
         """Count a message and return 0. If it is over a limit, return the seconds until there is room."""
         if not limits or UNLIMITED in address:
             return 0
-        key, moment = (provider, address), time.monotonic()
+        key = (provider, address)
+        moment = time.monotonic()
         times = self._times.pop(key, None) or deque(maxlen=max(limit.messages for limit in limits))
         self._times[key] = times
         if len(self._times) > _MAX_DESTINATIONS:

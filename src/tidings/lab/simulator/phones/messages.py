@@ -109,7 +109,8 @@ class ReceivedSms(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_sms(sms_id: int, stored: ArrivedSms) -> ReceivedSms:
-    arrived, fields = parts_of(stored.text), msgspec.structs.asdict(stored)
+    arrived = parts_of(stored.text)
+    fields = msgspec.structs.asdict(stored)
     del fields["report_url"]
     return ReceivedSms(id=sms_id, encoding=arrived.encoding, parts=len(arrived.parts), **fields)
 

@@ -96,7 +96,8 @@ def _split(whole: Sequence[_Encoded], room: int) -> Iterator[list[_Encoded]]:
     for character, units in whole:
         if used + len(units) > room:
             yield piece
-            piece, used = [], 0
+            piece = []
+            used = 0
         piece.append((character, units))
         used += len(units)
     yield piece

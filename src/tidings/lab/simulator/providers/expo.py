@@ -204,7 +204,8 @@ async def send(
     """Send push notifications. Each accepted one gets a ticket."""
     _check_key(request)
     body = await request.body()
-    asked, sent = _read(body, _MESSAGES), msgspec.json.decode(body)
+    asked = _read(body, _MESSAGES)
+    sent = msgspec.json.decode(body)
     alone = isinstance(asked, _Message)
     messages = [asked] if isinstance(asked, _Message) else asked
 

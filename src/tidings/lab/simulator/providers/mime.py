@@ -101,6 +101,7 @@ def _described(file: MailFile) -> dict[str, Any]:
     header = EmailMessage()
     header["Content-Type"] = file.content_type or "application/octet-stream"
     params = {name: value for name, value in header["Content-Type"].params.items() if name != "name"}
-    maintype, subtype = header.get_content_maintype(), header.get_content_subtype()
+    maintype = header.get_content_maintype()
+    subtype = header.get_content_subtype()
     cid = None if file.content_id is None else f"<{file.content_id.strip('<>')}>"
     return {"maintype": maintype, "subtype": subtype, "filename": file.name, "params": params, "cid": cid}

@@ -174,7 +174,8 @@ def gateway_reply(reply: SmsReply) -> SmsEvent:
 
     Without a receiver, the message goes to the address for reports about the message that it answers.
     """
-    phone, reference = reply.phone, reply.reference
+    phone = reply.phone
+    reference = reply.reference
     fields = {"message_id": reference, "from": phone, "to": reply.answers.sender, "text": reply.text}
 
     def prepare(target: EventTarget | None) -> tuple[str, EventPosting] | None:

@@ -171,7 +171,8 @@ def _find(sender: WebhookSender, delivery_id: int) -> EventDelivery:
 
 def _report(delivery_id: int, sent: EventDelivery, *, whole: bool = False) -> DeliveryReport:
     fields = msgspec.structs.asdict(sent)
-    headers, body = fields.pop("headers"), fields.pop("body")
+    headers = fields.pop("headers")
+    body = fields.pop("body")
     if whole:
         fields |= {"headers": headers, "body": body.decode()}
     return DeliveryReport(id=delivery_id, **fields)

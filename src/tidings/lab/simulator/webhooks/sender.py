@@ -202,7 +202,8 @@ class WebhookSender:
         attempt: int,
     ) -> EventDelivery:
         """Send one request, and store it with its response."""
-        sent_at, started = now(), perf_counter()
+        sent_at = now()
+        started = perf_counter()
         status, error, answer = await self._exchange(url, posting)
         delivery = EventDelivery(
             sent_at=sent_at,

@@ -86,7 +86,8 @@ class Attribute:
         return kind, f"{self.has_value} and {self._call(function)} is null"
 
     def _is_one_of(self, wanted: WantedValues) -> str:
-        texts, numbers = self._set(wanted.texts), self._set(wanted.numbers)
+        texts = self._set(wanted.texts)
+        numbers = self._set(wanted.numbers)
         items = f"coalesce({self._reading} -> 'tags', {self._value})"
         ways = [
             f"{texts} ? {self.text}",

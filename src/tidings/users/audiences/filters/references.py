@@ -40,7 +40,8 @@ def check_references(name: str | None, node: Node, known: Mapping[str, Node | No
 
 def _check_levels(before: Mapping[str, Node | None], after: Mapping[str, Node | None]) -> None:
     """Reject a change that makes an audience too deep. One that was stored deeper does not block others."""
-    old, new = dict[str, int](), dict[str, int]()
+    old = dict[str, int]()
+    new = dict[str, int]()
     for name in after:
         if _levels(name, after, new) > max(MAX_LEVELS, _levels(name, before, old)):
             message = (
@@ -53,7 +54,8 @@ def _check_levels(before: Mapping[str, Node | None], after: Mapping[str, Node | 
 def _levels(name: str, known: Mapping[str, Node | None], levels: dict[str, int]) -> int:
     """The depth of an audience's filter, including named audiences. `levels` caches it by audience."""
     if name not in levels:
-        node, deepest = known.get(name), 0
+        node = known.get(name)
+        deepest = 0
         for condition in conditions_in(node) if node else ():
             own = condition.path.count(".")
             deepest = max(deepest, own)

@@ -76,7 +76,8 @@ def has_address(channel: Channel) -> str:
 
 def selection_of(node: Node, definitions: Mapping[str, Definition]) -> Selection:
     """The users who match a filter. `definitions` contains all audiences that it depends on."""
-    parameters, within = Parameters(), _list_around(node, definitions)
+    parameters = Parameters()
+    within = _list_around(node, definitions)
     condition = _Compiler(definitions, parameters, within).sql(node)
     return Selection(condition, parameters.values, within, whole=_is_list(node, definitions))
 

@@ -105,7 +105,8 @@ def check(headers: Mapping[str, str], body: bytes, key: ec.EllipticCurvePublicKe
         if token.startswith(prefix):
             raise ApnsRejection(status, reason)
     sent = {name: value for name, value in headers.items() if name.startswith("apns-")}
-    name, message = headers.get("apns-id") or str(uuid4()).upper(), {"headers": sent, "payload": payload}
+    name = headers.get("apns-id") or str(uuid4()).upper()
+    message = {"headers": sent, "payload": payload}
     return ArrivedPush(provider="apns", project=sent["apns-topic"], token=token, name=name, message=message)
 
 

@@ -95,7 +95,8 @@ def _check_date(stamp: str, scope_date: str) -> None:
         message = f"Date in Credential scope does not match YYYYMMDD from ISO-8601 version of date from HTTP: '{scope_date}' != '{stamp[:8]}', from '{stamp}'."  # noqa: E501 - Amazon's sentence
         raise NotSigned("InvalidSignatureException", message)
     present = now()
-    earliest, latest = present - CLOCK_SKEW, present + CLOCK_SKEW
+    earliest = present - CLOCK_SKEW
+    latest = present + CLOCK_SKEW
     if moment < earliest:
         message = f"Signature expired: {stamp} is now earlier than {earliest:{_STAMP}} ({present:{_STAMP}} - 5 min.)"  # noqa: E501 - Amazon's sentence
         raise NotSigned("InvalidSignatureException", message)

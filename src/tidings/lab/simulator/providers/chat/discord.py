@@ -85,7 +85,8 @@ def _in_version(request: Request[Any, Any, Any], error: ApiError) -> Response[by
     """The default version, v6, only names invalid fields, and gives delays in milliseconds."""
     if _VERSION in request.scope["path"] or not error.reply.body:
         return error.reply.response()
-    body, headers = error.fields, dict(error.reply.headers)
+    body = error.fields
+    headers = dict(error.reply.headers)
     if "retry_after" in body:
         body["retry_after"] = math.ceil(body["retry_after"] * 1000)
         headers["Retry-After"] = str(body["retry_after"])

@@ -121,7 +121,8 @@ async def send(
         raise _error(400, f"can't parse {error}") from error
     if not _CHAT_ID.fullmatch(str(message.chat_id)):
         raise _error(400, "chat not found" if message.chat_id else "chat_id is empty")
-    chat, paragraph = str(message.chat_id), Paragraph(list(_pieces(message)))
+    chat = str(message.chat_id)
+    paragraph = Paragraph(list(_pieces(message)))
     if not paragraph.text.strip():
         raise _error(400, "message text is empty")
     if len(paragraph.text) > _LONGEST_TEXT:
@@ -193,7 +194,8 @@ def _from_html(message: _Message) -> Iterator[Piece]:
 
 def _from_entities(message: _Message) -> Iterator[Piece]:
     """The pieces of a text. Entities count UTF-16 code units, and one inside another is ignored."""
-    units, end = message.text.encode("utf-16-le"), 0
+    units = message.text.encode("utf-16-le")
+    end = 0
 
     def between(first: int, last: int) -> str:
         try:

@@ -50,7 +50,8 @@ async def receive(
 
 def _texts(message: object) -> list[str]:
     """The strings in a JSON value, in order."""
-    texts, rest = [], [message]
+    texts = []
+    rest = [message]
     while rest:
         match rest.pop():
             case str(text):

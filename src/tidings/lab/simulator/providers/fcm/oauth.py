@@ -128,7 +128,8 @@ async def exchange(
 ) -> Response[bytes]:
     """RFC 7523; form-encoded `grant_type` and `assertion`."""
     form = await request.form()
-    grant_type, assertion = form.get("grant_type"), form.get("assertion")
+    grant_type = form.get("grant_type")
+    assertion = form.get("assertion")
     if grant_type != GRANT_TYPE:
         raise _refused("unsupported_grant_type", f"Invalid grant_type: {grant_type or ''}")
     if not isinstance(assertion, str) or not assertion:

@@ -155,7 +155,8 @@ async def send(
 ) -> Response[bytes]:
     """Send Email."""
     _check_key(request.headers.get("authorization", ""))
-    key, body = _idempotency_key(request), await request.body()
+    key = _idempotency_key(request)
+    body = await request.body()
     email, sendable = await asyncio.to_thread(_read, body)
 
     def take() -> Reply:
@@ -181,7 +182,8 @@ async def send_batch(
 ) -> Response[bytes]:
     """Send up to 100 emails. One invalid email rejects all, unless `x-batch-validation` is `permissive`."""
     _check_key(request.headers.get("authorization", ""))
-    key, body = _idempotency_key(request), await request.body()
+    key = _idempotency_key(request)
+    body = await request.body()
     is_permissive = request.headers.get("x-batch-validation") == "permissive"
 
     def take(results: list[ArrivedEmail | ApiError]) -> Reply:
@@ -248,7 +250,8 @@ def _decoded(body: bytes, shape: type[T]) -> T:
 
 def _read(body: bytes) -> tuple[ArrivedEmail, bool]:
     """The email, and whether Resend would ever send it."""
-    asked, email_id = _decoded(body, _Request), str(uuid4())
+    asked = _decoded(body, _Request)
+    email_id = str(uuid4())
     mail = _mail(asked)
     try:
         raw = compose(mail, f"<{email_id}@email.amazonses.com>")

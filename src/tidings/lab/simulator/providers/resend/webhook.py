@@ -50,7 +50,8 @@ def resend_posting(event: Event, target: ResendTarget) -> EventPosting | None:
     if event.kind not in _TYPES:
         return None
     body = msgspec.json.encode(_event(event))
-    message_id, timestamp = f"msg_{event.id.hex}", str(seconds(now()))
+    message_id = f"msg_{event.id.hex}"
+    timestamp = str(seconds(now()))
     secret = b64decode(target.secret.removeprefix("whsec_"))
     digest = hmac.digest(secret, f"{message_id}.{timestamp}.".encode() + body, "sha256")
     headers = {

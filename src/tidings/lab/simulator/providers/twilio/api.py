@@ -178,7 +178,8 @@ def _events(message: TwilioMessage, callback: str, *, is_blocked: bool) -> Itera
         def change(
             target: EventTarget | None, status: str = status, error: tuple[int, str] | None = error
         ) -> tuple[str, EventPosting] | None:
-            message.status, message.error = status, error
+            message.status = status
+            message.error = error
             url = callback.partition("#")[0] or (target.url if target and message.service_sid else "")
             return (url, signed(url, status_fields(message))) if url else None
 

@@ -85,7 +85,8 @@ def page_of(messages: TwilioMessages, query: Mapping[str, str]) -> dict[str, Any
     if not (size.isdecimal() and int(size) and number.isdecimal() and _TOKEN.fullmatch(token)):
         raise twilio_error(20001)
     filters = {name: value for name, value in query.items() if name not in _STATE}
-    limit, index = min(int(size), _MAX_PAGE), int(number)
+    limit = min(int(size), _MAX_PAGE)
+    index = int(number)
     page = messages.page(
         limit=limit,
         before=int(token.removeprefix("PA")) if token else None,

@@ -69,7 +69,8 @@ def status_fields(message: TwilioMessage) -> dict[str, str]:
 
 def twilio_reply(reply: SmsReply, opt_outs: OptOuts) -> SmsEvent:
     """A message from a phone. Twilio does not know in which city the simulated phones are."""
-    sid, service = f"SM{reply.reference}", reply.answers.custom.get("MessagingServiceSid")
+    sid = f"SM{reply.reference}"
+    service = reply.answers.custom.get("MessagingServiceSid")
     keyword = opt_outs.follow("twilio", service or reply.answers.sender, reply.phone, reply.text)
     places = {f"{side}{part}": "" for side in ("From", "To") for part in ("City", "State", "Zip", "Country")}
     fields = {
