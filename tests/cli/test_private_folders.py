@@ -43,7 +43,7 @@ async def run_server(kind, data, home):
     server = kind(data, port=free_port(), password="a-secret", log=home.log_file(data.name))
     process = await server.start()
     try:
-        await eventually(server.answers)
+        await eventually(server.is_ready)
         yield
     finally:
         process.send_signal(server.stop_signal)

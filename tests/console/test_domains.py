@@ -9,7 +9,7 @@ from console.conftest import open_context, sign_in
 from support.commands import folder_for_homes
 from support.dns_server import dns_server
 from support.stack import Stack
-from tidings.console.domains.rules import answer, areas_of, records_in, titles_of
+from tidings.console.domains.rules import areas_of, records_in, summarise_domain, titles_of
 from tidings.kit.diagnosis.findings import Area, DnsRecord, Subject
 
 
@@ -89,9 +89,9 @@ def test_records_of_several_domains():
             finding = Subject(Area.DNS, f"{kind} of {domain}").error("It is missing", "Publish it")
             found.append(msgspec.structs.replace(finding, record=record))
     assert titles_of(records_in(found))[:3] == ["DKIM of bank.com", "DMARC of bank.com", "DKIM of club.com"]
-    assert answer(found).endswith("Fix the DNS records of bank.com, club.com, mail.com and 2 more.")
+    assert summarise_domain(found).endswith("Fix the DNS records of bank.com, club.com, mail.com and 2 more.")
     correct = [msgspec.structs.replace(one, severity="ok") for one in found]
-    assert answer(correct) == "Your domains are set up. All records are correct."
+    assert summarise_domain(correct) == "Your domains are set up. All records are correct."
     assert titles_of(records_in(found[:2])) == ["DKIM", "DMARC"]
 
 
@@ -100,4 +100,4 @@ def test_dns_that_does_not_respond():
     record = DnsRecord(kind="SPF", type="TXT", name="acme.com", value="v=spf1 mx ~all")
     silent = Subject(Area.DNS, "SPF of acme.com").unknown("The DNS gives no answer")
     silent = msgspec.structs.replace(silent, record=record)
-    assert answer([silent]) == "Could not check: the DNS is not responding."
+    assert summarise_domain([silent]) == "Could not check: the DNS is not responding."

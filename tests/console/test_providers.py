@@ -11,7 +11,7 @@ from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.console.layout.words import percent
 from tidings.console.overview.attention import of_providers
-from tidings.console.providers.rules import answer
+from tidings.console.providers.rules import summarise_providers
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.providers import (
     BreakerState,
@@ -80,13 +80,17 @@ def resting(reason, name="relay", workers=("a", "b")):
 )
 def test_who_has_to_fix_a_provider(providers, words):
     """One sentence tells a rejected credential, an outage, a throttle and a used-up budget apart."""
-    assert answer([ChannelStates(channel=Channel.EMAIL, workers=2, providers=providers)]) == words
+    assert (
+        summarise_providers([ChannelStates(channel=Channel.EMAIL, workers=2, providers=providers)]) == words
+    )
 
 
 def test_channel_service_is_down():
     """If the channel's service is down, that is the problem, whatever its providers report."""
     away = ChannelStates(channel=Channel.PUSH, workers=0, gap="The push service does not answer")
-    assert answer([away]).startswith("The problem is on your side: the push service does not answer")
+    assert summarise_providers([away]).startswith(
+        "The problem is on your side: the push service does not answer"
+    )
 
 
 def test_overview_says_what_a_provider_does():

@@ -126,7 +126,7 @@ async def _engines(folder: Path) -> AsyncIterator[None]:
     try:
         valkey.start(timeout=TIMEOUT)
         rabbit.start()
-        await eventually(postgres.answers)
+        await eventually(postgres.is_ready)
         connection = await asyncpg.connect(postgres.admin_url)
         await connection.execute("create database tidings")
         await connection.close()

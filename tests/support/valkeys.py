@@ -152,7 +152,7 @@ async def running_valkeys(kind: str) -> AsyncIterator[Valkeys]:
                 await servers.replica_of(servers.nodes[0])
             process = await member.start()
             stack.push_async_callback(_end, process)
-            await eventually(member.answers)
+            await eventually(member.is_ready)
             # Without these notifications, a client notices that Sentinel has closed its connection.
             quiet = MaintNotificationsConfig(enabled=False)
             node = Redis.from_url(member.url, socket_timeout=TIMEOUT, maint_notifications_config=quiet)

@@ -135,9 +135,9 @@ export class Tidings {
   /** A notification once it is `settled`, or as it is after `seconds`. */
   async wait(id: string, { seconds = 60, signal }: { seconds?: number } & Abortable = {}): Promise<Notification> {
     const until = now() + seconds;
-    for (let look = 0;; look++) {
+    for (let poll = 0;; poll++) {
       const found = await this.read(id, { signal });
-      const pause = POLL_SECONDS[look] ?? 2;
+      const pause = POLL_SECONDS[poll] ?? 2;
       if (found.settled || now() + pause > until) return found;
       await sleep(pause, signal);
     }

@@ -48,8 +48,8 @@ async def fetch_health(host: str, port: int, path: str = READY) -> Readiness | N
             with closing(writer):
                 # HTTP/1.0, so that the response comes in one piece and ends with the connection.
                 writer.write(f"GET {path} HTTP/1.0\r\n\r\n".encode())
-                answer = await reader.read()
-        return msgspec.json.decode(answer.partition(b"\r\n\r\n")[2], type=Readiness)
+                response = await reader.read()
+        return msgspec.json.decode(response.partition(b"\r\n\r\n")[2], type=Readiness)
     except (OSError, TimeoutError, msgspec.DecodeError):
         return None
 
@@ -74,27 +74,27 @@ async def health(*, service: str | None, ready: bool) -> None:
     or the service's default port.
     """
     services = SERVICES if service is None else set_up(TOGETHER, os.environ) if service == ALL else (service,)
-    answers = await asyncio.gather(*(_check_service(name, ready=ready) for name in services))
-    found = [answer for answer in answers if answer is not None]
+    results = await asyncio.gather(*(_check_service(name, ready=ready) for name in services))
+    found = [readiness for readiness in results if readiness is not None]
     if service is None and not found:
         click.echo("no service responds on this machine")
-    for name, answer in zip(services, answers, strict=True):
-        if answer is not None or service is not None:
-            click.echo(f"{name}: {_words(answer)}")
+    for name, readiness in zip(services, results, strict=True):
+        if readiness is not None or service is not None:
+            click.echo(f"{name}: {_words(readiness)}")
     enough = len(found) == len(services) if service else bool(found)
-    exit_unless(enough and all(answer.status != "fail" for answer in found))
+    exit_unless(enough and all(readiness.status != "fail" for readiness in found))
 
 
 async def _check_service(service: str, *, ready: bool) -> Readiness | None:
     address = load_settings(_Address, service, os.environ)
     host = _EVERYWHERE.get(address.host, address.host)
     port = DEFAULT_PORTS[service] if address.port is None else address.port
-    answer = await fetch_health(host, port, READY if ready else LIVE)
+    readiness = await fetch_health(host, port, READY if ready else LIVE)
     # The service may have another port, because TIDINGS_PORT applies to any service that runs here.
-    return answer if answer is not None and answer.service == service else None
+    return readiness if readiness is not None and readiness.service == service else None
 
 
-def _words(answer: Readiness | None) -> str:
-    if answer is None:
+def _words(readiness: Readiness | None) -> str:
+    if readiness is None:
         return "not responding"
-    return f"{answer.status} ({answer.faults})" if answer.faults else answer.status
+    return f"{readiness.status} ({readiness.faults})" if readiness.faults else readiness.status

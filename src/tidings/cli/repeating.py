@@ -9,9 +9,9 @@ import click
 
 from tidings.client.http import Answer, problem_of
 
-PATIENCE: Final = 240.0
+RETRY_WINDOW_SECONDS: Final = 240.0
 """For how many seconds requests are repeated while none gets through: less than a service token lasts."""
-CALL_SECONDS: Final = 2 * PATIENCE
+CALL_SECONDS: Final = 2 * RETRY_WINDOW_SECONDS
 """The time limit for a call on these connections, with all its repeats."""
 
 
@@ -41,7 +41,7 @@ class _Repeater:
                 self._until = None
                 return response
             begins = self._until is None and until is None
-            self._until = until = until or self._until or monotonic() + PATIENCE
+            self._until = until = until or self._until or monotonic() + RETRY_WINDOW_SECONDS
             if monotonic() + int(asked) > until:
                 return response
             problem = problem_of(Answer(response.status, response.headers, await response.read()))

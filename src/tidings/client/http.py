@@ -150,7 +150,7 @@ class ServiceHttp:
         self._base_url = base_url.rstrip("/")
         self._credential = credential
         self._seconds = seconds
-        self._places = {is_long: FairSemaphore(at_once) for is_long in (False, True) if at_once}
+        self._slots = {is_long: FairSemaphore(at_once) for is_long in (False, True) if at_once}
         self._patience = patience
         self._checks_numbers = checks_numbers
         self._breakers = {
@@ -180,21 +180,21 @@ class ServiceHttp:
         body = sendable(body) if self._checks_numbers else body
         content = None if body is None else encode_json(given(body))
         request = partial(self._request, method, path, content, params, headers, longer=longer)
-        places = self._places.get(longer > 1)
+        slots = self._slots.get(longer > 1)
         breaker = self._breakers[longer > 1]
         is_worth_repeating = partial(self._is_worth_repeating, breaker)
-        until = asyncio.get_running_loop().time() + self._seconds * LONGEST_WAIT if places else None
+        until = asyncio.get_running_loop().time() + self._seconds * LONGEST_WAIT if slots else None
         async for attempt in stamina.retry_context(
             on=is_worth_repeating, attempts=attempts, wait_initial=0.05, wait_max=0.5, timeout=None
         ):
-            if places:  # outside the attempt, so that a wait in vain is not repeated
-                await self._wait_for_turn(places, until)
+            if slots:  # outside the attempt, so that a wait in vain is not repeated
+                await self._wait_for_slot(slots, until)
             with attempt:
                 try:
                     return await self._through_breaker(breaker, request)
                 finally:
-                    if places:
-                        places.release()
+                    if slots:
+                        slots.release()
         raise AssertionError("stamina returns or raises")  # pragma: no cover
 
     async def once(
@@ -262,11 +262,11 @@ class ServiceHttp:
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise RemoteUnavailable(f"{self._base_url} is not responding: {_reason(error)}") from error
 
-    async def _wait_for_turn(self, places: FairSemaphore, until: float | None) -> None:
-        kind = Backlogged if places.has_backlog() else RemoteUnavailable
+    async def _wait_for_slot(self, slots: FairSemaphore, until: float | None) -> None:
+        kind = Backlogged if slots.has_backlog() else RemoteUnavailable
         try:
             async with asyncio.timeout_at(until):
-                await places.acquire()
+                await slots.acquire()
         except TimeoutError:
             raise kind(f"Too many calls are waiting for {self._base_url}") from None
 
@@ -311,11 +311,11 @@ class ServiceHttp:
         *,
         longer: float,
     ) -> Answer:
-        flow = _LONG_CALLS if longer > 1 else current_traffic_class.get()
+        traffic_class = _LONG_CALLS if longer > 1 else current_traffic_class.get()
         sent = {
             "Content-Type": "application/json",
             **self._own_headers(),
-            **flow.headers(),
+            **traffic_class.headers(),
             **(headers or {}),
         }
         for name, value in sent.items():

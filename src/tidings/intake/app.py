@@ -37,7 +37,7 @@ async def open_app(settings: IntakeSettings) -> AsyncIterator[Litestar]:
                 API,
                 authenticator=Authenticator(ServiceTokens("intake", *settings.service_secrets)),
                 checks={},
-                provides=[CheckRunner("intake", [check.look] if check else [])],
+                provides=[CheckRunner("intake", [check.diagnostic_check] if check else [])],
                 optional_checks={"gateway": sending.ping, **({"certificate": check.ping} if check else {})},
             )
 

@@ -123,7 +123,7 @@ class IntakeSmtp(BoundedSmtp):
             connections,
             ident="Tidings",
             timeout=LOGIN_SECONDS,
-            data_size_limit=memory.most_each,
+            data_size_limit=memory.max_each,
             auth_required=True,
             authenticator=_as_given,
             proxy_protocol_timeout=LOGIN_SECONDS if proxy_protocol else None,

@@ -27,7 +27,7 @@ class CertificateCheck:
 
     def __init__(self, certificates: Certificates) -> None:
         self._certificates = certificates
-        self.look = DiagnosticCheck(_SUBJECT, self._diagnose, quick=True)
+        self.diagnostic_check = DiagnosticCheck(_SUBJECT, self._diagnose, quick=True)
 
     async def ping(self) -> None:
         """Raise the first problem, if there is one."""

@@ -18,9 +18,9 @@ _SINGLE_DOT_AFTER_LF = re.compile(rb"\n\.(?<!\r\n\.)(?!\.)")
 class EmailMemory:
     """The memory for emails that are being received or sent."""
 
-    def __init__(self, most: int = MAX_TOGETHER_BYTES, most_each: int = MAX_EMAIL_BYTES) -> None:
-        self.most_each = most_each
-        self._left = most
+    def __init__(self, max_total: int = MAX_TOGETHER_BYTES, max_each: int = MAX_EMAIL_BYTES) -> None:
+        self.max_each = max_each
+        self._left = max_total
         self._emails = 0
         self._closing = False
         self._empty = asyncio.Event()
@@ -70,8 +70,8 @@ class Reservation:
 
     def admit(self, size: int) -> bool:
         """Whether the next piece can be kept. If not, the email will be rejected."""
-        if self.refusal is None and self.size + size > self._memory.most_each:
-            limit = f"{self._memory.most_each // 1024**2} MiB"
+        if self.refusal is None and self.size + size > self._memory.max_each:
+            limit = f"{self._memory.max_each // 1024**2} MiB"
             text = f"The email is too large. The limit is {limit}. Link to large files instead"
             self.refusal = Rejected(552, "5.3.4", text)
         elif self.refusal is None and not self._memory.take(size):

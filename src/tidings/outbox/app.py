@@ -44,7 +44,7 @@ async def open_app(settings: OutboxSettings, *, background: bool = True) -> Asyn
             # An application's database that is down must not take the gateway in this process out of service.
             checks={},
             optional_checks={"table": checks.ping_table, "gateway": checks.ping_gateway},
-            provides=[CheckRunner("outbox", checks.looks)],
+            provides=[CheckRunner("outbox", checks.diagnostic_checks)],
             readings=[checks.reading],
         )
         app.state.jobs = jobs

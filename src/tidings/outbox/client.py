@@ -41,12 +41,12 @@ class RelayClient:
     async def _call(self, method: str, path: str, body: object = None) -> Answer:
         """Call the gateway, and compare the clocks. Its `Date` is rounded down, and renewed once a second."""
         asked = time()
-        answer = await self._http.call(method, path, body=body)
-        if date := clock_in(answer.headers):
+        response = await self._http.call(method, path, body=body)
+        if date := clock_in(response.headers):
             theirs = date.timestamp()
             answered = time()
             self._lead = 0 if asked - 1 - NOTICED <= theirs <= answered else theirs - answered
-        return answer
+        return response
 
     async def missing_scopes(self) -> list[str]:
         """The scopes that the relay needs, and that its key does not have."""
@@ -72,13 +72,13 @@ class RelayClient:
         if not names:
             return []
         try:
-            answer = await self._call("POST", f"{PATH}/lookup", {by: names})
+            response = await self._call("POST", f"{PATH}/lookup", {by: names})
         except RemoteProblem as error:
             if error.code != "lookup_too_large" or len(names) == 1:
                 raise
             half = len(names) // 2
             return await self.look_up(by, names[:half]) + await self.look_up(by, names[half:])
-        return answer.read(Lookup).notifications
+        return response.read(Lookup).notifications
 
 
 def problem_in(error: RemoteProblem | RemoteUnavailable) -> BatchProblem:

@@ -62,7 +62,10 @@ class OutboxChecks:
         self._inspection = inspection
         self._client = client
         self._table = table
-        self.looks = [DiagnosticCheck(_TABLE, self._check_table), DiagnosticCheck(_KEY, self._check_key)]
+        self.diagnostic_checks = [
+            DiagnosticCheck(_TABLE, self._check_table),
+            DiagnosticCheck(_KEY, self._check_key),
+        ]
         self.reading = GaugeRefresher(self._read_gauges, self._forget_gauges)
 
     async def ping_table(self) -> None:

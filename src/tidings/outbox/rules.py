@@ -23,10 +23,10 @@ OTHER_RECIPIENT: Final = "deduplicated_for_other_recipient"
 
 CLOCK_SECONDS: Final = 300.0
 """How far the clock of the application's database may be ahead of the gateway's."""
-FIRST_LOOK_SECONDS: Final = 1.0
+FIRST_POLL_SECONDS: Final = 1.0
 LONGEST_RETRY_SECONDS: Final = 60.0
-LONGEST_LOOK_WHILE_WAITING: Final = timedelta(minutes=10)
-LONGEST_LOOK: Final = timedelta(days=2)
+MAX_POLL_INTERVAL_WHILE_WAITING: Final = timedelta(minutes=10)
+MAX_POLL_INTERVAL: Final = timedelta(days=2)
 LATE_REPORTS: Final = timedelta(days=7)
 """For how long a finished row is followed. Mail servers give up after five days, and only then report it."""
 
@@ -126,7 +126,7 @@ def waits_for_upgrade(item: BatchItem) -> bool:
 def accepted(
     claim: ClaimedRow, notification_id: UUID, problem: dict[str, object] | None = None
 ) -> AttemptResult:
-    delay = FIRST_LOOK_SECONDS
+    delay = FIRST_POLL_SECONDS
     return AttemptResult(
         claim.id, claim.attempts, "accepted", None, problem, notification_id, delay, is_acceptance=True
     )
@@ -203,7 +203,9 @@ def outcome_of(row: FollowedRow, found: LookedUp | None) -> Outcome:
         finished = all(one.status.settled for one in found.counts)
         final = all(one.status in _NEVER_CHANGE for one in found.counts)
     # Each look is a write in the application's database, so the intervals grow quickly.
-    delay = min(row.age * 4, LONGEST_LOOK) if finished else min(row.age / 2, LONGEST_LOOK_WHILE_WAITING)
+    delay = (
+        min(row.age * 4, MAX_POLL_INTERVAL) if finished else min(row.age / 2, MAX_POLL_INTERVAL_WHILE_WAITING)
+    )
     is_over = final or (finished and row.finished_for > LATE_REPORTS)
     return Outcome(
         id=row.id,
@@ -212,7 +214,7 @@ def outcome_of(row: FollowedRow, found: LookedUp | None) -> Outcome:
         reason=reason,
         counts=None if found is None else found.counts,
         finished=finished,
-        delay=None if is_over else max(delay.total_seconds(), FIRST_LOOK_SECONDS),
+        delay=None if is_over else max(delay.total_seconds(), FIRST_POLL_SECONDS),
     )
 
 

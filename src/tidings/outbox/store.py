@@ -220,23 +220,25 @@ class OutboxStore:
         may_sort = not self.refusals.aside("sort")
         # Sorting begins with the newest rows, so that a backlog does not hide them.
         statement = _DUE.format(table=self._table, order="desc" if may_sort else "asc")
-        turn = None
+        selection = None
         sorting = []
         try:
             async with self._database.transaction() as connection:
                 found = await connection.fetch(statement, self.refusals.aside("claim"))
                 if not (due := [DueRow(*row) for row in found if row["priority"] is not None]):
                     return Claim([])
-                turn = select_rows(due, above, has_unread=len(due) < len(found))
-                sorting = [row.id for row in turn.to_sort if may_sort]
-                values = sorting, [row.priority for row in turn.to_sort]
+                selection = select_rows(due, above, has_unread=len(due) < len(found))
+                sorting = [row.id for row in selection.to_sort if may_sort]
+                values = sorting, [row.priority for row in selection.to_sort]
                 has_sorted = bool(sorting and await connection.fetch(self._sql(_SORT), *values))
-                if not turn.best or (turn.must_wait and has_sorted):
+                if not selection.best or (selection.must_wait and has_sorted):
                     return Claim([], has_sorted=has_sorted)
                 sorting = []
-                return Claim(await self._claim(connection, turn.best, lease), turn.priority, has_sorted)
+                return Claim(
+                    await self._claim(connection, selection.best, lease), selection.priority, has_sorted
+                )
         except Refused as error:
-            if turn is None:
+            if selection is None:
                 raise
             if sorting:
                 self.refusals.note("sort", sorting, error.cause)
@@ -246,8 +248,8 @@ class OutboxStore:
             async with self._database.transaction() as connection:
                 return await self._claim(connection, some, lease)
 
-        rows, _ = await self.refusals.in_halves("claim", claim_some, turn.best)
-        return Claim(rows, turn.priority)
+        rows, _ = await self.refusals.in_halves("claim", claim_some, selection.best)
+        return Claim(rows, selection.priority)
 
     async def _claim(self, connection: Connection, ids: Sequence[UUID], lease: timedelta) -> list[ClaimedRow]:
         asked = time()
@@ -267,7 +269,7 @@ class OutboxStore:
         """
         return {row["id"]: row for row in await self._fetch(_READ, ids)}
 
-    async def record(self, answers: Sequence[AttemptResult]) -> None:
+    async def record(self, results: Sequence[AttemptResult]) -> None:
         """Store the answers. Those of locked rows are kept until `record_skipped`.
 
         A row that refuses its answer stays `sending`. After its lease, its notification is looked up.
@@ -275,15 +277,15 @@ class OutboxStore:
 
         async def store(some: Sequence[AttemptResult], *, removes_values: bool) -> list[asyncpg.Record]:
             skipped = await self._fetch(_RECORD, _json(some), _MAY_BE_SECRET, removes_values)
-            stored = {answer.id for answer in some} - {row["id"] for row in skipped}
+            stored = {result.id for result in some} - {row["id"] for row in skipped}
             self.refusals.forget("record", stored)
             self.refusals.forget("remove", stored if removes_values else ())
             return skipped
 
-        rows, refused = await self.refusals.in_halves("remove", partial(store, removes_values=True), answers)
+        rows, refused = await self.refusals.in_halves("remove", partial(store, removes_values=True), results)
         more, _ = await self.refusals.in_halves("record", partial(store, removes_values=False), refused)
         locked = {row["id"] for row in rows + more}
-        self._skipped += [answer for answer in answers if answer.id in locked]
+        self._skipped += [result for result in results if result.id in locked]
 
     async def record_skipped(self) -> None:
         """Store the answers of rows that the application, or another claim, had locked."""

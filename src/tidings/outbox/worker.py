@@ -154,12 +154,12 @@ class _Attempt:
             await self._record([rules.rejected(claim, rules.too_large()) for claim in claims])
             return []
         requests = []
-        answers = []
+        results = []
         for claim in claims:
             if (row := rows.get(claim.id)) is None:
                 continue  # deleted since the claim
             if problem := rules.unsendable(row["kind"], row["own_fields"], fits=row["body"] is not None):
-                answers.append(rules.rejected(claim, problem))
+                results.append(rules.rejected(claim, problem))
             else:
                 written_at = row["written_at"]
                 if row["has_to"] and not written_at:
@@ -167,7 +167,7 @@ class _Attempt:
                 body = row["body"].encode()
                 is_own_time = bool(row["written_at"])
                 requests.append(Request(claim, body, row["dedupe_key"], written_at, is_own_time))
-        await self._record(answers)
+        await self._record(results)
         return requests
 
     async def _send(self, batch: Sequence[Request]) -> None:
@@ -185,33 +185,33 @@ class _Attempt:
             else:
                 await self._record([rules.rejected(claims[0], problem)])
             return
-        answers = {}
+        results = {}
         again = []
         for one, item in zip(batch, items, strict=True):
             if one.written_at and not one.is_own_time and rules.waits_for_upgrade(item):
                 again.append(one._replace(written_at=None))
             else:
-                answers[one.claim] = rules.attempt_result(one.claim, item)
-        reused = [claim for claim, answer in answers.items() if answer.reason == rules.KEY_REUSED]
-        await self._record([answer for claim, answer in answers.items() if claim not in reused])
+                results[one.claim] = rules.attempt_result(one.claim, item)
+        reused = [claim for claim, result in results.items() if result.reason == rules.KEY_REUSED]
+        await self._record([result for claim, result in results.items() if claim not in reused])
         # These rows were edited after a failover made them `waiting` again, or have the id of another row.
         await self._record(await self._look_up(reused, 0))
-        await self._record([answers[claim] for claim in reused if claim.id in self._unanswered])
+        await self._record([results[claim] for claim in reused if claim.id in self._unanswered])
         for item in items:
             if item.problem and item.problem.limit not in {None, "recipient"}:
                 raise RemoteUnavailable(item.problem.detail)  # further rows would be refused too
         if again:
             await self._send(again)
 
-    async def _record(self, answers: Sequence[AttemptResult]) -> None:
-        await self._store.record(answers)
-        for answer in answers:
-            del self._unanswered[answer.id]
-            if answer.status == "rejected":
+    async def _record(self, results: Sequence[AttemptResult]) -> None:
+        await self._store.record(results)
+        for result in results:
+            del self._unanswered[result.id]
+            if result.status == "rejected":
                 REJECTED.inc()
-                log.warning("row_rejected", row=str(answer.id), reason=answer.reason)
-                _ROWS.failed(str(answer.reason))
-        if accepted := sum(answer.is_acceptance for answer in answers):
+                log.warning("row_rejected", row=str(result.id), reason=result.reason)
+                _ROWS.failed(str(result.reason))
+        if accepted := sum(result.is_acceptance for result in results):
             ACCEPTED.inc(accepted)
             _ROWS.succeeded()
 

@@ -104,7 +104,7 @@ class Postgres:
         self._pid = process.pid
         return process
 
-    async def answers(self) -> bool:
+    async def is_ready(self) -> bool:
         """Whether the server accepts connections, from the last line of its pid file, as in pg_ctl.
 
         A killed server leaves its file behind, with another pid in the first line.

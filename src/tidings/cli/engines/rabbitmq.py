@@ -67,7 +67,7 @@ class RabbitMQ:
         # node.
         return await self._spawn(str(SERVER), RUNNING_UNDER_SYSTEMD="1")
 
-    async def answers(self) -> bool:
+    async def is_ready(self) -> bool:
         return bool(await reply_to(_AMQP, self._ports.clients, size=1))
 
     async def close(self) -> None:

@@ -52,7 +52,7 @@ class Valkey:
         write_private(config, (settings + self._settings).encode())
         return [config]
 
-    async def answers(self) -> bool:
+    async def is_ready(self) -> bool:
         """Whether the server accepts commands, which it does not while it loads its file."""
         reply = await reply_to(f"AUTH {self._password}\r\nPING\r\n".encode(), self.port, size=64)
         return reply.startswith(b"+OK\r\n+PONG")

@@ -42,7 +42,7 @@ class Engine(Protocol):
     async def start(self) -> Child:
         """Start the process, for the first time or after it has ended."""
 
-    async def answers(self) -> bool:
+    async def is_ready(self) -> bool:
         """Whether the process that was started last is ready."""
 
 
@@ -90,7 +90,7 @@ class Stack:
         process = Supervised(name, engine.start, self)
         self._engines[name] = (process, engine)
         self._keep(process)
-        await self._until_ready(name, engine.answers)
+        await self._until_ready(name, engine.is_ready)
 
     async def start_service(self, name: str, environment: Mapping[str, str]) -> None:
         """Start a service and wait until it is ready. Only optional dependencies may be missing.
@@ -198,7 +198,7 @@ class Stack:
 
     async def _works(self, name: str) -> bool:
         if name in self._engines:
-            return await self._engines[name][1].answers()
+            return await self._engines[name][1].is_ready()
         health = await fetch_health(self._ports.host, self._ports.http[name])
         return health is not None and health.status != "fail"
 

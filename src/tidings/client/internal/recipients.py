@@ -25,7 +25,7 @@ MAX_FAILURES = 16
 """After so many bugs without any success, the service is to blame, and not some of the recipients."""
 LOCK_PAUSES = (0.05, 0.1, 0.2, 0.4, 0.75, 0.75, 0.75)
 """The seconds between the attempts to change a locked user."""
-MAX_FLOWS = 500
+MAX_TRAFFIC_CLASSES = 500
 
 _Unconfirmed = tuple[FoundRecipient, float]
 
@@ -37,7 +37,7 @@ class RecipientsClient:
 
     def __init__(self, http: ServiceHttp) -> None:
         self._http = http
-        self._waited_in_vain: TTLCache[TrafficClass, bool] = TTLCache(MAX_FLOWS, sum(LOCK_PAUSES))
+        self._waited_in_vain: TTLCache[TrafficClass, bool] = TTLCache(MAX_TRAFFIC_CLASSES, sum(LOCK_PAUSES))
         self._recipients = Batcher(self._find_shared, max_size=MAX_RECIPIENTS, isolating=True)
         self._registering = Batcher(self._find_shared, max_size=MAX_REGISTERED, isolating=True)
 
@@ -48,8 +48,8 @@ class RecipientsClient:
         """
         if dry_run:
             return (await self.find_all([wanted], dry_run=True))[0]
-        line = self._registering if _registered(wanted) else self._recipients
-        return (await self._confirmed([wanted], [await line.submit(wanted)]))[0]
+        batcher = self._registering if _registered(wanted) else self._recipients
+        return (await self._confirmed([wanted], [await batcher.submit(wanted)]))[0]
 
     async def find_all(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[FoundRecipient]:
         """The same for up to 200 recipients, in a request of their own."""

@@ -38,7 +38,7 @@ async def endpoints(context: SignedIn) -> Response[str]:
     page = await context.tidings.callbacks.find().page(cursor=context.query.get("cursor"))
     return context.render(
         "callbacks/endpoints.html",
-        answer=words.answer(page.endpoints),
+        answer=words.summarise_endpoints(page.endpoints),
         endpoints=[{"of": one, "mark": words.mark_of_endpoint(one)} for one in page.endpoints],
         older=page.next_cursor and f"/callbacks?cursor={page.next_cursor}",
     )

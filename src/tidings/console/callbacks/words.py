@@ -81,7 +81,7 @@ def _counted(count: int) -> str:
     return f"more than {MAX_COUNTED:,}" if count >= MAX_COUNTED else f"{count:,}"
 
 
-def answer(endpoints: Sequence[CallbackEndpoint]) -> str:
+def summarise_endpoints(endpoints: Sequence[CallbackEndpoint]) -> str:
     ill = [one for one in endpoints if mark_of_endpoint(one).tone in {"bad", "late"}]
     if not ill:
         return "All endpoints are healthy."

@@ -3,7 +3,15 @@
 from litestar import Response
 from litestar.params import FromQuery
 
-from tidings.console.domains.rules import MARKS, PURPOSES, answer, areas_of, mark_of, records_in, titles_of
+from tidings.console.domains.rules import (
+    MARKS,
+    PURPOSES,
+    areas_of,
+    mark_of,
+    records_in,
+    summarise_domain,
+    titles_of,
+)
 from tidings.console.layout.request_context import SignedIn
 from tidings.kit.http.routes import Routes
 
@@ -20,7 +28,7 @@ async def domains(*, context: SignedIn, look: FromQuery[bool] = False) -> Respon
     records = records_in(findings)
     return context.render(
         "domains/domains.html",
-        answer=answer(findings),
+        answer=summarise_domain(findings),
         checked_at=diagnosis.checked_at,
         records=[
             {"of": one, "record": one.record, "title": title, "mark": mark_of(one)}

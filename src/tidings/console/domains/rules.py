@@ -71,7 +71,7 @@ def mark_of(finding: Finding) -> StateLabel:
     return RECORD_MARKS[finding.severity]
 
 
-def answer(findings: Sequence[Finding]) -> str:
+def summarise_domain(findings: Sequence[Finding]) -> str:
     """Whether the domain is set up, in one sentence."""
     records = records_in(findings)
     if not records:

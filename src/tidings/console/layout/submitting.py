@@ -75,10 +75,10 @@ def _is_one_of(problem: Problem, kinds: Kinds) -> bool:
     return problem.code in kinds or problem.status in kinds
 
 
-async def optional(answer: Awaitable[T], default: T) -> T:
+async def optional(call: Awaitable[T], default: T) -> T:
     """The answer; the default if it is rejected, or does not arrive in time."""
     try:
         async with asyncio.timeout(OPTIONAL_SECONDS):
-            return await answer
+            return await call
     except (RemoteProblem, RemoteUnavailable, TimeoutError):
         return default

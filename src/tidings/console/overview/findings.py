@@ -29,7 +29,7 @@ GOOD_SECONDS: Final = 10.0
 ALERT_SECONDS: Final = 30.0
 """Every page shows the alerts, and grouping many dead letters takes the database a while."""
 KEPT_SECONDS: Final = 60.0
-PATIENCE: Final = 0.04
+WAIT_SECONDS: Final = 0.04
 """A diagnosis takes seconds, so the page shows the last one."""
 
 log = structlog.get_logger(__name__)
@@ -67,7 +67,7 @@ async def _backlog(context: RequestContext) -> Iterable[Backlog]:
 
 DiagnosticCheck = Callable[[RequestContext], Awaitable[Iterable[attention.AttentionItem]]]
 FindingSource = Callable[[RequestContext], Awaitable[Iterable[Any]]]
-_LOOKS: Final[dict[DiagnosticCheck, str]] = {
+_CHECKS: Final[dict[DiagnosticCheck, str]] = {
     _installation: "metrics:read",
     _providers: "metrics:read",
     _complaints: "notifications:read",
@@ -85,11 +85,11 @@ class _CachedFindings:
 
     found: list[Any] | None = None
     lacking: bool = False
-    answered_at: float = -inf
-    asking: asyncio.Task[None] | None = None
+    fetched_at: float = -inf
+    fetching: asyncio.Task[None] | None = None
 
     def is_older_than(self, seconds: float) -> bool:
-        return monotonic() >= self.answered_at + seconds
+        return monotonic() >= self.fetched_at + seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,16 +108,16 @@ class Findings:
     """The latest results for each signed-in person. They are renewed while the person has the page open."""
 
     def __init__(self) -> None:
-        self._answers: TTLCache[object, _CachedFindings] = TTLCache(10_000, KEPT_SECONDS)
+        self._cache: TTLCache[object, _CachedFindings] = TTLCache(10_000, KEPT_SECONDS)
 
     async def newest(self, context: RequestContext) -> AttentionList:
         """The results so far, after a short wait."""
-        looks = [look for look, scope in _LOOKS.items() if context.may(scope)]
-        found = await asyncio.gather(*(self._answer(context, look) for look in looks))
+        sources = [source for source, scope in _CHECKS.items() if context.may(scope)]
+        found = await asyncio.gather(*(self._wait_for_findings(context, source) for source in sources))
         return AttentionList(
-            each=attention.in_order(need for answer in found for need in answer.found or ()),
-            looking=any(answer.is_older_than(GOOD_SECONDS) for answer in found),
-            whole=len(looks) == len(_LOOKS) and not any(answer.lacking for answer in found),
+            each=attention.in_order(need for cached in found for need in cached.found or ()),
+            looking=any(cached.is_older_than(GOOD_SECONDS) for cached in found),
+            whole=len(sources) == len(_CHECKS) and not any(cached.lacking for cached in found),
         )
 
     def alerts(self, context: RequestContext) -> dict[str, NavigationAlert]:
@@ -126,53 +126,53 @@ class Findings:
         Old results are requested again for the next page.
         """
         found: dict[str, NavigationAlert] = {}
-        for look in _QUICK:
-            if not context.may(_LOOKS[look]):
+        for source in _QUICK:
+            if not context.may(_CHECKS[source]):
                 continue
-            for need in self._begin(context, look, ALERT_SECONDS).found or ():
+            for need in self._refresh_if_stale(context, source, ALERT_SECONDS).found or ():
                 page = (need.link or "").partition("?")[0]
-                if page and (need.bad or look is not _dead_letters):
+                if page and (need.bad or source is not _dead_letters):
                     known = found.get(page, NavigationAlert())
                     found[page] = NavigationAlert(known.bad or need.bad, known.count + need.count)
         return found
 
     async def backlog(self, context: RequestContext) -> Backlog | None:
         """The waiting notifications. None without a recent response."""
-        answer = await self._answer(context, _backlog)
-        return None if answer.found is None or answer.is_older_than(GOOD_SECONDS) else answer.found[0]
+        cached = await self._wait_for_findings(context, _backlog)
+        return None if cached.found is None or cached.is_older_than(GOOD_SECONDS) else cached.found[0]
 
-    def _begin(
-        self, context: RequestContext, look: FindingSource, seconds: float = FRESH_SECONDS
+    def _refresh_if_stale(
+        self, context: RequestContext, source: FindingSource, seconds: float = FRESH_SECONDS
     ) -> _CachedFindings:
         """The latest response. If it is older than this, it is requested again."""
-        key = context.session.id, look
-        answer = self._answers[key] = self._answers.get(key) or _CachedFindings()
-        if answer.asking is None and answer.is_older_than(seconds):
-            answer.asking = asyncio.create_task(_ask(answer, look, context))
-        return answer
+        key = context.session.id, source
+        cached = self._cache[key] = self._cache.get(key) or _CachedFindings()
+        if cached.fetching is None and cached.is_older_than(seconds):
+            cached.fetching = asyncio.create_task(_fetch_findings(cached, source, context))
+        return cached
 
-    async def _answer(self, context: RequestContext, look: FindingSource) -> _CachedFindings:
-        answer = self._begin(context, look)
-        if answer.asking is not None and answer.is_older_than(GOOD_SECONDS):
-            await asyncio.wait([answer.asking], timeout=PATIENCE)
-        return answer
+    async def _wait_for_findings(self, context: RequestContext, source: FindingSource) -> _CachedFindings:
+        cached = self._refresh_if_stale(context, source)
+        if cached.fetching is not None and cached.is_older_than(GOOD_SECONDS):
+            await asyncio.wait([cached.fetching], timeout=WAIT_SECONDS)
+        return cached
 
     async def aclose(self) -> None:
         """End all running requests."""
-        asking = [answer.asking for answer in self._answers.values() if answer.asking]
-        for task in asking:
+        fetching = [cached.fetching for cached in self._cache.values() if cached.fetching]
+        for task in fetching:
             task.cancel()
-        await asyncio.gather(*asking, return_exceptions=True)
+        await asyncio.gather(*fetching, return_exceptions=True)
 
 
-async def _ask(answer: _CachedFindings, look: FindingSource, context: RequestContext) -> None:
+async def _fetch_findings(cached: _CachedFindings, source: FindingSource, context: RequestContext) -> None:
     try:
-        answer.found = list(await look(context))
-        answer.lacking = False
+        cached.found = list(await source(context))
+        cached.lacking = False
     except (RemoteProblem, RemoteUnavailable) as error:
         # The rest of the page is still useful.
         log.warning("overview_lacks", error=str(error))
-        answer.lacking = True
+        cached.lacking = True
     finally:
-        answer.answered_at = monotonic()
-        answer.asking = None
+        cached.fetched_at = monotonic()
+        cached.fetching = None

@@ -4,7 +4,7 @@ from litestar import Response
 
 from tidings.console.layout.request_context import SignedIn
 from tidings.console.layout.words import percent
-from tidings.console.providers.rules import answer, provider_mark
+from tidings.console.providers.rules import provider_mark, summarise_providers
 from tidings.contracts.providers import ProviderState
 from tidings.kit.http.routes import Routes
 
@@ -17,7 +17,7 @@ async def providers(context: SignedIn) -> Response[str]:
     states = await context.tidings.providers.read()
     return context.render(
         "providers/providers.html",
-        answer=answer(states.channels),
+        answer=summarise_providers(states.channels),
         checked_at=states.checked_at,
         channels=[
             {"name": one.channel, "gap": one.gap, "rows": [_row(each) for each in one.providers]}

@@ -57,7 +57,7 @@ def provider_mark(provider: ProviderState) -> ProviderMark:
     return GOOD if recent.calls else UNUSED
 
 
-def answer(channels: Sequence[ChannelStates]) -> str:
+def summarise_providers(channels: Sequence[ChannelStates]) -> str:
     """One sentence about the worst problem: who has to fix it, and the effect on notifications."""
     if away := [channel.gap for channel in channels if channel.workers == 0 and channel.gap]:
         gap = f"{away[0][0].lower()}{away[0][1:]}"

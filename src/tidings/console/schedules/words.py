@@ -15,7 +15,7 @@ STATES: Final = {
 }
 _PERIODS: Final = {"YEARLY": "year", "MONTHLY": "month", "WEEKLY": "week", "DAILY": "day", "HOURLY": "hour"}
 _DAYS: Final = dict(zip(("MO", "TU", "WE", "TH", "FR", "SA", "SU"), day_name, strict=True))
-_PLACES: Final = {1: "first", 2: "second", 3: "third", 4: "fourth", 5: "fifth", -1: "last"}
+_ORDINALS: Final = {1: "first", 2: "second", 3: "third", 4: "fourth", 5: "fifth", -1: "last"}
 _IN_WORDS: Final = {
     "FREQ",
     "INTERVAL",
@@ -96,7 +96,7 @@ def _weekdays(codes: Sequence[str], *, monthly: bool) -> str:
     for code in codes:
         place = int(code[:-2] or 0)
         day = _DAYS[code[-2:]]
-        days.append(f"the {_PLACES[place]} {day}" if place else f"every {day}" if monthly else day)
+        days.append(f"the {_ORDINALS[place]} {day}" if place else f"every {day}" if monthly else day)
     return f"on {listed(days)}"
 
 

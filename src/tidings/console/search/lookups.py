@@ -89,18 +89,18 @@ async def look_up(context: RequestContext, text: str) -> SearchResults:
     """Everything that the person can see and that has this address, id, request id, topic or subject."""
     away: list[str] = []
 
-    async def attempt(kind: str, answer: Awaitable[A]) -> A | None:
+    async def attempt(kind: str, lookup: Awaitable[A]) -> A | None:
         try:
             async with asyncio.timeout(OPTIONAL_SECONDS):
-                return await answer
+                return await lookup
         except (RemoteUnavailable, TimeoutError) as error:
             away.append(kind)
             if len(away) == KINDS:
                 raise RemoteUnavailable("Nothing could be searched") from error
             return None
 
-    async def ask(kind: str, answer: Awaitable[Sequence[T]]) -> Sequence[T]:
-        return list({one.id: one for one in await attempt(kind, answer) or ()}.values())
+    async def ask(kind: str, lookup: Awaitable[Sequence[T]]) -> Sequence[T]:
+        return list({one.id: one for one in await attempt(kind, lookup) or ()}.values())
 
     people = await ask("users", _people(context, text))
     if any(_is_exactly(text, one) for one in people):

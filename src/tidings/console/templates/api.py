@@ -16,7 +16,7 @@ from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.results.summary import summary_of
 from tidings.console.templates.changes import changes_in
 from tidings.console.templates.languages import language_name
-from tidings.console.templates.previews import listed, look, person_of
+from tidings.console.templates.previews import listed, person_of, render_preview
 from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Channel
 from tidings.contracts.results import ResultSplit
@@ -163,7 +163,7 @@ async def _page(
     locale = locale if locale in template.content else template.default_locale
     number = None if template.state == "draft" else template.version
     request = RenderRequest(version=number, draft=number is None, locale=locale)
-    found = await look(context, template.id, request)
+    found = await render_preview(context, template.id, request)
     return context.render(
         "templates/one.html",
         status=409 if fault else 200,

@@ -20,7 +20,7 @@ from tidings.console.templates.fields import (
     with_all_fields,
 )
 from tidings.console.templates.languages import KNOWN, language_code, language_name, languages_in
-from tidings.console.templates.previews import as_typed, listed, look, person_of, sampled
+from tidings.console.templates.previews import as_typed, listed, person_of, render_preview, sampled
 from tidings.console.templates.translation import from_handlebars, is_foreign, with_variables
 from tidings.console.templates.typed import sample_fields, typed_fields
 from tidings.contracts.base import LONGEST_HTML
@@ -117,7 +117,7 @@ async def complete(
     faults: Sequence[SourceFault] = ()
     try:
         if translate:
-            shown = await look(context, template_id, as_typed(content_of(fields), locale))
+            shown = await render_preview(context, template_id, as_typed(content_of(fields), locale))
             names = dict.fromkeys(fault.field for fault in shown.faults if is_foreign(fault))
             fields, faults = from_handlebars(with_variables(fields), names)
         if not faults:

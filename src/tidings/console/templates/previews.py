@@ -25,7 +25,7 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
 from tidings.rendering import TemplateReader
 
-MAX_LOOKS: Final = 5
+MAX_RENDERS: Final = 5
 QUIET: Final = frozenset({"missing_text"})
 """Warnings that the editor already shows beside the field."""
 MIN_WORDS: Final = 5
@@ -85,7 +85,7 @@ def _differs(text: str, html: str) -> bool:
     return len(words) >= MIN_WORDS and sum(word in email for word in words) < len(words) / 3
 
 
-async def look(context: RequestContext, template_id: str, request: RenderRequest) -> Appearance:
+async def render_preview(context: RequestContext, template_id: str, request: RenderRequest) -> Appearance:
     """A template as the API renders it."""
     rendered = await submit(context.tidings.authoring.render(template_id, request))
     return Appearance(faults=faults_in(rendered)) if isinstance(rendered, Rejection) else Appearance(rendered)
@@ -97,9 +97,9 @@ async def sampled(
     """The sample, with a value for each variable that the template uses in a language."""
     reader = TemplateReader((as_typed(content, locale).source or content).content)
     sample = reader.sample(content.sample)
-    for _ in range(MAX_LOOKS):  # partials have required variables, too
+    for _ in range(MAX_RENDERS):  # partials have required variables, too
         request = as_typed(msgspec.structs.replace(content, sample=sample), locale)
-        found = await look(context, template_id, request)
+        found = await render_preview(context, template_id, request)
         more = reader.sample(sample, {fault.variable for fault in found.faults if fault.variable})
         if more == sample:
             break
@@ -144,7 +144,7 @@ async def preview(template_id: FromPath[str], context: SignedIn) -> Response[str
     except UnreadableFields as error:
         found = Appearance(faults=error.faults)
     else:
-        found = await look(context, template_id, as_typed(content, locale))
+        found = await render_preview(context, template_id, as_typed(content, locale))
         found = replace(found, unshown=[*unshown_in(content.content)])
     return context.pages.render(
         "templates/shown.html",
@@ -166,7 +166,9 @@ async def show_typed(template_id: FromPath[str], context: SignedIn) -> Response[
         content = content_of(typed_fields(typed))
     except UnreadableFields as error:
         return email_page(Appearance(faults=error.faults))
-    return email_page(await look(context, template_id, as_typed(content, typed.text("preview_locale"))))
+    return email_page(
+        await render_preview(context, template_id, as_typed(content, typed.text("preview_locale")))
+    )
 
 
 @routes.get("/email")
@@ -179,7 +181,7 @@ async def show_stored(
 ) -> Response[str]:
     """The email of a version, or of the draft if there is no number."""
     request = RenderRequest(version=version, draft=version is None, locale=locale or None)
-    return email_page(await look(context, template_id, request), images=bool(images))
+    return email_page(await render_preview(context, template_id, request), images=bool(images))
 
 
 @routes.post("/test")

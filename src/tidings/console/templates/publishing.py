@@ -18,7 +18,7 @@ from tidings.console.templates.beginning import words_of
 from tidings.console.templates.changes import changes_in
 from tidings.console.templates.languages import language_name
 from tidings.console.templates.mistakes import outdated_plain_texts, unshown_in
-from tidings.console.templates.previews import Appearance, as_typed, email_page, look, person_of
+from tidings.console.templates.previews import Appearance, as_typed, email_page, person_of, render_preview
 from tidings.contracts.base import is_slug
 from tidings.contracts.broadcasts import Broadcast, Broadcasts, BroadcastStatus
 from tidings.contracts.codes import Channel
@@ -51,7 +51,7 @@ async def show_next(
     if shown is None:
         raise NotFoundException
     request = as_typed(TemplateContent(**words_of(shown.value)), locale)
-    return email_page(await look(context, template_id, request), images=bool(images))
+    return email_page(await render_preview(context, template_id, request), images=bool(images))
 
 
 @routes.post("/publish")
@@ -165,7 +165,7 @@ async def _hints_on(context: RequestContext, draft: Template) -> list[str]:
     first = draft.default_locale
     languages = [*draft.content][:MAX_LANGUAGES]
     requests = (RenderRequest(draft=True, locale=code) for code in languages)
-    found = await gather(*(look(context, draft.id, request) for request in requests))
+    found = await gather(*(render_preview(context, draft.id, request) for request in requests))
     same = [
         f"{language_name(code)} has the same text as {language_name(first)}"
         for code in languages

@@ -152,5 +152,5 @@ class _ShopProcess:
         self._pid = process.pid
         return process
 
-    async def answers(self) -> bool:
+    async def is_ready(self) -> bool:
         return self._pid_file.exists() and self._pid_file.read_text() == str(self._pid)

@@ -27,7 +27,7 @@ _COUNT = re.compile(rf"^subject: {EVENTS_SUBJECT}(\d+)".encode(), re.IGNORECASE 
 _MESSAGE_ID = re.compile(rb"^message-id:\s*<([^@>\r\n]{1,100})@", re.IGNORECASE | re.MULTILINE)
 _WEBHOOK_ID = re.compile(rb"^webhook-id: *([0-9a-f-]{36})", re.IGNORECASE | re.MULTILINE)
 _END = b"\r\n.\r\n"
-_ANSWERS: Final = {
+_RESPONSES: Final = {
     b"EHLO": b"250-relay\r\n250-PIPELINING\r\n250-8BITMIME\r\n250 SMTPUTF8\r\n",
     b"QUIT": b"221 Bye\r\n",
 }
@@ -178,7 +178,7 @@ class _SmtpConversation(_Conversation):
                 return b"503 5.5.1 MAIL comes first\r\n"
             self._in_body = True
             return b"354 Go on\r\n"
-        return _ANSWERS.get(verb, _OK)
+        return _RESPONSES.get(verb, _OK)
 
     def _body(self) -> bytes | None:
         content, found, rest = self._buffer.partition(_END)

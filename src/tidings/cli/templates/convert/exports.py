@@ -78,17 +78,17 @@ def _pulled(folder: Path) -> Iterator[Export]:
 
 def _read_api_response(path: Path) -> Iterator[Export]:
     """Read a response of `GET /v3/templates/{id}` (SendGrid) or `GET /templates/{id}` (Postmark)."""
-    answer = _json(path)
-    if "HtmlBody" in answer or "TextBody" in answer:
-        forms = _forms(path, html=answer.get("HtmlBody"), text=answer.get("TextBody"))
-        yield _of_postmark(path, answer, forms)
+    response = _json(path)
+    if "HtmlBody" in response or "TextBody" in response:
+        forms = _forms(path, html=response.get("HtmlBody"), text=response.get("TextBody"))
+        yield _of_postmark(path, response, forms)
         return
-    versions = answer.get("versions", [answer])
+    versions = response.get("versions", [response])
     active: Any = next((each for each in versions if each.get("active")), versions[0] if versions else {})
     if "html_content" not in active:
         raise CannotContinue(f"{path} contains no template: it has neither html_content nor HtmlBody.")
     yield Export(
-        id=id_of(answer.get("name") or path.stem),
+        id=id_of(response.get("name") or path.stem),
         forms=_forms(path, html=active.get("html_content"), text=active.get("plain_content")),
         subject=ExportedText(text=active["subject"], path=path) if active.get("subject") else None,
         dialect="sendgrid",
