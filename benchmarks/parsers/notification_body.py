@@ -1,4 +1,4 @@
-"""The body of `POST /v1/notifications`, which the shortcut and the framework read with the same functions."""
+"""The body of `POST /v1/notifications`, which the fast path and the framework read with the same code."""
 
 import gc
 import json

@@ -1,4 +1,4 @@
-"""The shortcut of `POST /v1/notifications` responds to every request as the framework does."""
+"""The fast path of `POST /v1/notifications` responds to every request as the framework does."""
 
 import asyncio
 import json

@@ -38,12 +38,12 @@ reject a token, so with a limit, wrong tokens could occupy all connections."""
 BREAKER_FAILURES = 5
 BREAKER_SECONDS = 5.0
 LONGEST_WAIT = 20
-"""How long a call waits for the turns of all its attempts, as a multiple of its time limit."""
+"""How long a call waits for slots, over all its attempts, as a multiple of its time limit."""
 BUG = "internal_error"
 STILL_RUNNING = "idempotency_in_progress"
 """The code of the only 409 that is worth a retry: an earlier attempt, which we gave up, is still running."""
 _LONG_CALLS = TrafficClass(source="long calls")
-"""One flow at the service, so that the long calls of many API keys cannot take all its connections."""
+"""Long calls of all API keys share this traffic class, so they cannot take all of a service's connections."""
 _NO_TIMEOUT = aiohttp.ClientTimeout()
 _CONTROLS = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 
@@ -71,7 +71,7 @@ class RemoteUnavailable(ConnectionError):
 
 
 class Backlogged(RemoteUnavailable):
-    """The call was not made, because it has waited too long behind the calls of its own flow."""
+    """The call was not made, because it has waited too long behind calls of its own traffic class."""
 
 
 class Unsendable(msgspec.ValidationError):
@@ -124,7 +124,7 @@ class ServiceHttp:
 
     After 5 failures in a row, a circuit breaker opens and only lets one probe through every `rest_seconds`.
     Until then, calls to a service that is down fail immediately with `RemoteUnavailable`. That only applies
-    to the sources of flows that have failed themselves.
+    to the sources of traffic classes that have failed themselves.
 
     With `at_once`, further calls wait in a `FairQueue`, and their time starts when they leave it.
 
@@ -171,7 +171,7 @@ class ServiceHttp:
         """Make one call. Allow more `attempts` only if repeating the call changes nothing.
 
         A call with much work may take `longer`, as a multiple of the time limit. Such calls have their own
-        places and breaker, so that short ones neither wait for them nor fail with them.
+        slots and breaker, so that short ones neither wait for them nor fail with them.
 
         Raises:
             RemoteProblem: rejected (4xx).

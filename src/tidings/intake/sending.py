@@ -75,9 +75,8 @@ class EmailSubmitter:
     async def _send(
         self, key: str, recipients: Sequence[str], raw: bytes
     ) -> tuple[ReadEmail, list[BatchItem]]:
-        current_traffic_class.set(
-            TrafficClass(source=str(hash(key)))
-        )  # API keys take turns; the priority is not known yet
+        # API keys are served round robin. The priority is not known yet.
+        current_traffic_class.set(TrafficClass(source=str(hash(key))))
         try:
             async with self._reading:
                 email = await asyncio.to_thread(read_email, raw)

@@ -27,7 +27,10 @@ class DueRow:
 
 @dataclass(frozen=True, slots=True)
 class RowSelection:
-    """The `best` rows have the highest `priority` found. They wait if a backlog may hide better ones."""
+    """The rows to send next.
+
+    The `best` rows have the highest `priority` found. They wait if a backlog may hide better ones.
+    """
 
     best: list[UUID]
     priority: int

@@ -70,7 +70,7 @@ class Refusals:
         return results, refused
 
     def note(self, step: Step, ids: Sequence[UUID], cause: str) -> None:
-        """Report rows, and keep them out of the step for a while, so that other rows get their turn."""
+        """Report rows, and keep them out of the step for a while, so that other rows are processed."""
         log.warning("change_refused", step=step, rows=len(ids), row=str(ids[0]), error=cause)
         causes = self._causes[step] | dict.fromkeys(ids, (cause, monotonic() + REPORT_SECONDS))
         self._causes[step] = dict(list(causes.items())[-MAX_ASIDE:])

@@ -149,7 +149,7 @@ def postponed(claim: ClaimedRow, problem: BatchProblem, *, called: bool = True) 
 
 
 def attempt_result(claim: ClaimedRow, item: BatchItem) -> AttemptResult:
-    """The answer for a row, from its item in the response to a batch."""
+    """The result for a row, from its item in the response to a batch."""
     if (problem := item.problem) is not None:
         passing = (
             problem.status in _NOT_ABOUT_THE_ROW or problem.code == STILL_RUNNING or waits_for_upgrade(item)

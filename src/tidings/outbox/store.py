@@ -38,7 +38,7 @@ contain its attachments."""
 # The ranks of retries come after those of all new rows.
 _FIRST_RETRY: Final = f"to_timestamp({PRIORITIES})"
 _FIRST_UNSORTED: Final = "timestamptz 'epoch' + interval '1 minute'"
-# An accepted row that was reset still has the time of its next look, which can be days away.
+# An accepted row that was reset still has the time of its next poll, which can be days away.
 _RESET: Final = "check_at > now() + interval '90 s' and status = 'waiting' and accepted_at is not null"
 _KINDS: Final = " union all ".join(
     f"""(select * from (
@@ -108,7 +108,7 @@ from {{table}} as outbox cross join lateral (
 ) as written
 where outbox.id = any($1::uuid[])
 """
-# An acceptance counts even if another relay has taken the row over. Other answers are outdated by then.
+# An acceptance counts even if another relay has taken the row over. Other results are outdated by then.
 _RECORD: Final = """
 with answer as (
     select * from jsonb_to_recordset($1::text::jsonb) as answer (
@@ -270,9 +270,9 @@ class OutboxStore:
         return {row["id"]: row for row in await self._fetch(_READ, ids)}
 
     async def record(self, results: Sequence[AttemptResult]) -> None:
-        """Store the answers. Those of locked rows are kept until `record_skipped`.
+        """Store the results. Those of locked rows are kept until `record_skipped`.
 
-        A row that refuses its answer stays `sending`. After its lease, its notification is looked up.
+        A row that refuses its result stays `sending`. After its lease, its notification is looked up.
         """
 
         async def store(some: Sequence[AttemptResult], *, removes_values: bool) -> list[asyncpg.Record]:
@@ -288,7 +288,7 @@ class OutboxStore:
         self._skipped += [result for result in results if result.id in locked]
 
     async def record_skipped(self) -> None:
-        """Store the answers of rows that the application, or another claim, had locked."""
+        """Store the results of rows that the application, or another claim, had locked."""
         skipped = self._skipped
         self._skipped = []
         await self.record(skipped)

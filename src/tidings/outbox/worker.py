@@ -119,7 +119,7 @@ class _Attempt:
         self._unanswered = {claim.id: claim for claim in claims}
 
     async def run(self) -> None:
-        """Record an answer for each row. If a call fails, the remaining rows are postponed."""
+        """Record a result for each row. If a call fails, the remaining rows are postponed."""
         try:
             reset = [claim for claim in self._unanswered.values() if claim.was_accepted]
             await self._record([rules.rejected(claim, rules.already_accepted()) for claim in reset])
@@ -135,7 +135,7 @@ class _Attempt:
             raise
 
     async def _look_up(self, claims: Sequence[ClaimedRow], clock_seconds: float) -> list[AttemptResult]:
-        """Answers for the rows that Tidings has accepted before."""
+        """Results for the rows that Tidings has accepted before."""
         named = {claim.request_id: claim for claim in claims}
         found = [(named[one.request_id], one) for one in await self._client.look_up("request_ids", [*named])]
         return [

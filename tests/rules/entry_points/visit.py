@@ -1,4 +1,4 @@
-"""One cell of the table of entry points: new people, and one entry point through which they are written to."""
+"""One cell of the table: new people, and one entry point through which they are written to."""
 
 import asyncio
 import sys

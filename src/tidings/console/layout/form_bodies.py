@@ -17,7 +17,7 @@ MAX_FIELDS: Final = 1_000
 SIGNED_OUT_BYTES: Final = 1024 * 1024
 """Enough to offer the typed text again after a session has expired."""
 AT_ONCE_BYTES: Final = 64 * 1024
-"""Decoding this much takes a few milliseconds. Then other requests have their turn."""
+"""Decoding this much takes a few milliseconds. Then other requests can run."""
 
 
 async def read_form(request: AnyRequest) -> None:

@@ -76,7 +76,7 @@ def _is_one_of(problem: Problem, kinds: Kinds) -> bool:
 
 
 async def optional(call: Awaitable[T], default: T) -> T:
-    """The answer; the default if it is rejected, or does not arrive in time."""
+    """The result of a call, or the default if the call is rejected or does not finish in time."""
     try:
         async with asyncio.timeout(OPTIONAL_SECONDS):
             return await call

@@ -10,7 +10,7 @@ from tidings.contracts.kept_contacts import LEASE_SECONDS
 from tidings.kit.postgres.database import Connection, Database
 
 RECHECK_SECONDS = 0.1
-"""How long a process of this service relies on its last look at the pause."""
+"""How long a process of this service relies on its last check of the pause."""
 
 _BEGIN = "select setval('contact_cache_paused_until', extract(epoch from clock_timestamp())::bigint + $1)"
 _APPLIES = "select last_value > extract(epoch from clock_timestamp()) from contact_cache_paused_until"

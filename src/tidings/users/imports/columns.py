@@ -67,8 +67,8 @@ class OtherColumns(StrEnum):
 class ColumnNames:
     """The field of each column (None if it has no name), and the separator of the file.
 
-    A column can have two fields, which are separated by a line end. `unknown` lists the places of
-    unknown columns whose names do not look like consent. `phones` lists the places of all phone numbers, the
+    A column can have two fields, which are separated by a line end. `unknown` lists the indexes of
+    unknown columns whose names do not look like consent. `phones` lists the indexes of all phone numbers, the
     best first. `above` contains the lines before the header. `name` reads the names of a later header.
     """
 
@@ -268,7 +268,7 @@ def with_one_phone(cells: Sequence[str], fields: list[str | None]) -> list[str |
 
 
 def phone_column_indexes(cells: Sequence[str]) -> list[int]:
-    """The places of the columns with phone numbers, mobile ones first."""
+    """The indexes of the columns with phone numbers, mobile ones first."""
     places = [place for place, cell in enumerate(cells) if plain(cell) in PHONE_NAMES]
     return sorted(places, key=lambda place: PHONE_NAMES.index(plain(cells[place])))
 

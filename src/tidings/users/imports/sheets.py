@@ -79,7 +79,7 @@ class Sheet:
         return set(map(int, _HIDDEN_ROW.findall(self._xml))) if b"hidden=" in self._xml else set()
 
     def hidden_columns(self) -> list[int]:
-        """The places of the hidden columns, from 0."""
+        """The indexes of the hidden columns, from 0."""
         places: list[int] = []
         for first, last in sorted((int(a), int(b)) for a, b in _HIDDEN_COLUMNS.findall(self._xml)):
             places += range(max(first - 1, places[-1] + 1 if places else 0), last)

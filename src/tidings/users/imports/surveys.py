@@ -70,7 +70,7 @@ class Table:
             yield row
 
     def _warn_about_cells(self, cells: list[str], places: set[int]) -> set[int]:
-        """Warn about the cells at these places that look like consent, and return their places."""
+        """Warn about the cells at these indexes that look like consent, and return their indexes."""
         found = set()
         for place, (name, cell) in enumerate(zip(self.header.cells, cells, strict=False)):
             if place in places and (message := cell_warning(name, cell)):

@@ -145,7 +145,7 @@ class RecipientStore:
         for kind in (*NAMING_TYPES, "device"):
             left = {key: one for key, one in wanted.items() if key[0] == kind}
             while left:
-                # Users that another transaction has stored meanwhile are found in the next look.
+                # Users that another transaction has stored meanwhile are found by the next query.
                 found |= await self._settle(connection, left)
                 left = {key: one for key, one in left.items() if key not in found}
         # Devices are registered in the transaction that found or stored the users.

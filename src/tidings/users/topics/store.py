@@ -30,7 +30,7 @@ from tidings.users.people.store import Forget, lock_user
 from tidings.users.people.topics import ALTOGETHER, MUTES, range_of, topics_of
 from tidings.users.plans import by_key
 
-# Changes of one topic take turns, so that each counts what the one before has added.
+# Changes of one topic run one at a time, so that each counts what the one before has added.
 _LOCK_TOPIC = "select pg_advisory_xact_lock(hashtext(current_schema || '.followers'), hashtext($1))"
 _ADD = """
     insert into followers (topic, user_id)

@@ -1,4 +1,4 @@
-"""Finds the file and line for a place in a template's body."""
+"""Finds the file and line for a JSONPath in a template's body."""
 
 from collections.abc import Mapping
 

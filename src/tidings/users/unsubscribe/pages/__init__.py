@@ -46,7 +46,7 @@ class PageStyle(NamedTuple):
 
 @lru_cache(maxsize=256)
 def page_style(color: str | None, logo_url: str | None) -> PageStyle:
-    """The look for a sender with this colour, made readable in both modes, and this logo."""
+    """The style for a sender with this colour, made readable in both modes, and this logo."""
     style = _STYLE
     if color is not None:
         accents = accents_of(color)
