@@ -95,7 +95,7 @@ def heads(draw):
 
 @pytest.fixture(scope="module")
 async def respond(settings, user_id):  # noqa: F811 - the imported fixtures
-    """Sends a request to one gateway with its shortcut and without it, and returns both responses."""
+    """Sends a request to one gateway with its fast path and without it, and returns both responses."""
     ports = free_port(), free_port()
 
     async def both(head, body):

@@ -110,5 +110,5 @@ async def until(look: Callable[[], Awaitable[T | None]], what: str) -> T:
             return found
     except TimeoutError as error:
         raise CannotContinue(
-            f"The story waited for {what} for {PATIENCE / 60:.0f} minutes. `tidings doctor` may know why."
+            f"The story waited for {what} for {TIMEOUT_SECONDS / 60:.0f} minutes. `tidings doctor` may know why."
         ) from error
