@@ -14,10 +14,9 @@ number goes back, or a node of a cluster is replaced or emptied, the process wri
 
 import asyncio
 import secrets
-from collections import OrderedDict
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
-from datetime import datetime, timedelta
+from datetime import datetime
 from functools import partial
 from itertools import chain, islice
 from math import inf
@@ -27,40 +26,36 @@ from uuid import UUID
 
 import structlog
 from redis.asyncio import Redis
-from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import ResponseError
-from redis.exceptions import TimeoutError as RedisTimeoutError
 
-from tidings.contracts.ledger import LEASES, LEDGER_TAG, REPLACED, WORKERS_HERE, ledger_key
+from tidings.contracts.ledger import LEASES, LEDGER_TAG, REPLACED, ledger_key
 from tidings.delivery.ledger.entries import (
     Claim,
     ClaimRequest,
     ClaimResponse,
-    Entry,
     EntryChange,
     EntryKey,
     UnconfirmedSend,
     encode_entry,
     entry_key_of,
-    is_granted,
     parse_claim_response,
     parse_history,
     unconfirmed_send_in,
 )
+from tidings.delivery.ledger.local_entries import LocalEntries
 from tidings.delivery.ledger.losses import LedgerLossDetector, primaries_by_presence_key
+from tidings.delivery.ledger.outage import CONNECTION_ERRORS, RedisOutageTracker
+from tidings.delivery.ledger.presence import announce_presence
 from tidings.delivery.ledger.script import LEASE_SECONDS, LedgerScript, LedgerStep
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.concurrency.background import background
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.ids import now
 from tidings.kit.redis.cache import dedicated_connection, fails_over
 from tidings.kit.redis.cluster import Cluster
 from tidings.kit.redis.hash_slots import PerKeyScript, check_writes, with_hash_tag
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
 
 RENEW_SECONDS = 1.5
-TIME_TO_RESTORE = timedelta(seconds=2)
-"""How long cancels wait after Redis was emptied, so that the other workers can write their entries too."""
 FAST_RENEW_SECONDS = 0.1
 """The interval while Redis lacks entries or may lose some, because this process has the only safe copy."""
 AT_RISK_SECONDS = 4.0
@@ -71,12 +66,8 @@ FAILOVER_SECONDS = 40.0
 """How long sends wait for a replica to take over. By default, that takes Sentinel 30 s and a cluster 15 s."""
 CLAIM_RETRY_SECONDS = 0.1
 """How often a send that waits for its claim checks whether Redis is back."""
-MAX_REMEMBERED_ENTRIES = 10_000
-"""Entries that a process remembers, which takes 5 MB. While Redis is down, sends exist only there."""
 MAX_STEPS = 100
 """Steps in one call. More would block Redis for too long."""
-_TIMEOUT_ERRORS = (RedisTimeoutError, TimeoutError)
-_CONNECTION_ERRORS = (RedisConnectionError, OSError)
 _RENEW_CANARY = f"return {{redis.call('SET', KEYS[1], '1', 'EX', '{LEASE_SECONDS}', 'GET') and 1 or 0}}"
 
 T = TypeVar("T")
@@ -99,21 +90,19 @@ class Ledger:
         self, redis: Redis, *, steps_redis: Redis | None = None, outage_timeout: float | None = None
     ) -> None:
         self._redis = redis
-        self._fails_over = fails_over(redis)
-        self._outage_timeout = outage_timeout or (FAILOVER_SECONDS if self._fails_over else REDIS_TIMEOUT)
+        can_fail_over = fails_over(redis)
+        timeout = outage_timeout or (FAILOVER_SECONDS if can_fail_over else REDIS_TIMEOUT)
+        self._outage = RedisOutageTracker(timeout, can_fail_over=can_fail_over)
         self._owner: Final = secrets.token_hex(8)
         self._script = LedgerScript(steps_redis or redis, self._owner)
         self._steps: Batcher[Sequence[LedgerStep], Sequence[bytes]] = Batcher(
             self._apply_batch, max_size=MAX_STEPS
         )
         self._histories: Batcher[UUID, dict[bytes, bytes]] = Batcher(self._read_hashes, max_size=MAX_STEPS)
-        self._sending: set[EntryKey] = set()
-        self._own_entries: OrderedDict[EntryKey, Entry] = OrderedDict()
+        self._local = LocalEntries(self._owner)
         self._call_count = self._new_servers = 0
         self._changed_at = self._announced_at = -inf
         self._needs_restore = False
-        self._is_unresponsive = False
-        self._down_since: float | None = None
         self.losses = LedgerLossDetector(redis, self._owner)
         self.waited_at = -inf
         """When a claim last waited for Redis. Checks before that time may have had to do without it."""
@@ -146,7 +135,7 @@ class Ledger:
             (), [LedgerStep("bar", *entry_key, encode_entry(entry, self._owner))]
         )
         if not is_late:
-            self._remember_entry(entry_key, entry)
+            self._local.remember_entry(entry_key, entry)
         return not is_late
 
     async def _read_hashes(self, notification_ids: list[UUID]) -> Sequence[dict[bytes, bytes]]:
@@ -162,14 +151,14 @@ class Ledger:
 
         While Redis is not responding, the changes are only remembered.
         """
-        steps = list(map(self._stage_change, changes))
+        steps = list(map(self._local.stage_change, changes))
         responses: list[ClaimResponse | LedgerUnavailable] = []
         asked: list[tuple[int, LedgerStep, UnconfirmedSend | None]] = []
         for one in wanted:
             entry_key = one.entry_key
-            known = self._own_entries.get(entry_key, one.before)
-            if not isinstance(known, ProviderAccepted) and entry_key not in self._sending:
-                self._sending.add(entry_key)
+            known = self._local.entries.get(entry_key, one.before)
+            if not isinstance(known, ProviderAccepted) and entry_key not in self._local.sending:
+                self._local.sending.add(entry_key)
                 doubt = known if isinstance(known, UnconfirmedSend) else None
                 asked.append((len(responses), LedgerStep("claim", *entry_key, one.provider), doubt))
             responses.append(known if isinstance(known, ProviderAccepted) else Claim.BUSY)
@@ -180,7 +169,7 @@ class Ledger:
         except BaseException as error:
             # Perhaps only the response was lost. Other workers would wait for these claims.
             for _, claim, doubt in asked:
-                self._end_claim(
+                self._local.end_claim(
                     (claim.key, claim.target),
                     unconfirmed_send_in(parse_claim_response(claim.earlier_send)) or doubt,
                 )
@@ -191,7 +180,7 @@ class Ledger:
                 responses[index] = error
         else:
             for (index, claim, doubt), answer in zip(asked, answers, strict=True):
-                responses[index] = self._resolve_claim(claim, answer, doubt)
+                responses[index] = self._local.resolve_claim(claim, answer, doubt)
         return responses
 
     async def claim(self, notification_id: UUID, target: str, provider: str) -> ClaimResponse:
@@ -217,35 +206,6 @@ class Ledger:
         """Release one claim. The body has not arrived, except perhaps by the send `unconfirmed`."""
         await self.record_and_claim([EntryChange(entry_key_of(notification_id, target), unconfirmed)])
 
-    def _stage_change(self, change: EntryChange) -> LedgerStep:
-        entry_key, entry = change.entry_key, change.entry
-        self._remember_entry(entry_key, entry)
-        if isinstance(entry, ProviderAccepted):
-            # Unlike an entry that is written again, a new record is the latest.
-            step = LedgerStep(
-                "finish" if entry_key in self._sending else "record",
-                *entry_key,
-                encode_entry(entry, self._owner),
-            )
-        else:
-            step = self._guarded_write_step(entry_key, entry)
-        if not isinstance(entry, str):
-            self._sending.discard(entry_key)
-        return step
-
-    def _resolve_claim(
-        self, claim: LedgerStep, answer: bytes, doubt: UnconfirmedSend | None
-    ) -> ClaimResponse:
-        answer = claim.earlier_send if claim.earlier_send and answer in {b"", b"kept"} else answer
-        entry_key, response = (claim.key, claim.target), parse_claim_response(answer)
-        if response is Claim.GRANTED and doubt and (answer == b"kept" or entry_key in self._own_entries):
-            response = doubt
-        if is_granted(response):
-            self._remember_entry(entry_key, claim.text)
-        else:
-            self._sending.discard(entry_key)
-        return response
-
     async def _submit_steps(
         self, changes: Sequence[LedgerStep], claims: Sequence[LedgerStep]
     ) -> Sequence[bytes]:
@@ -257,57 +217,37 @@ class Ledger:
                 for step in changes:
                     about = step.key.rpartition(":")[2]
                     log.warning("ledger_unavailable", step=step.verb, notification_id=about, error=str(error))
-                if not claims or not self._may_be_back_soon:
+                if not claims or not self._outage.may_end_soon:
                     raise
                 changes, self.waited_at = (), monotonic()
                 await asyncio.sleep(CLAIM_RETRY_SECONDS)
             else:
                 return answers[len(changes) :]
 
-    @property
-    def _may_be_back_soon(self) -> bool:
-        """Whether Redis has been down only for a moment, for example because it restarts."""
-        return self._down_since is not None and monotonic() - self._down_since < self._outage_timeout
-
     def claim_locally(self, entry_key: EntryKey, provider: str) -> ClaimResponse:
         """Grant a claim that Redis could not decide, in this process. Redis gets it when it is back."""
-        known = self._own_entries.get(entry_key)
-        self._sending.add(entry_key)
-        self._remember_entry(entry_key, provider)
+        known = self._local.entries.get(entry_key)
+        self._local.sending.add(entry_key)
+        self._local.remember_entry(entry_key, provider)
         return known if isinstance(known, UnconfirmedSend) else Claim.GRANTED
 
     def abandon(self, entry_key: EntryKey, unconfirmed: UnconfirmedSend) -> None:
         """Leave a claim as a dead process would: the send was interrupted, and the body may have arrived."""
-        self._end_claim(entry_key, unconfirmed)
+        self._local.end_claim(entry_key, unconfirmed)
         # Redis still has the claim, which would make other workers wait.
         self._needs_restore = True
 
-    def _end_claim(self, entry_key: EntryKey, entry: Entry) -> None:
-        self._sending.discard(entry_key)
-        self._remember_entry(entry_key, entry)
-
-    def _remember_entry(self, entry_key: EntryKey, entry: Entry) -> None:
-        self._own_entries[entry_key] = entry
-        self._own_entries.move_to_end(entry_key)
-        if len(self._own_entries) > MAX_REMEMBERED_ENTRIES:
-            self._own_entries.popitem(last=False)
-
     async def _call_redis(self, call: Callable[[], Awaitable[T]]) -> T:
-        if self._is_unresponsive:
+        if self._outage.is_unresponsive:
             self._needs_restore = True
             raise LedgerUnavailable("Redis did not respond, and has not since")
         try:
             answer = await call()
         except UNREACHABLE as error:
             self._needs_restore = True
-            is_silent = isinstance(error, _TIMEOUT_ERRORS)
-            # A full Redis rejects writes for a long time, but still responds to reads. Do not wait for it.
-            is_away = self._fails_over if is_silent else isinstance(error, _CONNECTION_ERRORS)
-            self._is_unresponsive = is_silent or (is_away and self._fails_over)
-            self._down_since = (self._down_since or monotonic()) if is_away else None
+            self._outage.record_failure(error)
             raise LedgerUnavailable(redis_reason(error)) from error
-        if not self._is_unresponsive:  # another node of a cluster may have failed meanwhile
-            self._down_since = None
+        self._outage.record_success()
         return answer
 
     async def _apply_batch(self, changes: list[Sequence[LedgerStep]]) -> Sequence[Sequence[bytes]]:
@@ -322,7 +262,7 @@ class Ledger:
     async def _run_script(self, steps: Sequence[LedgerStep]) -> list[bytes]:
         try:
             answers, calls = await self._script(steps)
-        except _CONNECTION_ERRORS:
+        except CONNECTION_ERRORS:
             # The idle connections of the pool are lost, too, but would fail at their next use.
             with suppress(*UNREACHABLE):
                 await self._redis.connection_pool.disconnect(inuse_connections=False)
@@ -339,32 +279,15 @@ class Ledger:
         This happens during a call, so no other step of this process can change an entry before it is written.
         """
         self._needs_restore, self._announced_at = False, -inf
-        entry_keys = list(reversed(self._own_entries))
+        entry_keys = list(reversed(self._local.entries))
         try:
             for start in range(0, len(entry_keys), MAX_STEPS):
-                some = entry_keys[start : start + MAX_STEPS]
-                await self._run_script(
-                    [
-                        self._guarded_write_step(one, self._own_entries[one])
-                        for one in some
-                        if self._can_restore(one)
-                    ]
-                )
+                steps = self._local.restore_steps(entry_keys[start : start + MAX_STEPS])
+                await self._run_script(steps)
         except BaseException:
             self._needs_restore = True
             raise
         log.info("ledger_restored", entries=len(entry_keys))
-
-    def _can_restore(self, entry_key: EntryKey) -> bool:
-        """Whether the entry is known. While a claim waits for its response, only the one before it is."""
-        return entry_key in self._own_entries and (
-            entry_key not in self._sending or isinstance(self._own_entries[entry_key], str)
-        )
-
-    def _guarded_write_step(self, entry_key: EntryKey, entry: Entry) -> LedgerStep:
-        if entry is None:
-            return LedgerStep("forget", *entry_key)
-        return LedgerStep("write", *entry_key, encode_entry(entry, self._owner))
 
     async def ping(self) -> None:
         """Raise unless Redis accepts writes."""
@@ -377,21 +300,11 @@ class Ledger:
             with suppress(ResponseError):  # a full Redis responds, so nothing waits for it
                 await self._steps.submit([])
                 marks = await self._check_primaries(self._redis) if type(self._redis) is Cluster else []
-            self._is_unresponsive, self._down_since = False, None
+            self._outage.reset()
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
             if marks is not None and not self._needs_restore:
-                await self._announce_presence(marks)
-
-    async def _announce_presence(self, marks: Sequence[str]) -> None:
-        """Let gateways decide cancels in this Redis. A missing key only returns after its loss is noted."""
-        values = {**dict.fromkeys(marks, "1"), WORKERS_HERE: " ".join(marks) or "1"}
-        missing = [key for key, value in values.items() if not await self._redis.set(key, value, xx=True)]
-        if missing or self.losses.is_check_due:
-            await self.losses.check_for_losses()
-        if now() - self.losses.seen_empty_at > TIME_TO_RESTORE:
-            for key in missing:
-                await self._redis.set(key, values[key])
-        self._announced_at = monotonic()
+                await announce_presence(self._redis, self.losses, marks)
+                self._announced_at = monotonic()
 
     async def _check_primaries(self, cluster: Cluster) -> list[str]:
         """Renew a key on each primary, since the lease only shows losses of one. Returns a mark for each."""
@@ -412,7 +325,7 @@ class Ledger:
         while True:
             looks_closely = self._needs_restore or monotonic() - self._changed_at < AT_RISK_SECONDS
             await asyncio.sleep(
-                FAST_RENEW_SECONDS if looks_closely or self._is_unresponsive else RENEW_SECONDS
+                FAST_RENEW_SECONDS if looks_closely or self._outage.is_unresponsive else RENEW_SECONDS
             )
             # Each call renews the lease and compares the count, so a busy worker needs few further ones.
             while not self._needs_restore and (seconds := self._seconds_until_renewal()) > 0:  # noqa: ASYNC110 - no event

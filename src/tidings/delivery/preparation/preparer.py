@@ -7,33 +7,29 @@ from typing import Generic, TypeVar
 
 import msgspec
 
-from tidings.client.internal.links import TEST_USER, with_inert_links
-from tidings.contracts.base import UnfitText
+from tidings.client.internal.links import with_inert_links
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Step, Verdict, WhenAmbiguous
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, ResultLabels
 from tidings.contracts.notifications import MAX_OF_SUBJECT
-from tidings.contracts.secrets import hidden, without_quoted_values
-from tidings.contracts.templates import MUTE_URL, CompiledTemplate
+from tidings.contracts.secrets import hidden
+from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.tracing import Trace
-from tidings.contracts.unsubscribe_tag import with_link
 from tidings.contracts.users import Category, Contact
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Target
 from tidings.delivery.outcome import Expired, Failed, Outcome, Retry, Suppressed
 from tidings.delivery.preparation import consent, digests
+from tidings.delivery.preparation.content import ContentRenderer, UnsendableContent
 from tidings.delivery.preparation.frequency_caps import FrequencyCaps
 from tidings.delivery.preparation.links import RecipientLinks
 from tidings.delivery.preparation.lookups import LookupClient
 from tidings.delivery.preparation.provided_variables import (
     ProvidedVariables,
-    Variables,
-    variants_with_defaults,
 )
 from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 from tidings.kit.telemetry.tracing.spans import span
-from tidings.rendering import RenderError, UnfitResult, pick_locale
 
 _CAP_DETAILS = {Verdict.SKIPPED: "the user has set no limit", Verdict.UNKNOWN: "Redis is not responding"}
 _USER_CHANGED = Retry(Reason.PACED, "The user has changed while the message waited", after=1.0, counted=False)
@@ -54,17 +50,6 @@ class PreparedSends(msgspec.Struct, Generic[Content, Target], frozen=True):
     category: Category
 
 
-class _AddedVariables(msgspec.Struct, frozen=True):
-    """The values that Tidings adds: `links` and the time zone for each template, `variables` for some."""
-
-    links: Mapping[str, str]
-    variables: Variables
-
-
-class _UnsendableContent(Failed):
-    """The template works, but gives nothing that the channel can send."""
-
-
 @dataclass(eq=False, repr=False)
 class MessagePreparer(Generic[Content, Target]):
     """Checks and composes messages: expiry, contact, template, consent, content, address, limits."""
@@ -74,6 +59,9 @@ class MessagePreparer(Generic[Content, Target]):
     caps: FrequencyCaps
     links: RecipientLinks
     provided: ProvidedVariables
+
+    def __post_init__(self) -> None:
+        self._renderer = ContentRenderer(self.channel, self.links, self.provided)
 
     async def prepare(
         self,
@@ -151,10 +139,12 @@ class MessagePreparer(Generic[Content, Target]):
             return found
         contact, template, category = found
         sender = consent.sender_of(message, category).id
-        added = await self._collect_variables(template, message, contact, category, sender, inert=True)
+        added = await self._renderer.collect_variables(
+            template, message, contact, category, sender, inert=True
+        )
         if isinstance(added, Retry):
             return added
-        content = await self._render_content(template, message, contact, added)
+        content = await self._renderer.render(template, message, contact, added)
         if isinstance(content, (Failed, Retry)):
             return content
         link = None if category.required else added.links["unsubscribe_url"]
@@ -225,16 +215,16 @@ class MessagePreparer(Generic[Content, Target]):
         sender = consent.sender_of(message, category)
         if sender.refusal:
             return _trace_outcome(trace, Step.RENDER, Failed(Reason.SENDER_NOT_ALLOWED, sender.refusal))
-        added = await self._collect_variables(
+        added = await self._renderer.collect_variables(
             template, message, contact, category, sender.id, inert=message.sandbox
         )
         if isinstance(added, Retry):
             return _trace_outcome(trace, Step.RENDER, added)
         with span("render"):
-            content = await self._render_content(template, message, contact, added)
+            content = await self._renderer.render(template, message, contact, added)
             if not isinstance(content, (Failed, Retry)):
                 content = await self.channel.load_files(message, content)
-        if isinstance(content, _UnsendableContent) and message.is_digest and message.of_events:
+        if isinstance(content, UnsendableContent) and message.is_digest and message.of_events:
             text = f"Its events are sent singly. {content.detail}"
             return _trace_outcome(trace, Step.RENDER, digests.replacement_outcome(text))
         if isinstance(content, (Failed, Retry)):
@@ -244,7 +234,7 @@ class MessagePreparer(Generic[Content, Target]):
             trace.labels = msgspec.structs.replace(trace.labels, parts=parts)
         # Secrets are hidden before rendering, which can change them.
         shown = (
-            await self._render_content(template, hidden(message), contact, added)
+            await self._renderer.render(template, hidden(message), contact, added)
             if message.secrets
             else content
         )
@@ -281,98 +271,6 @@ class MessagePreparer(Generic[Content, Target]):
         providers = {one.provider for one in left_out}
         detail = "; ".join(one.detail for one in left_out)
         return Failed(left_out[0].reason, detail, providers.pop() if len(providers) == 1 else None)
-
-    async def _collect_variables(
-        self,
-        template: CompiledTemplate,
-        message: DeliveryMessage,
-        contact: Contact,
-        category: Category,
-        sender: str,
-        *,
-        inert: bool,
-    ) -> _AddedVariables | Retry:
-        """The values that Tidings adds. Links are only signed if the message can contain them."""
-        links = {"recipient_time_zone": contact.time_zone} if contact.time_zone else {}
-        named = template.named_links
-        if named or not category.required or (message.content and message.content.fill_unsubscribe_url):
-            user_id = TEST_USER if inert else contact.user_id
-            address = CHANNELS[message.channel].address_of(contact)
-            links |= self.links.build_links(user_id, category, sender, message, address, named=named)
-        if not template.provided and not message.is_digest:
-            return _AddedVariables(links, {})
-        variables = await self.provided.look_up(template, message, contact, sender)
-        if isinstance(variables, Retry):
-            return variables
-        mute_url = links.pop(MUTE_URL, None)
-        if MUTE_URL in named and MUTE_URL not in message.variables:
-            variables[MUTE_URL] = mute_url
-        return _AddedVariables(links, variables)
-
-    async def _render_content(
-        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: _AddedVariables
-    ) -> Content | Failed | Retry:
-        try:
-            if message.content is not None and message.content.fill_unsubscribe_url:
-                filled = with_link(message.content, message.channel, added.links["unsubscribe_url"])
-                message = msgspec.structs.replace(message, content=filled)
-            if message.is_digest:
-                content = await self._render_longest_digest(template, message, contact, added)
-            elif added.variables:
-                content = await self._render_with_variables(template, message, contact, added)
-            else:
-                content = await self.channel.compose(template, message, contact, added.links)
-        except UnfitText as error:
-            text = f"With the link to unsubscribe, $.content.{message.channel}{error.field} cannot be sent"
-            return Failed(Reason.RENDER_FAILED, text if message.secrets else f"{text}: {error}")
-        except RenderError as error:
-            kind = _UnsendableContent if isinstance(error, UnfitResult) else Failed
-            return kind(Reason.RENDER_FAILED, without_quoted_values(str(error), message))
-        if content is None:
-            text = f"Version {template.version} of {template.id} has no {self.channel.name} form"
-            return _UnsendableContent(Reason.TEMPLATE_LACKS_CHANNEL, text)
-        return content
-
-    async def _render_longest_digest(
-        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: _AddedVariables
-    ) -> Content | Failed | Retry | None:
-        """The content of a digest, with fewer events if the channel cannot send all."""
-        while True:
-            is_shortest = len(added.variables["events"]) <= 1
-            try:
-                content = await self._render_with_variables(template, message, contact, added)
-            except UnfitResult:
-                if is_shortest:
-                    raise
-            else:
-                if content is None or isinstance(content, (Failed, Retry)):
-                    return content
-                if self.channel.fits(message, contact, content):
-                    return content
-                if is_shortest:
-                    # A digest that cannot be replaced goes to its providers, which may cut the text.
-                    text = "The digest is too long for its channel, even with one event"
-                    return _UnsendableContent(Reason.RENDER_FAILED, text) if message.of_events else content
-            added = _AddedVariables(added.links, digests.drop_oldest_events(added.variables))
-
-    async def _render_with_variables(
-        self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: _AddedVariables
-    ) -> Content | Failed | Retry | None:
-        async def compose(variables: Variables) -> "Content | Failed | Retry | None":
-            whole = msgspec.structs.replace(message, variables={**message.variables, **variables})
-            return await self.channel.compose(template, whole, contact, added.links)
-
-        try:
-            return await compose(added.variables)
-        except RenderError as error:
-            last = error
-        locale = pick_locale(template, message.channel, (message.locale, contact.locale))
-        for variables in variants_with_defaults(added.variables, locale or template.default_locale):
-            try:
-                return await compose(variables)
-            except RenderError as error:
-                last = error
-        raise last
 
     async def _check_limits(
         self,

@@ -1,0 +1,85 @@
+"""A worker's own ledger entries, kept in memory so that it can write them to Redis again."""
+
+from collections import OrderedDict
+from collections.abc import Sequence
+
+from tidings.delivery.ledger.entries import (
+    Claim,
+    ClaimResponse,
+    Entry,
+    EntryChange,
+    EntryKey,
+    UnconfirmedSend,
+    encode_entry,
+    is_granted,
+    parse_claim_response,
+)
+from tidings.delivery.ledger.script import LedgerStep
+from tidings.delivery.outcome import ProviderAccepted
+
+MAX_REMEMBERED_ENTRIES = 10_000
+"""Entries that a process remembers, which takes 5 MB. While Redis is down, sends exist only there."""
+
+
+class LocalEntries:
+    """The latest ledger `entries` that the worker `owner` has written, from the oldest to the newest."""
+
+    def __init__(self, owner: str) -> None:
+        self._owner = owner
+        self.entries: OrderedDict[EntryKey, Entry] = OrderedDict()
+        self.sending: set[EntryKey] = set()
+        """The sends that this worker has claimed, or is claiming now."""
+
+    def stage_change(self, change: EntryChange) -> LedgerStep:
+        entry_key, entry = change.entry_key, change.entry
+        self.remember_entry(entry_key, entry)
+        if isinstance(entry, ProviderAccepted):
+            # Unlike an entry that is written again, a new record is the latest.
+            step = LedgerStep(
+                "finish" if entry_key in self.sending else "record",
+                *entry_key,
+                encode_entry(entry, self._owner),
+            )
+        else:
+            step = self._guarded_write_step(entry_key, entry)
+        if not isinstance(entry, str):
+            self.sending.discard(entry_key)
+        return step
+
+    def resolve_claim(self, claim: LedgerStep, answer: bytes, doubt: UnconfirmedSend | None) -> ClaimResponse:
+        answer = claim.earlier_send if claim.earlier_send and answer in {b"", b"kept"} else answer
+        entry_key, response = (claim.key, claim.target), parse_claim_response(answer)
+        if response is Claim.GRANTED and doubt and (answer == b"kept" or entry_key in self.entries):
+            response = doubt
+        if is_granted(response):
+            self.remember_entry(entry_key, claim.text)
+        else:
+            self.sending.discard(entry_key)
+        return response
+
+    def end_claim(self, entry_key: EntryKey, entry: Entry) -> None:
+        self.sending.discard(entry_key)
+        self.remember_entry(entry_key, entry)
+
+    def remember_entry(self, entry_key: EntryKey, entry: Entry) -> None:
+        self.entries[entry_key] = entry
+        self.entries.move_to_end(entry_key)
+        if len(self.entries) > MAX_REMEMBERED_ENTRIES:
+            self.entries.popitem(last=False)
+
+    def restore_steps(self, entry_keys: Sequence[EntryKey]) -> list[LedgerStep]:
+        """The script steps that write these entries to Redis again."""
+        return [
+            self._guarded_write_step(key, self.entries[key]) for key in entry_keys if self._can_restore(key)
+        ]
+
+    def _can_restore(self, entry_key: EntryKey) -> bool:
+        """Whether the entry is known. While a claim waits for its response, only the one before it is."""
+        return entry_key in self.entries and (
+            entry_key not in self.sending or isinstance(self.entries[entry_key], str)
+        )
+
+    def _guarded_write_step(self, entry_key: EntryKey, entry: Entry) -> LedgerStep:
+        if entry is None:
+            return LedgerStep("forget", *entry_key)
+        return LedgerStep("write", *entry_key, encode_entry(entry, self._owner))

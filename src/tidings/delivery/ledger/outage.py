@@ -1,0 +1,46 @@
+"""Decides how the ledger treats a Redis that has failed: skip it, or wait for it."""
+
+from time import monotonic
+
+from redis.exceptions import ConnectionError as RedisConnectionError
+from redis.exceptions import TimeoutError as RedisTimeoutError
+
+_TIMEOUT_ERRORS = (RedisTimeoutError, TimeoutError)
+CONNECTION_ERRORS = (RedisConnectionError, OSError)
+
+
+class RedisOutageTracker:
+    """Tracks whether Redis is down, and whether claims still wait for it, for up to `timeout` seconds.
+
+    `can_fail_over`: a replica can take over, as with Sentinel or a cluster.
+    """
+
+    def __init__(self, timeout: float, *, can_fail_over: bool) -> None:
+        self._timeout = timeout
+        self._can_fail_over = can_fail_over
+        self._down_since: float | None = None
+        self.is_unresponsive = False
+        """Whether calls fail without trying Redis, until `reset`."""
+
+    @property
+    def may_end_soon(self) -> bool:
+        """Whether Redis has been down only for a moment, for example because it restarts."""
+        return self._down_since is not None and monotonic() - self._down_since < self._timeout
+
+    def record_failure(self, error: BaseException) -> None:
+        """Decide from a failed call whether later calls skip Redis, and whether claims wait for it."""
+        is_timeout = isinstance(error, _TIMEOUT_ERRORS)
+        # A full Redis rejects writes for a long time, but still responds to reads. Do not wait for it.
+        is_down = self._can_fail_over if is_timeout else isinstance(error, CONNECTION_ERRORS)
+        self.is_unresponsive = is_timeout or (is_down and self._can_fail_over)
+        self._down_since = (self._down_since or monotonic()) if is_down else None
+
+    def record_success(self) -> None:
+        """End the outage after a successful call, unless another node of a cluster has failed meanwhile."""
+        if not self.is_unresponsive:
+            self._down_since = None
+
+    def reset(self) -> None:
+        """End the outage, so that Redis is called again."""
+        self.is_unresponsive = False
+        self._down_since = None

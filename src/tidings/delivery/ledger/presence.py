@@ -1,0 +1,24 @@
+"""The presence keys, which tell gateways that workers keep their ledger in this Redis."""
+
+from collections.abc import Sequence
+from datetime import timedelta
+
+from redis.asyncio import Redis
+
+from tidings.contracts.ledger import WORKERS_HERE
+from tidings.delivery.ledger.losses import LedgerLossDetector
+from tidings.kit.ids import now
+
+TIME_TO_RESTORE = timedelta(seconds=2)
+"""How long cancels wait after Redis was emptied, so that the other workers can write their entries too."""
+
+
+async def announce_presence(redis: Redis, losses: LedgerLossDetector, marks: Sequence[str]) -> None:
+    """Let gateways decide cancels in this Redis. A missing key only returns after its loss is noted."""
+    values = {**dict.fromkeys(marks, "1"), WORKERS_HERE: " ".join(marks) or "1"}
+    missing = [key for key, value in values.items() if not await redis.set(key, value, xx=True)]
+    if missing or losses.is_check_due:
+        await losses.check_for_losses()
+    if now() - losses.seen_empty_at > TIME_TO_RESTORE:
+        for key in missing:
+            await redis.set(key, values[key])
