@@ -112,7 +112,7 @@ async def test_released_claim_can_be_cancelled(ledger: Ledger, gateway: CancelLe
     assert await ledger.history(released) == Cancelled()
 
 
-async def test_cancelled_notification_takes_no_place_under_a_cap(redis, ledger, gateway):
+async def test_cancelled_notification_does_not_count_towards_a_cap(redis, ledger, gateway):
     """A worker checks the cap before its claim finds the cancel. Another notification passes meanwhile."""
     caps, user, cap, cancelled = FrequencyCaps(redis), uuid4(), [FrequencyCap(most=1, per="day")], uuid4()
     assert await decided(gateway, cancelled)

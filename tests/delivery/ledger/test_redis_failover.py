@@ -106,7 +106,7 @@ async def test_idle_worker_notices_a_planned_failover(servers):
 
 
 async def test_claims_give_up_if_no_replica_takes_over(servers):
-    """After its patience, a claim reports the outage, so that first deliveries continue."""
+    """After its timeout, a claim reports the outage, so that first deliveries continue."""
     (one,) = created_together(1)
     async with open_redis(servers.url) as redis, open_ledger(redis, outage_timeout=0.2) as ledger:
         await servers.kill(await servers.primary_of(key_of(redis, one)))

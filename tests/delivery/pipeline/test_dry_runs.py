@@ -135,7 +135,7 @@ async def test_dry_run_waits_for_paused_provider(
 async def test_dry_run_uses_up_no_budget(
     ways: Ways, redis: Redis, simulator: Simulator, new_message: NewMessage
 ) -> None:
-    """Dry runs do not use the last place of a day. After it is used, they say so."""
+    """Dry runs do not use the last slot of a day. After it is used, they say so."""
     settings = ways(smtp("scarce", simulator, per_day=1))
     async with open_handler(settings) as handler, open_handler(settings) as other:
         for _ in range(3):

@@ -152,7 +152,7 @@ async def test_expired_message_is_not_sent(
     assert await emails_to(simulator, address) == []
 
 
-async def test_message_that_expires_before_its_turn_is_not_sent(
+async def test_message_that_expires_while_it_waits_is_not_sent(
     *, ways: Ways, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
 ) -> None:
     """A one-time code may expire while it waits for a provider, or while another one fails."""

@@ -154,7 +154,7 @@ def test_dead_letter_if_no_device_was_reached() -> None:
     ("outcomes", "counted"), [((LATER, HELD), True), ((HELD, HELD), False), ((SENT, HELD), False)]
 )
 def test_longest_wait_of_copies_counts(outcomes: tuple[Outcome, ...], *, counted: bool) -> None:
-    """Without turns of their own, the longest wait counts. An attempt is used up if it is for any copy."""
+    """Without reserved times, the longest wait counts. An attempt is used up if it is for any copy."""
     _, settlement = concluded(*outcomes)
     assert isinstance(settlement, Delay)
     assert settlement.counted is counted

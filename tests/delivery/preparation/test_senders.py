@@ -274,7 +274,7 @@ async def test_budget_of_one_brand_blocks_no_other(
     brands: tuple[Brand, Brand],
     news: Callable[..., Any],
 ) -> None:
-    """Emails that wait for the budget of their only provider leave the worker, each with its own turn."""
+    """Emails that wait for the budget of their only provider leave the worker, each with its own time."""
     shop, bank = brands
     settings = ways(
         smtp("narrow", simulator, per_second=0.035),

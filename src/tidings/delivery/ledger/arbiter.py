@@ -38,7 +38,7 @@ log = structlog.get_logger(__name__)
 
 
 class SendClaimRequest(ClaimRequest, frozen=True, kw_only=True):
-    """A claim, with the facts that say where it has to be made."""
+    """A request to claim a send, with the facts that decide whether Redis, PostgreSQL or both grant it."""
 
     message: DeliveryMessage
     kind: DeliveryKind
@@ -46,6 +46,7 @@ class SendClaimRequest(ClaimRequest, frozen=True, kw_only=True):
 
     @property
     def may_go_without_redis(self) -> bool:
+        """Whether the message may be sent while Redis is down, because no worker can have sent it before."""
         return self.kind is DeliveryKind.FIRST if self.at_most_once else self.kind.is_first
 
     @property
@@ -58,7 +59,7 @@ class SendClaimRequest(ClaimRequest, frozen=True, kw_only=True):
 
 
 class ClaimArbiter:
-    """The delivery ledger, together with the claims in PostgreSQL."""
+    """Decides whether a worker may send: in Redis, and in PostgreSQL if Redis is down or has lost data."""
 
     def __init__(self, ledger: Ledger, gateway: GatewayClaims, halted: HaltedBroadcasts) -> None:
         self.ledger = ledger
@@ -68,7 +69,7 @@ class ClaimArbiter:
     async def history(
         self, notification_id: UUID
     ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
-        """Like `Ledger.history`, with the sends that only PostgreSQL knows, if the gateway responds."""
+        """Read a notification's earlier sends from Redis, and from PostgreSQL if the gateway responds."""
         entries = await self.ledger.entries(notification_id)
         try:
             stored = await self._gateway.entries(notification_id)
@@ -82,15 +83,18 @@ class ClaimArbiter:
         return parse_history(entries)
 
     async def record_and_claim(
-        self, changes: Sequence[EntryChange], wanted: Sequence[SendClaimRequest] = ()
+        self, changes: Sequence[EntryChange], requests: Sequence[SendClaimRequest] = ()
     ) -> Sequence[ClaimResponse | LedgerUnavailable]:
-        """Change entries and claim sends. Returns the response to each claim."""
+        """Record finished sends and claim new ones, also in PostgreSQL where Redis cannot decide alone.
+
+        Returns the response to each claim.
+        """
         has_ended = self._gateway.queue_ended_claims(changes)
-        responses = list(await self.ledger.record_and_claim(changes, wanted))
-        if any(send.message.priority is Priority.BULK for send in wanted):
+        responses = list(await self.ledger.record_and_claim(changes, requests))
+        if any(send.message.priority is Priority.BULK for send in requests):
             await self.halted.refresh()
         confirming = {}
-        for index, (send, response) in enumerate(zip(wanted, responses, strict=True)):
+        for index, (send, response) in enumerate(zip(requests, responses, strict=True)):
             if isinstance(response, LedgerUnavailable):
                 if send.may_go_without_redis:
                     granted = self.ledger.claim_locally(send.entry_key, send.provider)
@@ -98,18 +102,20 @@ class ClaimArbiter:
             elif (send.before or self._needs_database(send)) and is_granted(response):
                 confirming[index] = self._confirm_claim(send, response, outage=None)
         if confirming:
-            for index, response in zip(confirming, await asyncio.gather(*confirming.values()), strict=True):
+            confirmed = await asyncio.gather(*confirming.values())
+            for index, response in zip(confirming, confirmed, strict=True):
                 responses[index] = response
         elif has_ended:
             await self._gateway.try_saving_ended_claims()
         return responses
 
     def abandon(self, entry_key: EntryKey, unconfirmed: UnconfirmedSend) -> None:
-        """See `Ledger.abandon`."""
+        """Give up the claim of an interrupted send in both stores, and note that it may have arrived."""
         self.ledger.abandon(entry_key, unconfirmed)
         self._gateway.queue_ended_claims([EntryChange(entry_key, unconfirmed)])
 
     def _needs_database(self, send: SendClaimRequest) -> bool:
+        """Whether PostgreSQL must confirm a claim, because Redis may lack a cancel or an earlier send."""
         if send.kind is DeliveryKind.REPEAT:
             return False
         if send.at_most_once and send.kind is not DeliveryKind.FIRST:
@@ -144,6 +150,7 @@ class ClaimArbiter:
         *,
         in_doubt: bool,
     ) -> ClaimResponse:
+        """Claim a send in PostgreSQL through the gateway, and merge the response with that of Redis."""
         notification_id = send.message.notification_id
         _, target = send.entry_key
         try:
@@ -162,7 +169,7 @@ class ClaimArbiter:
         return stored
 
     async def _may_have_lost_claim(self, send: SendClaimRequest) -> bool:
-        """Whether the only trace of an earlier send may be lost."""
+        """Whether Redis may have lost an earlier claim of a message that must not be sent twice."""
         if not send.at_most_once or not send.may_have_begun:
             return False
         return send.message.begins_at < await self.ledger.last_lost_at()
@@ -172,7 +179,7 @@ class ClaimArbiter:
 async def open_arbiter(
     channel: str, ledger: Ledger, gateway: ServiceHttp | None
 ) -> AsyncIterator[ClaimArbiter]:
-    """The arbiter of a worker. Without a `gateway`, only Redis decides."""
+    """Open a worker's arbiter of claims, and run its jobs. Without a `gateway`, only Redis decides."""
     claims = GatewayClaims(gateway)
     halted = HaltedBroadcasts(gateway)
     async with Jobs(channel, [claims.job(), halted.job()]).running():

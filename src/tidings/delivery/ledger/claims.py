@@ -67,7 +67,7 @@ log = structlog.get_logger(__name__)
 
 
 class SendClaim:
-    """The claim of one address or device during one attempt.
+    """Tracks the exclusive right to send to one address or device, from its request to the recorded result.
 
     `before` is an earlier send with an unknown outcome, from the history of the message. `check` repeats the
     checks of the message. `on_granted` is called before the body can be sent.
@@ -88,9 +88,13 @@ class SendClaim:
         on_granted: Callable[[], None],
     ) -> None:
         self._on_granted = on_granted
-        self._check, self._checked_at, self._is_attempt_unconfirmed = check, checked_at, False
+        self._check = check
+        self._checked_at = checked_at
+        self._is_attempt_unconfirmed = False
         self._arbiter = arbiter
-        self._id, self._key, self._outbound = outbound.message.notification_id, key, outbound
+        self._id = outbound.message.notification_id
+        self._key = key
+        self._outbound = outbound
         self.entry_key = entry_key_of(self._id, key)
         self.policy = when_ambiguous
         self._expires_at = outbound.message.expires_at
@@ -113,7 +117,10 @@ class SendClaim:
 
     @property
     def retry_window(self) -> float:
-        """See `Send.retry_window`. A repetition may be the first request that arrives, so the expiry applies."""
+        """For how many more seconds a request with an unknown outcome may be repeated.
+
+        A repetition may be the first request that arrives, so the message's expiry applies.
+        """
         left = inf if self._expires_at is None else (self._expires_at - now()).total_seconds()
         return min(left, FAIL_OVER_SECONDS) if self.policy is WhenAmbiguous.FAIL_OVER else left
 
@@ -127,13 +134,15 @@ class SendClaim:
     def plan_ledger_step(
         self, provider: Provider[Any, Any], *, in_batch: bool
     ) -> SendClaimRequest | EntryChange | Outcome | None:
-        """The step in the ledger before `provider` gets the body: a claim, its move, or none.
+        """Decide what to write to the ledger before `provider` gets the message.
 
-        Returns an outcome if the provider must not get the message.
+        Returns a request for a new claim, a change of the claim's provider, or None if the entry is up to
+        date. Returns an outcome if the provider must not get the message.
         """
         if self.has_expired_for(provider):
             return Expired()
-        if provider.idempotent and (earlier := self._unconfirmed or self._before):
+        earlier = self._unconfirmed or self._before
+        if provider.idempotent and earlier:
             # The new entry replaces the earlier one, and must not claim that the key covers that send.
             in_batch = in_batch or not earlier.had_key_at(provider.name)
         if self._provider == provider.name and self._in_batch[provider.name] == in_batch:
@@ -159,7 +168,7 @@ class SendClaim:
     def handle_response(
         self, response: ClaimResponse | LedgerUnavailable, provider: Provider[Any, Any]
     ) -> Outcome | None:
-        """Take note of the response to the claim.
+        """Apply the ledger's response to the claim. Returns None if the message may be sent.
 
         Returns an outcome if the message must not be sent: it was sent before, may have been, is being sent,
         or was cancelled. The claim then needs a `release`.
@@ -183,54 +192,62 @@ class SendClaim:
                 return Sent(response, repeated=True)
             case _:
                 return _DENIED_CLAIM_OUTCOMES[response]
-        self._provider, self._claimed = provider.name, True
+        self._provider = provider.name
+        self._claimed = True
         self._on_granted()
         return stopped
 
     def needs_recheck(self) -> bool:
-        """Whether the checks of the message are too old, or a claim has waited for Redis since."""
+        """Whether consent and limits were checked too long ago, or a claim has waited for Redis since."""
         return self._checked_at < max(monotonic() - FRESH_SECONDS, self._arbiter.ledger.waited_at)
 
     async def recheck(self) -> Outcome | None:
-        """The outcome if the message must not be sent after its wait. The claim then needs a `release`."""
-        if (stopped := await self._check()) and self._is_attempt_unconfirmed and self._unconfirmed:
+        """Check the recipient, limits and expiry again after a wait.
+
+        Returns an outcome if the message must not be sent. The claim then needs a `release`.
+        """
+        stopped = await self._check()
+        if stopped and self._is_attempt_unconfirmed and self._unconfirmed:
             # This attempt may have arrived, so it counts, and the next one reads the history.
             return Retry(Reason.OUTCOME_UNKNOWN, NO_RESPONSE.format(provider=self._unconfirmed.provider))
         return stopped
 
     def note_provider_error(self, refused: Refused) -> None:
-        """Take note of a provider's error, after which the message may have arrived."""
+        """Remember the send as unconfirmed, if the message may have arrived despite this error."""
         if refused.may_have_arrived or (refused.owner is ErrorOwner.AMBIGUOUS and not refused.of_batch):
-            self._unconfirmed, self._is_attempt_unconfirmed = (
-                self._as_unconfirmed_send(refused.provider),
-                True,
-            )
+            self._unconfirmed = self._as_unconfirmed_send(refused.provider)
+            self._is_attempt_unconfirmed = True
 
-    def finish_accepted(self, answer: ProviderAccepted) -> ProviderAccepted:
-        """The record that ends the claim, with additional details for the timeline."""
-        self._claimed, detail = False, answer.detail
+    def finish_accepted(self, response: ProviderAccepted) -> ProviderAccepted:
+        """End the claim after a provider has accepted the message. Returns the record for the ledger.
+
+        The record has additional details for the timeline.
+        """
+        self._claimed = False
+        detail = response.detail
         if self._resend_reason:
             remark = f"{SENT_AGAIN}{self._resend_reason}, so it may have arrived before]"
             detail = f"{(detail or '')[: DETAIL_CHARS - len(remark) - 1]} {remark}".strip()
-        return structs.replace(answer, detail=detail, attempt=self._attempt, apart=self._outbound.apart)
+        return structs.replace(response, detail=detail, attempt=self._attempt, apart=self._outbound.apart)
 
     def changes_for(self, record: ProviderAccepted) -> list[EntryChange]:
-        """The entries that store a record in the ledger."""
+        """The ledger updates that record an accepted message, and its copies that are still to be sent."""
         changes = [EntryChange(self.entry_key, record)]
-        if due := [key for key in record.apart if not isinstance(self._outbound.copies[key], Failed)]:
+        due = [key for key in record.apart if not isinstance(self._outbound.copies[key], Failed)]
+        if due:
             second = structs.replace(record, deferred=tuple(due))
             changes.append(EntryChange(entry_key_of(self._id, COPIES_FOLLOW), second))
         return changes
 
-    async def finish_unaccepted(self, answer: Refused | Held) -> ProviderAccepted | Refused | Held:
+    async def finish_unaccepted(self, response: Refused | Held) -> ProviderAccepted | Refused | Held:
         """End the claim of a message that no provider has accepted. A receipt may prove that one has."""
         await self.release()
-        if isinstance(answer, Refused) and answer.owner is ErrorOwner.AMBIGUOUS:
-            return await self._find_confirmed_send() or answer
-        return answer
+        if isinstance(response, Refused) and response.owner is ErrorOwner.AMBIGUOUS:
+            return await self._find_confirmed_send() or response
+        return response
 
     async def release(self) -> None:
-        """Give the claim back, if there is one. The ledger keeps the doubt about an earlier send."""
+        """Release the claim, if there is one. An unconfirmed send stays in the ledger."""
         if self._claimed:
             self._claimed = False
             await self._arbiter.record_and_claim([EntryChange(self.entry_key, self._unconfirmed)])
@@ -241,10 +258,11 @@ class SendClaim:
             self._arbiter.abandon(self.entry_key, self._as_unconfirmed_send(self._provider))
 
     def _as_unconfirmed_send(self, provider: str) -> UnconfirmedSend:
+        """The ledger entry which says that this attempt may have reached `provider`."""
         return UnconfirmedSend(provider, self._attempt, self._in_batch.get(provider, False))
 
     async def _find_confirmed_send(self) -> ProviderAccepted | None:
-        """The send, if a receipt has proven it while the provider was not responding."""
+        """Look up whether a delivery receipt has confirmed the send while the provider was not responding."""
         try:
             history = await self._arbiter.ledger.history(self._id)
         except LedgerUnavailable:
@@ -255,7 +273,10 @@ class SendClaim:
     def _check_resend_policy(
         self, earlier: UnconfirmedSend, why: str, provider: Provider[Any, Any]
     ) -> Outcome | None:
-        """Allow a send after an `earlier` one that may have arrived, unless the template forbids it."""
+        """Decide whether to send again after an `earlier` send that may have arrived.
+
+        Returns None to send, or the outcome if the template's `when_ambiguous` forbids it.
+        """
         self._unconfirmed = earlier
         if provider.idempotent and earlier.had_key_at(provider.name):
             return None  # the provider itself ignores this send if the earlier one arrived
@@ -275,6 +296,6 @@ def unknown_outcome(policy: WhenAmbiguous, detail: str, provider: str | None) ->
 
 
 def retry_for_ledger_outage(error: LedgerUnavailable) -> Retry:
-    """Wait for Redis or the gateway without using up an attempt."""
+    """The retry for a message while Redis or the gateway is down. It uses up no attempt."""
     detail = f"The delivery ledger cannot tell whether this message may be sent: {error}"
     return Retry(Reason.SERVICE_UNAVAILABLE, detail, after=LEDGER_DOWN_SECONDS, counted=False)

@@ -28,7 +28,7 @@ FORGOTTEN: Final = Failed(
 
 
 class Claim(Enum):
-    """The responses to a claim that have no details."""
+    """The ledger's simple responses to a worker that wants to send: granted, or the reason why not."""
 
     GRANTED = auto()
     BUSY = auto()
@@ -53,7 +53,7 @@ class AbandonedClaim:
 
 @dataclass(frozen=True, slots=True)
 class UnconfirmedSend:
-    """A body was sent by `provider`, and the response is unknown.
+    """A send that may have arrived: `provider` was given the body, but its response is unknown.
 
     `attempt` is 0 if the ledger does not know it. `in_batch`: this send or an earlier one may have arrived
     without the message's own idempotency key, for example because it shared a request.
@@ -64,15 +64,15 @@ class UnconfirmedSend:
     in_batch: bool = False
 
     def had_key_at(self, provider: str) -> bool:
-        """Whether `provider` has seen the message's own idempotency key, if the message has arrived."""
+        """Whether this send gave `provider` the message's idempotency key, so that it detects a duplicate."""
         return provider == self.provider and not self.in_batch
 
 
 ClaimResponse = Claim | AbandonedClaim | UnconfirmedSend | ProviderAccepted
 """The ledger's response to a claim.
 
-`AbandonedClaim` and `UnconfirmedSend` grant it, and name the provider of an earlier send that may have arrived.
-`ProviderAccepted` rejects it, because the message was sent before.
+`AbandonedClaim` and `UnconfirmedSend` grant it, and name the provider of an earlier send that may have
+arrived. `ProviderAccepted` rejects it, because the message was sent before.
 """
 
 Entry = ProviderAccepted | UnconfirmedSend | str | None
@@ -84,19 +84,22 @@ EntryKey = tuple[str, str]
 
 
 def entry_key_of(notification_id: UUID, target: str) -> EntryKey:
-    """The key of a send in the ledger."""
+    """The Redis key and hash field under which the ledger stores a send."""
     return ledger_key(notification_id), target
 
 
 class EntryChange(msgspec.Struct, frozen=True):
-    """A new entry for a send that this process has claimed: its outcome, another provider, or None."""
+    """An update of a claimed send's ledger entry: its outcome, the next provider, or None to release it."""
 
     entry_key: EntryKey
     entry: Entry
 
 
 class ClaimRequest(msgspec.Struct, frozen=True):
-    """A send whose body is about to leave. `before` is the entry in its `history`."""
+    """A request for the exclusive right to send to one address or device through `provider`.
+
+    `before` is an earlier send to that target with an unknown outcome.
+    """
 
     entry_key: EntryKey
     provider: str
@@ -104,23 +107,27 @@ class ClaimRequest(msgspec.Struct, frozen=True):
 
 
 def is_granted(response: ClaimResponse) -> bool:
+    """Whether the ledger's response gives this worker the claim."""
     return response is Claim.GRANTED or isinstance(response, AbandonedClaim | UnconfirmedSend)
 
 
 def unconfirmed_send_in(response: ClaimResponse) -> UnconfirmedSend | None:
-    """The earlier send with an unknown outcome that a claim has met."""
+    """The earlier send with an unknown outcome that the response to a claim reports, if any."""
     if isinstance(response, AbandonedClaim):
         return UnconfirmedSend(response.provider, in_batch=response.in_batch)
     return response if isinstance(response, UnconfirmedSend) else None
 
 
 def provider_label(provider: str, *, in_batch: bool) -> str:
-    """The provider as entries name it. Workers that know no batches take a batch for another provider."""
+    """The provider's name in a ledger entry, with a suffix if the message is sent in a batch.
+
+    Older workers that do not know batches treat that label as another provider.
+    """
     return provider + IN_BATCH if in_batch else provider
 
 
 def encode_entry(entry: ProviderAccepted | UnconfirmedSend | str, owner: str) -> str:
-    """The text of an entry that the worker `owner` writes."""
+    """Encode a ledger entry of the worker `owner` as the text that Redis stores."""
     if isinstance(entry, ProviderAccepted):
         return "sent " + msgspec.json.encode(entry).decode()
     if isinstance(entry, str):
@@ -129,7 +136,7 @@ def encode_entry(entry: ProviderAccepted | UnconfirmedSend | str, owner: str) ->
 
 
 def parse_send(text: bytes) -> ProviderAccepted | UnconfirmedSend:
-    """The send in an entry. The send of a current claim is still unconfirmed."""
+    """Parse the text of a ledger entry. A send that is still claimed counts as unconfirmed."""
     if text.startswith(b"sent "):
         return msgspec.json.decode(text.removeprefix(b"sent "), type=ProviderAccepted)
     verb, *attempt, name = text.decode().split(" ")
@@ -138,25 +145,29 @@ def parse_send(text: bytes) -> ProviderAccepted | UnconfirmedSend:
     return UnconfirmedSend(name.removesuffix(IN_BATCH), number, name.endswith(IN_BATCH))
 
 
-def parse_claim_response(answer: bytes) -> ClaimResponse:
-    """The response to a claim, as the script returns it."""
-    if not answer:
+def parse_claim_response(reply: bytes) -> ClaimResponse:
+    """Parse the reply of Redis or the gateway to a claim."""
+    if not reply:
         return Claim.GRANTED
-    if answer.startswith((b"sent ", b"unsure ")):
-        return parse_send(answer)
-    if answer.startswith(b"abandoned "):
-        name = answer.removeprefix(b"abandoned ").decode()
+    if reply.startswith((b"sent ", b"unsure ")):
+        return parse_send(reply)
+    if reply.startswith(b"abandoned "):
+        name = reply.removeprefix(b"abandoned ").decode()
         return AbandonedClaim(name.removesuffix(IN_BATCH), name.endswith(IN_BATCH))
-    return Claim.__members__.get(answer.partition(b" ")[0].decode().upper(), Claim.GRANTED)
+    return Claim.__members__.get(reply.partition(b" ")[0].decode().upper(), Claim.GRANTED)
 
 
 def parse_history(
     entries: Mapping[str, bytes],
 ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
-    """The sends among the entries of a notification; without any, what bars them."""
+    """Parse a notification's ledger entries into its sends, by address or device.
+
+    If it has no sends and was cancelled or replaced, that outcome is returned instead.
+    """
     marks = {COPIES_FOLLOW, CANCELLED, REPLACED}
     # A send that was not claimed in Redis can stand beside a cancel. In that case, the cancel came too late.
-    if sends := {target: parse_send(entry) for target, entry in entries.items() if target not in marks}:
+    sends = {target: parse_send(entry) for target, entry in entries.items() if target not in marks}
+    if sends:
         return sends
     if CANCELLED in entries:
         return Cancelled()

@@ -24,12 +24,14 @@ from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.jobs import Job, Wakeup
 
 _Operation = NewClaim | UUID | None
-"""A claim, the id of a notification whose entries are wanted, or None to store only the noted ends."""
+"""A claim, the id of a notification whose entries are wanted, or None to store only the ended claims."""
 _Result = str | dict[str, str] | None
 
 
 class GatewayClaims:
-    """The claims of one worker process. If the gateway misses the end of one, a later request repeats it.
+    """Claims a worker's sends in PostgreSQL through the gateway, if Redis cannot decide alone.
+
+    If the gateway misses the end of a claim, a later request repeats it.
 
     All calls raise `RemoteUnavailable` if the gateway or its database is not responding.
     """
@@ -44,7 +46,7 @@ class GatewayClaims:
         self._unsaved = Wakeup()
 
     def job(self) -> Job:
-        """The job that stores the ends of claims which the gateway has missed."""
+        """The background job that sends ended claims to the gateway, until it has stored them."""
         return Job(
             "claims",
             self._save_ended_claims,
@@ -53,28 +55,32 @@ class GatewayClaims:
             waits="claims_wait",
         )
 
-    async def claim(self, wanted: NewClaim) -> ClaimResponse | None:
+    async def claim(self, request: NewClaim) -> ClaimResponse | None:
         """Claim a send. Returns None without a gateway that decides claims."""
-        entry_key = entry_key_of(wanted.notification_id, wanted.target)
+        entry_key = entry_key_of(request.notification_id, request.target)
         # The claim also needs its end if only the response is lost.
-        self._open[entry_key] = wanted
-        answer = await self._requests.add(wanted)
-        response = parse_claim_response(answer.encode()) if isinstance(answer, str) else None
+        self._open[entry_key] = request
+        result = await self._requests.add(request)
+        response = parse_claim_response(result.encode()) if isinstance(result, str) else None
         if response is None or not is_granted(response):
             del self._open[entry_key]
         return response
 
     async def entries(self, notification_id: UUID) -> dict[str, bytes]:
-        """The entries of a notification's sends, by target."""
+        """Read a notification's ledger entries from PostgreSQL, by address or device."""
         found = await self._requests.add(notification_id)
         return {target: entry.encode() for target, entry in found.items()} if isinstance(found, dict) else {}
 
     def queue_ended_claims(self, changes: Sequence[EntryChange]) -> bool:
-        """Note the changes that end claims in PostgreSQL. Returns whether there are any."""
+        """Queue the changes that end claims in PostgreSQL for the next request. Returns whether any does."""
+        if not self._open:
+            return False
         has_ended = False
-        for change in changes if self._open else ():
-            is_move = isinstance(change.entry, str)
-            if not is_move and (claim := self._open.pop(change.entry_key, None)):
+        for change in changes:
+            if isinstance(change.entry, str):  # the claim only moves to another provider
+                continue
+            claim = self._open.pop(change.entry_key, None)
+            if claim:
                 earlier = self._ended.get(change.entry_key)
                 entry = encode_entry(change.entry, self._owner) if change.entry else None
                 entry = entry or (earlier.entry if earlier else None)
@@ -84,18 +90,20 @@ class GatewayClaims:
         return has_ended
 
     async def try_saving_ended_claims(self) -> None:
-        """Store the noted ends now, unless the gateway is not responding."""
+        """Send the ended claims to the gateway now. If it is not responding, they stay queued."""
         with suppress(RemoteUnavailable):
             await self._save_ended_claims()
 
     async def _save_ended_claims(self) -> bool:
+        """Send a batch of ended claims to the gateway. Returns whether more are queued."""
         if self._ended:
             await self._requests.add(None)
         return bool(self._ended)
 
-    async def _send_batch(self, steps: list[_Operation]) -> Sequence[_Result | RemoteUnavailable]:
-        claims = [step for step in steps if isinstance(step, NewClaim)]
-        histories = [step for step in steps if isinstance(step, UUID)]
+    async def _send_batch(self, operations: list[_Operation]) -> Sequence[_Result | RemoteUnavailable]:
+        """Send new claims, ended claims and history queries to the gateway in one request."""
+        claims = [operation for operation in operations if isinstance(operation, NewClaim)]
+        histories = [operation for operation in operations if isinstance(operation, UUID)]
         # The end of an earlier claim must not arrive after a new claim of the same send.
         entry_keys = [
             *(entry_key_of(one.notification_id, one.target) for one in claims),
@@ -113,22 +121,23 @@ class GatewayClaims:
         if response is None:
             # During an upgrade, the next request may reach a gateway that can store the ends.
             unsaved = RemoteUnavailable("The gateway cannot store claims") if ended else None
-            return [unsaved if step is None else None for step in steps]
+            return [unsaved if operation is None else None for operation in operations]
         for entry_key, saved in ended.items():
             if self._ended[entry_key] is saved:
                 del self._ended[entry_key]
-        answers: dict[_Operation, _Result] = {}
-        answers.update(zip(claims, response.claims, strict=True))
-        answers.update(zip(histories, response.histories, strict=True))
-        return [answers.get(step) for step in steps]
+        results: dict[_Operation, _Result] = {}
+        results.update(zip(claims, response.claims, strict=True))
+        results.update(zip(histories, response.histories, strict=True))
+        return [results.get(operation) for operation in operations]
 
     async def _post_request(self, request: ClaimsRequest) -> ClaimsResponse | None:
+        """Post claims to the gateway. Returns None if there is no gateway, or if it is too old for claims."""
         if self._gateway is None:
             return None
         try:
-            answer = await self._gateway.call("POST", CLAIMS_PATH, body=request)
+            response = await self._gateway.call("POST", CLAIMS_PATH, body=request)
         except RemoteProblem as error:
             if error.problem.status == HTTPStatus.NOT_FOUND:  # a gateway of release 1.0
                 return None
             raise RemoteUnavailable(f"The gateway rejects claims: {error}") from error
-        return answer.read(ClaimsResponse)
+        return response.read(ClaimsResponse)

@@ -21,7 +21,10 @@ WAIT_SECONDS: Final = 0.1
 
 
 class HaltedBroadcasts:
-    """The `request_ids` of such broadcasts. The gateway is only asked while `bulk` messages are sent."""
+    """Caches the `request_ids` of paused and stopped broadcasts whose notifications are not cancelled yet.
+
+    The gateway is only polled while `bulk` messages are sent.
+    """
 
     def __init__(self, gateway: ServiceHttp | None) -> None:
         self.request_ids: set[str] = set()
@@ -32,13 +35,13 @@ class HaltedBroadcasts:
         self._is_loaded = asyncio.Event()
 
     def job(self) -> Job:
-        """The job that loads the list."""
+        """The background job that loads the paused and stopped broadcasts from the gateway."""
         return Job(
             "halted_broadcasts", self._load_request_ids, wakeup=self._wakeup, waits="halted_broadcasts_wait"
         )
 
     async def refresh(self) -> None:
-        """Have the list loaded again, at most once a second. Only wait for it if it is outdated."""
+        """Reload the halted broadcasts, at most once a second. Only wait for that if the list is outdated."""
         age = monotonic() - self._requested_at
         if age > REFRESH_SECONDS:
             self._requested_at = monotonic()
@@ -50,6 +53,7 @@ class HaltedBroadcasts:
             await is_set_within(self._is_loaded, self._wait_until - monotonic())
 
     async def _load_request_ids(self) -> None:
+        """Load the halted broadcasts from the gateway. If that fails, the previous list stays."""
         if self._gateway is not None:
             with suppress(RemoteUnavailable, RemoteProblem):  # a gateway of release 1.0 lacks the route
                 response = await self._gateway.call("GET", CLAIMS_PATH + HALTED_PATH)

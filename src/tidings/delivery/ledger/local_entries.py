@@ -31,26 +31,33 @@ class LocalEntries:
         """The sends that this worker has claimed, or is claiming now."""
 
     def stage_change(self, change: EntryChange) -> LedgerStep:
-        entry_key, entry = change.entry_key, change.entry
+        """Apply a change to the entries in memory, and return the script step that writes it to Redis."""
+        entry_key = change.entry_key
+        entry = change.entry
         self.remember_entry(entry_key, entry)
         if isinstance(entry, ProviderAccepted):
             # Unlike an entry that is written again, a new record is the latest.
-            step = LedgerStep(
-                "finish" if entry_key in self.sending else "record",
-                *entry_key,
-                encode_entry(entry, self._owner),
-            )
+            text = encode_entry(entry, self._owner)
+            step = LedgerStep("finish" if entry_key in self.sending else "record", *entry_key, text)
         else:
             step = self._guarded_write_step(entry_key, entry)
         if not isinstance(entry, str):
             self.sending.discard(entry_key)
         return step
 
-    def resolve_claim(self, claim: LedgerStep, answer: bytes, doubt: UnconfirmedSend | None) -> ClaimResponse:
-        answer = claim.earlier_send if claim.earlier_send and answer in {b"", b"kept"} else answer
-        entry_key, response = (claim.key, claim.target), parse_claim_response(answer)
-        if response is Claim.GRANTED and doubt and (answer == b"kept" or entry_key in self.entries):
-            response = doubt
+    def resolve_claim(
+        self, claim: LedgerStep, reply: bytes, earlier: UnconfirmedSend | None
+    ) -> ClaimResponse:
+        """Turn Redis's reply to a claim into its response, and remember the claim if it is granted.
+
+        `earlier` is an unconfirmed send that this worker knows of, and that Redis may lack.
+        """
+        if claim.earlier_send and reply in {b"", b"kept"}:
+            reply = claim.earlier_send
+        entry_key = (claim.key, claim.target)
+        response = parse_claim_response(reply)
+        if response is Claim.GRANTED and earlier and (reply == b"kept" or entry_key in self.entries):
+            response = earlier
         if is_granted(response):
             self.remember_entry(entry_key, claim.text)
         else:
@@ -58,10 +65,12 @@ class LocalEntries:
         return response
 
     def end_claim(self, entry_key: EntryKey, entry: Entry) -> None:
+        """Replace a claim in memory with the entry that remains after it."""
         self.sending.discard(entry_key)
         self.remember_entry(entry_key, entry)
 
     def remember_entry(self, entry_key: EntryKey, entry: Entry) -> None:
+        """Store an entry in memory, and evict the oldest one if there are too many."""
         self.entries[entry_key] = entry
         self.entries.move_to_end(entry_key)
         if len(self.entries) > MAX_REMEMBERED_ENTRIES:
@@ -74,12 +83,13 @@ class LocalEntries:
         ]
 
     def _can_restore(self, entry_key: EntryKey) -> bool:
-        """Whether the entry is known. While a claim waits for its response, only the one before it is."""
+        """Whether memory has the current entry. While a claim is pending, it only has the previous one."""
         return entry_key in self.entries and (
             entry_key not in self.sending or isinstance(self.entries[entry_key], str)
         )
 
     def _guarded_write_step(self, entry_key: EntryKey, entry: Entry) -> LedgerStep:
+        """The script step that writes or deletes an entry, unless Redis may have a newer one."""
         if entry is None:
             return LedgerStep("forget", *entry_key)
         return LedgerStep("write", *entry_key, encode_entry(entry, self._owner))

@@ -60,7 +60,10 @@ return {read('began_at'), read('changed_at'), read('lost_at'), absent_since}
 
 
 class LedgerLossDetector:
-    """The last losses of one Redis, as the worker `owner` sees them. They concern the messages due before."""
+    """Detects when Redis may have lost ledger entries, through a restart, a failover or eviction.
+
+    A loss concerns the messages that were due before it. `owner` is the id of this worker.
+    """
 
     def __init__(self, redis: Redis, owner: str) -> None:
         self._redis = redis
@@ -74,6 +77,7 @@ class LedgerLossDetector:
 
     @property
     def is_check_due(self) -> bool:
+        """Whether it is time to check Redis for lost data again."""
         return self._next_check_at <= now()
 
     def suspect_loss(self) -> None:
@@ -82,14 +86,14 @@ class LedgerLossDetector:
         self._next_check_at = _NEVER
 
     async def check_for_losses(self) -> datetime | None:
-        """Ask each primary. Returns when one of them last may have lost a claim that no worker remembers.
+        """Check each Redis primary. Returns when one last may have lost a claim that no worker remembers.
 
         Returns None while other workers may still be writing their entries again.
         """
         primaries = await primaries_by_presence_key(self._redis)
-        servers = {mark: await _read_server_info(server) for mark, server in primaries.items()}
-        times = [await self._update_loss_record(mark, server) for mark, server in servers.items()]
-        began_at, changed_at, lost_at, absent_since = (max(one[place] for one in times) for place in range(4))
+        servers = {key: await _read_server_info(server) for key, server in primaries.items()}
+        times = [await self._update_loss_record(key, server) for key, server in servers.items()]
+        began_at, changed_at, lost_at, absent_since = (max(row[index] for row in times) for index in range(4))
         if self._began_at is None:
             self.suspected_at = changed_at
         elif began_at > self._began_at:
@@ -102,18 +106,23 @@ class LedgerLossDetector:
 
     async def deregister_worker(self) -> None:
         """Note that this worker stops, and that Redis has all its entries."""
-        for mark in await primaries_by_presence_key(self._redis):
-            await self._redis.hdel(losses_key(mark), self._field)
+        for presence_key in await primaries_by_presence_key(self._redis):
+            await self._redis.hdel(losses_key(presence_key), self._field)
 
-    async def _update_loss_record(self, mark: str, server: dict[str, Any]) -> list[datetime]:
-        # Workers of release 1.0 only wrote the mark, so a missing hash beside it is no loss.
+    async def _update_loss_record(self, presence_key: str, server: dict[str, Any]) -> list[datetime]:
+        """Compare a primary's run id and evictions with those stored on it, and register this worker there.
+
+        Returns four times: when its data began, when it last changed its process or evicted keys, when it
+        last lost data, and since when a worker has not reconnected.
+        """
+        # Workers of release 1.0 only wrote the presence key, so a missing hash beside it is not a loss.
         may_inherit = self._began_at is None
         moment = now().isoformat()
         times = await self._redis.eval(
             _COMPARE,
             2,
-            losses_key(mark),
-            mark,
+            losses_key(presence_key),
+            presence_key,
             self._field,
             str(server.get("run_id")),
             server.get("evicted_keys", 0),
@@ -125,7 +134,7 @@ class LedgerLossDetector:
 
 
 async def primaries_by_presence_key(redis: Redis) -> dict[str, Redis]:
-    """Each primary, by the key with which workers show their presence there."""
+    """Each Redis primary, by the key that workers write there to show that they use it."""
     if type(redis) is not Cluster:
         return {WORKERS_HERE: redis}
     primaries = await redis.primaries()
@@ -133,6 +142,7 @@ async def primaries_by_presence_key(redis: Redis) -> dict[str, Redis]:
 
 
 async def _read_server_info(server: Redis) -> dict[str, Any]:
+    """The result of Redis's INFO command; empty if the command is not allowed."""
     with suppress(ResponseError):  # the user may not run INFO
         return dict(await server.info())
     return {}

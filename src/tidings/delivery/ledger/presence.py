@@ -13,9 +13,13 @@ TIME_TO_RESTORE = timedelta(seconds=2)
 """How long cancels wait after Redis was emptied, so that the other workers can write their entries too."""
 
 
-async def announce_presence(redis: Redis, losses: LedgerLossDetector, marks: Sequence[str]) -> None:
-    """Let gateways decide cancels in this Redis. A missing key only returns after its loss is noted."""
-    values = {**dict.fromkeys(marks, "1"), WORKERS_HERE: " ".join(marks) or "1"}
+async def announce_presence(redis: Redis, losses: LedgerLossDetector, node_keys: Sequence[str]) -> None:
+    """Write the keys that tell gateways that workers use this Redis, so that it can decide cancels.
+
+    `node_keys` has a key for each primary of a cluster. A missing key is only written again after its loss is
+    recorded.
+    """
+    values = {**dict.fromkeys(node_keys, "1"), WORKERS_HERE: " ".join(node_keys) or "1"}
     missing = [key for key, value in values.items() if not await redis.set(key, value, xx=True)]
     if missing or losses.is_check_due:
         await losses.check_for_losses()

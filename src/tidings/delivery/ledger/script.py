@@ -68,12 +68,13 @@ return answers
 
 
 class LedgerStep(msgspec.Struct):
-    """A change of one entry: the `target` in the hash `key`.
+    """One operation of the ledger's Lua script, on the field `target` of the Redis hash `key`.
 
     The `text` of a `claim` is the provider, and that of `record`, `finish` and `write` the new entry.
     `finish` records the end of a claim, whose expiry stays. `forget` deletes a claim of this worker. `write`
     and `forget` do not replace entries that may be newer. `bar` only writes if the hash has no other field.
-    In a cluster, a step may run although its call fails. `earlier_send` keeps its answer, which a repeat cannot give.
+    In a cluster, a step may run although its call fails. If it found an unconfirmed send, `earlier_send`
+    keeps that reply, which a retry would not get.
     """
 
     verb: Literal["claim", "record", "finish", "write", "forget", "bar"]
@@ -84,7 +85,7 @@ class LedgerStep(msgspec.Struct):
 
 
 class LedgerScript:
-    """The script for the worker `owner`. Each call renews the lease of that worker."""
+    """Runs the Lua script that changes the ledger. Each call renews the lease of the worker `owner`."""
 
     def __init__(self, redis: Redis, owner: str) -> None:
         self._owner: Final = owner
@@ -98,32 +99,47 @@ class LedgerScript:
         Returns the response to each step, and the number of calls that Redis remembers. The response is
         empty, unless a claim has met an earlier entry or a cancel.
         """
-        *answers, calls = await self._run_steps(steps)
+        *replies, calls = await self._run_steps(steps)
+        if any(replies):
+            await self._take_over_dead_claims(steps, replies)
+        return replies, calls
+
+    async def _take_over_dead_claims(self, steps: Sequence[LedgerStep], replies: list[bytes]) -> None:
+        """Repeat the claims that were blocked by a worker whose lease has expired, and update `replies`."""
         # In a cluster, the script cannot see other leases, so it only names the owner of a claim.
-        met = enumerate(answers) if any(answers) else ()
-        if held := {index: one[5:].decode() for index, one in met if one.startswith(b"busy ")}:
-            leases = await self._redis.mget([LEASES + owner for owner in held.values()])
-            if again := [index for index, lease in zip(held, leases, strict=True) if lease is None]:
-                dead = {held[index] for index in again}
-                *found, _ = await self._run_steps([steps[index] for index in again], dead)
-                for index, answer in zip(again, found, strict=True):
-                    answers[index] = answer
-        return answers, calls
+        owners = {
+            index: reply.removeprefix(b"busy ").decode()
+            for index, reply in enumerate(replies)
+            if reply.startswith(b"busy ")
+        }
+        if not owners:
+            return
+        leases = await self._redis.mget([LEASES + owner for owner in owners.values()])
+        expired = [index for index, lease in zip(owners, leases, strict=True) if lease is None]
+        if not expired:
+            return
+        dead = {owners[index] for index in expired}
+        *new_replies, _ = await self._run_steps([steps[index] for index in expired], dead)
+        for index, reply in zip(expired, new_replies, strict=True):
+            replies[index] = reply
 
     async def _run_steps(self, steps: Sequence[LedgerStep], dead: Collection[str] = ()) -> list[Any]:
-        keys, own = [], list[str]()
+        """Call the script with these steps and a lease renewal. Claims of `dead` workers can be taken."""
+        keys = []
+        arguments: list[str] = []
         for step in steps:
             keys.append(step.key)
-            own += step.verb, step.target, step.text
-        own += "renew", "", ""
-        lease, shared = LEASES + self._owner, [self._owner, " ".join(dead)]
+            arguments += step.verb, step.target, step.text
+        arguments += "renew", "", ""
+        lease = LEASES + self._owner
+        shared = [self._owner, " ".join(dead)]
         if type(self._redis) is not Cluster:
-            return await self._script([*keys, lease], shared, own)
+            return await self._script([*keys, lease], shared, arguments)
         keys = [*(with_hash_tag(self._redis, key, LEDGER_TAG) for key in keys), lease]
-        answers: list[Any] = [None] * len(keys)
+        replies: list[Any] = [None] * len(keys)
         try:
-            return await self._script(keys, shared, own, answers)
+            return await self._script(keys, shared, arguments, replies)
         finally:
-            for step, answer in zip(steps, answers, strict=False):
-                if answer and answer.startswith((b"unsure ", b"abandoned ")):
-                    step.earlier_send = answer
+            for step, reply in zip(steps, replies, strict=False):
+                if reply and reply.startswith((b"unsure ", b"abandoned ")):
+                    step.earlier_send = reply

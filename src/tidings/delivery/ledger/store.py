@@ -80,10 +80,11 @@ class LedgerUnavailable(ConnectionError):
 
 
 class Ledger:
-    """The ledger, as one worker process uses it. Simultaneous steps share a call and keep their order.
+    """A worker's record of sends in Redis, which prevents duplicates. Concurrent writes share a call.
 
-    After a timeout, Redis is not called again until the lease could be renewed. With Sentinel or a cluster,
-    that also applies if a server is down, and claims wait for the failover in both cases.
+    Writes keep their order. After a timeout, Redis is not called again until the lease could be renewed. With
+    Sentinel or a cluster, that also applies if a server is down, and claims then wait for the failover in
+    both cases.
     """
 
     def __init__(
@@ -100,8 +101,10 @@ class Ledger:
         )
         self._histories: Batcher[UUID, dict[bytes, bytes]] = Batcher(self._read_hashes, max_size=MAX_STEPS)
         self._local = LocalEntries(self._owner)
-        self._call_count = self._new_servers = 0
-        self._changed_at = self._announced_at = -inf
+        self._call_count = 0
+        self._new_servers = 0
+        self._changed_at = -inf
+        self._announced_at = -inf
         self._needs_restore = False
         self.losses = LedgerLossDetector(redis, self._owner)
         self.waited_at = -inf
@@ -110,42 +113,44 @@ class Ledger:
     async def history(
         self, notification_id: UUID
     ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
-        """All confirmed and unconfirmed sends, by the key of the address or device; or what bars them."""
+        """A notification's sends by address or device, or the outcome if it was cancelled or replaced."""
         return parse_history(await self.entries(notification_id))
 
     async def entries(self, notification_id: UUID) -> dict[str, bytes]:
-        """The fields of a notification's hash."""
-        answer = await self._call_redis(lambda: self._histories.add(notification_id))
-        return {field.decode(): entry for field, entry in answer.items()}
+        """Read the raw ledger entries of a notification from Redis, by address or device."""
+        reply = await self._call_redis(lambda: self._histories.add(notification_id))
+        return {field.decode(): entry for field, entry in reply.items()}
 
     async def last_lost_at(self) -> datetime:
         """When Redis last may have lost a claim that no worker remembers."""
-        if (lost_at := await self._call_redis(self.losses.check_for_losses)) is None:
+        lost_at = await self._call_redis(self.losses.check_for_losses)
+        if lost_at is None:
             raise LedgerUnavailable("Redis has restarted, and some workers have not found it yet")
         return lost_at
 
     async def mark_replaced(self, digest_id: UUID) -> bool:
-        """Bar a digest that is to be replaced. Returns False if a send or a cancel was first.
+        """Block all sends of a digest that is to be rebuilt. Returns False if a send or a cancel was first.
 
         Raises:
             LedgerUnavailable: Redis is not responding.
         """
-        entry_key, entry = entry_key_of(digest_id, REPLACED), UnconfirmedSend(REPLACED)
-        (is_late,) = await self._submit_steps(
-            (), [LedgerStep("bar", *entry_key, encode_entry(entry, self._owner))]
-        )
+        entry_key = entry_key_of(digest_id, REPLACED)
+        entry = UnconfirmedSend(REPLACED)
+        step = LedgerStep("bar", *entry_key, encode_entry(entry, self._owner))
+        (is_late,) = await self._submit_steps((), [step])
         if not is_late:
             self._local.remember_entry(entry_key, entry)
         return not is_late
 
     async def _read_hashes(self, notification_ids: list[UUID]) -> Sequence[dict[bytes, bytes]]:
+        """Read the ledger entries of several notifications in one round trip to Redis."""
         async with self._redis.pipeline(transaction=False) as pipe:
             for one in notification_ids:
                 pipe.hgetall(with_hash_tag(self._redis, ledger_key(one), LEDGER_TAG))
             return cast("list[dict[bytes, bytes]]", await pipe.execute())
 
     async def record_and_claim(
-        self, changes: Sequence[EntryChange], wanted: Sequence[ClaimRequest] = ()
+        self, changes: Sequence[EntryChange], requests: Sequence[ClaimRequest] = ()
     ) -> Sequence[ClaimResponse | LedgerUnavailable]:
         """Change entries and claim sends, in one call. Returns the response to each claim.
 
@@ -153,76 +158,77 @@ class Ledger:
         """
         steps = list(map(self._local.stage_change, changes))
         responses: list[ClaimResponse | LedgerUnavailable] = []
-        asked: list[tuple[int, LedgerStep, UnconfirmedSend | None]] = []
-        for one in wanted:
-            entry_key = one.entry_key
-            known = self._local.entries.get(entry_key, one.before)
+        pending: list[tuple[int, LedgerStep, UnconfirmedSend | None]] = []
+        for request in requests:
+            entry_key = request.entry_key
+            known = self._local.entries.get(entry_key, request.before)
             if not isinstance(known, ProviderAccepted) and entry_key not in self._local.sending:
                 self._local.sending.add(entry_key)
-                doubt = known if isinstance(known, UnconfirmedSend) else None
-                asked.append((len(responses), LedgerStep("claim", *entry_key, one.provider), doubt))
+                unconfirmed = known if isinstance(known, UnconfirmedSend) else None
+                claim = LedgerStep("claim", *entry_key, request.provider)
+                pending.append((len(responses), claim, unconfirmed))
             responses.append(known if isinstance(known, ProviderAccepted) else Claim.BUSY)
         try:
-            answers = (
-                await self._submit_steps(steps, [claim for _, claim, _ in asked]) if steps or asked else ()
-            )
+            claims = [claim for _, claim, _ in pending]
+            replies = await self._submit_steps(steps, claims) if steps or claims else ()
         except BaseException as error:
             # Perhaps only the response was lost. Other workers would wait for these claims.
-            for _, claim, doubt in asked:
-                self._local.end_claim(
-                    (claim.key, claim.target),
-                    unconfirmed_send_in(parse_claim_response(claim.earlier_send)) or doubt,
-                )
+            for _, claim, unconfirmed in pending:
+                found = unconfirmed_send_in(parse_claim_response(claim.earlier_send))
+                self._local.end_claim((claim.key, claim.target), found or unconfirmed)
                 self._needs_restore = True
             if not isinstance(error, LedgerUnavailable):
                 raise
-            for index, _, _ in asked:
+            for index, _, _ in pending:
                 responses[index] = error
         else:
-            for (index, claim, doubt), answer in zip(asked, answers, strict=True):
-                responses[index] = self._local.resolve_claim(claim, answer, doubt)
+            for (index, claim, unconfirmed), reply in zip(pending, replies, strict=True):
+                responses[index] = self._local.resolve_claim(claim, reply, unconfirmed)
         return responses
 
     async def claim(self, notification_id: UUID, target: str, provider: str) -> ClaimResponse:
-        """Claim one send.
+        """Request the exclusive right to send a notification to one address or device.
 
         Raises:
             LedgerUnavailable: Redis is not responding.
         """
-        (response,) = await self.record_and_claim(
-            (), [ClaimRequest(entry_key_of(notification_id, target), provider)]
-        )
+        request = ClaimRequest(entry_key_of(notification_id, target), provider)
+        (response,) = await self.record_and_claim((), [request])
         if isinstance(response, LedgerUnavailable):
             raise response
         return response
 
-    async def record(self, notification_id: UUID, target: str, taken: ProviderAccepted) -> None:
+    async def record(self, notification_id: UUID, target: str, accepted: ProviderAccepted) -> None:
         """Record that a provider accepted one message."""
-        await self.record_and_claim([EntryChange(entry_key_of(notification_id, target), taken)])
+        await self.record_and_claim([EntryChange(entry_key_of(notification_id, target), accepted)])
 
     async def release(
         self, notification_id: UUID, target: str, unconfirmed: UnconfirmedSend | None = None
     ) -> None:
-        """Release one claim. The body has not arrived, except perhaps by the send `unconfirmed`."""
+        """Release a claim without a confirmed send. `unconfirmed` is a send that may have arrived."""
         await self.record_and_claim([EntryChange(entry_key_of(notification_id, target), unconfirmed)])
 
     async def _submit_steps(
         self, changes: Sequence[LedgerStep], claims: Sequence[LedgerStep]
     ) -> Sequence[bytes]:
-        """The answers to the claims. Only claims wait for Redis to come back."""
+        """Send changes and claims to Redis, and return its replies to the claims.
+
+        During a short outage, only the claims are retried.
+        """
         while True:
             try:
-                answers = await self._call_redis(partial(self._steps.add, [*changes, *claims]))
+                replies = await self._call_redis(partial(self._steps.add, [*changes, *claims]))
             except LedgerUnavailable as error:
                 for step in changes:
                     about = step.key.rpartition(":")[2]
                     log.warning("ledger_unavailable", step=step.verb, notification_id=about, error=str(error))
                 if not claims or not self._outage.may_end_soon:
                     raise
-                changes, self.waited_at = (), monotonic()
+                changes = ()
+                self.waited_at = monotonic()
                 await asyncio.sleep(CLAIM_RETRY_SECONDS)
             else:
-                return answers[len(changes) :]
+                return replies[len(changes) :]
 
     def claim_locally(self, entry_key: EntryKey, provider: str) -> ClaimResponse:
         """Grant a claim that Redis could not decide, in this process. Redis gets it when it is back."""
@@ -238,30 +244,34 @@ class Ledger:
         self._needs_restore = True
 
     async def _call_redis(self, call: Callable[[], Awaitable[T]]) -> T:
+        """Run a call to Redis and track outages. Raises `LedgerUnavailable` if Redis is not responding."""
         if self._outage.is_unresponsive:
             self._needs_restore = True
             raise LedgerUnavailable("Redis did not respond, and has not since")
         try:
-            answer = await call()
+            reply = await call()
         except UNREACHABLE as error:
             self._needs_restore = True
             self._outage.record_failure(error)
             raise LedgerUnavailable(redis_reason(error)) from error
         self._outage.record_success()
-        return answer
+        return reply
 
     async def _apply_batch(self, changes: list[Sequence[LedgerStep]]) -> Sequence[Sequence[bytes]]:
-        answers = iter(await self._run_script(list(chain.from_iterable(changes))))
-        self._changed_at = monotonic() if any(changes) else self._changed_at
+        """Run the steps of several callers in one script call, then restore entries that may be lost."""
+        replies = iter(await self._run_script(list(chain.from_iterable(changes))))
+        if any(changes):
+            self._changed_at = monotonic()
         if self._needs_restore:
             self.losses.suspect_loss()
             with suppress(*UNREACHABLE):
                 await self._restore_entries()
-        return [list(islice(answers, len(steps))) for steps in changes]
+        return [list(islice(replies, len(steps))) for steps in changes]
 
     async def _run_script(self, steps: Sequence[LedgerStep]) -> list[bytes]:
+        """Run the ledger's Lua script, and detect from its call counter whether Redis has lost writes."""
         try:
-            answers, calls = await self._script(steps)
+            replies, calls = await self._script(steps)
         except CONNECTION_ERRORS:
             # The idle connections of the pool are lost, too, but would fail at their next use.
             with suppress(*UNREACHABLE):
@@ -270,15 +280,17 @@ class Ledger:
         self._needs_restore = self._needs_restore or calls <= self._call_count
         self._call_count = calls
         if type(self._redis) is Cluster and self._redis.new_servers != self._new_servers:
-            self._needs_restore, self._new_servers = True, self._redis.new_servers
-        return answers
+            self._needs_restore = True
+            self._new_servers = self._redis.new_servers
+        return replies
 
     async def _restore_entries(self) -> None:
         """Write the entries of this process again, the newest first, because Redis may lack them.
 
         This happens during a call, so no other step of this process can change an entry before it is written.
         """
-        self._needs_restore, self._announced_at = False, -inf
+        self._needs_restore = False
+        self._announced_at = -inf
         entry_keys = list(reversed(self._local.entries))
         try:
             for start in range(0, len(entry_keys), MAX_STEPS):
@@ -296,43 +308,48 @@ class Ledger:
     async def renew_lease(self) -> None:
         """Renew the lease of this process, and write entries again that Redis lacks."""
         with suppress(*UNREACHABLE):
-            marks = None
+            node_keys = None
             with suppress(ResponseError):  # a full Redis responds, so nothing waits for it
                 await self._steps.submit([])
-                marks = await self._check_primaries(self._redis) if type(self._redis) is Cluster else []
+                node_keys = await self._check_primaries(self._redis) if type(self._redis) is Cluster else []
             self._outage.reset()
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
-            if marks is not None and not self._needs_restore:
-                await announce_presence(self._redis, self.losses, marks)
+            if node_keys is not None and not self._needs_restore:
+                await announce_presence(self._redis, self.losses, node_keys)
                 self._announced_at = monotonic()
 
     async def _check_primaries(self, cluster: Cluster) -> list[str]:
-        """Renew a key on each primary, since the lease only shows losses of one. Returns a mark for each."""
-        marks = list(await primaries_by_presence_key(cluster))
-        found: list[int | None] = [None] * len(marks)
+        """Detect data loss on each primary of a cluster, by renewing a key that should still exist there.
+
+        The lease only shows the losses of one primary. Returns the presence key of each.
+        """
+        node_keys = list(await primaries_by_presence_key(cluster))
+        canaries = [f"{key}:{self._owner}" for key in node_keys]
+        found: list[int | None] = [None] * len(node_keys)
         try:
-            await PerKeyScript(cluster, _RENEW_CANARY)(
-                [f"{one}:{self._owner}" for one in marks], (), (), found
-            )
+            await PerKeyScript(cluster, _RENEW_CANARY)(canaries, (), (), found)
         finally:
             self._needs_restore = self._needs_restore or 0 in found
         if self._needs_restore:
             await self._steps.submit([])
-        return marks
+        return node_keys
 
     async def keep_lease(self) -> None:
         """Renew the lease until this is cancelled."""
         while True:
-            looks_closely = self._needs_restore or monotonic() - self._changed_at < AT_RISK_SECONDS
-            await asyncio.sleep(
-                FAST_RENEW_SECONDS if looks_closely or self._outage.is_unresponsive else RENEW_SECONDS
-            )
+            is_at_risk = self._needs_restore or monotonic() - self._changed_at < AT_RISK_SECONDS
+            is_urgent = is_at_risk or self._outage.is_unresponsive
+            await asyncio.sleep(FAST_RENEW_SECONDS if is_urgent else RENEW_SECONDS)
             # Each call renews the lease and compares the count, so a busy worker needs few further ones.
-            while not self._needs_restore and (seconds := self._seconds_until_renewal()) > 0:  # noqa: ASYNC110 - no event
+            while not self._needs_restore:
+                seconds = self._seconds_until_renewal()
+                if seconds <= 0:
+                    break
                 await asyncio.sleep(seconds)
             await self.renew_lease()
 
     def _seconds_until_renewal(self) -> float:
+        """Seconds until the lease has to be renewed. Recent writes postpone that, because they renew it."""
         return min(self._changed_at + FAST_RENEW_SECONDS, self._announced_at + RENEW_SECONDS) - monotonic()
 
     async def end_lease(self) -> None:

@@ -1,13 +1,13 @@
 """Delivers the lists of messages that the broker hands to a worker. One message is a list of one.
 
-    gate, slots          `_admit_jobs`               as many messages as can be sent soon
-    contacts              `_start_jobs`                one look-up
+    backpressure, slots   `_admit_jobs`           as many messages as can be sent soon
+    contacts              `_start_jobs`           one look-up
     history, prepare      `Pipeline.deliver`      each message
-    admit                 `FailoverRouter.send`   each send: share, sender, breaker, budget
-    hand over             `Dispatcher`            one list for each provider; failover is the next list
+    admit                 `FailoverRouter.send`   each send: bulkhead, sender, breaker, budget
+    dispatch              `Dispatcher`            one list for each provider; failover is the next list
     claim, body, record   `Provider.send_all`     with `LedgerBatcher`, its only way to the ledger
     finish                `Pipeline.deliver`      each message: release its frequency caps
-    report, settle        `_report_and_settle`               one report, confirmed before its messages are settled
+    report, settle        `_report_and_settle`    one report, confirmed before its messages are settled
 
 Each message is a task, so one that has to wait falls behind its list and continues at the same step.
 """
@@ -54,14 +54,14 @@ BACKPRESSURE_TIMEOUT = 300.0
 SLOT_WAIT_SECONDS: Final = 0.004
 """How long a list waits for each slot that it lacks, before a part of it starts."""
 YIELD_SECONDS: Final = 0.001
-"""How long a list waits for each message in work, unless providers are slow."""
+"""How long a list waits for each message in progress, unless providers are slow."""
 
 log = structlog.get_logger(__name__)
 
 
 @dataclass(eq=False, repr=False)
 class DeliveryConsumer:
-    """The handler of a channel's work queues. For each priority, at most `slots` messages are in work."""
+    """Consumes a channel's work queues. For each priority, at most `slots` messages are in progress."""
 
     pipeline: Pipeline[Any, Any]
     lookups: LookupClient
@@ -74,43 +74,43 @@ class DeliveryConsumer:
 
     def __post_init__(self) -> None:
         self._limits = {
-            lane: ConcurrencyLimit(most, partial(self._slot_wait_seconds, most))
-            for lane, most in self.slots.items()
+            lane: ConcurrencyLimit(limit, partial(self._slot_wait_seconds, limit))
+            for lane, limit in self.slots.items()
         }
 
-    def _slot_wait_seconds(self, most: int, wanted: int, free: int) -> float:
-        """Seconds that a list waits for more slots.
+    def _slot_wait_seconds(self, limit: int, wanted: int, free: int) -> float:
+        """Seconds that a list of messages waits for more free slots, before a part of it starts.
 
         The sends to a quick provider end before the next list is prepared, which would delay their records. A
         slow provider gets further messages while it works on half of them. Smaller parts cost more CPU time.
         """
         if self.dispatcher.ledger_batcher.providers_are_slow:
-            return max(0, min(wanted, most // 2) - free) * 2 * SLOT_WAIT_SECONDS
-        return max((wanted - free) * SLOT_WAIT_SECONDS, (most - free) * YIELD_SECONDS)
+            return max(0, min(wanted, limit // 2) - free) * 2 * SLOT_WAIT_SECONDS
+        return max((wanted - free) * SLOT_WAIT_SECONDS, (limit - free) * YIELD_SECONDS)
 
     async def __call__(self, deliveries: Sequence[Delivery], settle: Settle) -> None:
-        """Deliver a list. Each message is settled after its report, without waiting long for the others."""
-        alike: dict[tuple[Priority, bool], list[DeliveryJob]] = defaultdict(list)
+        """Deliver a list of messages. Each is settled after its report, without waiting long for others."""
+        groups: dict[tuple[Priority, bool], list[DeliveryJob]] = defaultdict(list)
         for delivery in deliveries:
             # The calls for a list of one are logged with the ids of its message.
             job = _read_job(delivery) if len(deliveries) == 1 else copy_context().run(_read_job, delivery)
             if isinstance(job, Reject):
                 settle(delivery, job)
             else:
-                alike[job.message.priority, job.message.sandbox].append(job)
-        finished = FinishedJobs(sum(map(len, alike.values())))
+                groups[job.message.priority, job.message.sandbox].append(job)
+        finished = FinishedJobs(sum(map(len, groups.values())))
         try:
             async with asyncio.TaskGroup() as tasks:
-                for jobs in alike.values():
+                for jobs in groups.values():
                     tasks.create_task(self._admit_jobs(jobs, tasks, finished.add))
                 bugs = await self._report_finished_jobs(finished, settle)
         except asyncio.CancelledError:
             if self.backpressure.is_stopping:
-                for job in chain(*alike.values()):
+                for job in chain(*groups.values()):
                     self._return_to_broker(job, settle)
             raise
         finally:
-            for job in chain(*alike.values()):
+            for job in chain(*groups.values()):
                 job.release_slot()
         if bugs:
             raise bugs[0]
@@ -118,10 +118,14 @@ class DeliveryConsumer:
     async def _admit_jobs(self, jobs: list[DeliveryJob], tasks: asyncio.TaskGroup, finish: FinishJob) -> None:
         """Start jobs of one priority, as soon as they have slots and a provider can be tried."""
         gives_up_at = now() + timedelta(seconds=BACKPRESSURE_TIMEOUT)
-        lane, gate, count = jobs[0].message.priority, self.backpressure, len(jobs)
-        slots, sandbox = self._limits[lane], jobs[0].message.sandbox
+        lane = jobs[0].message.priority
+        gate = self.backpressure
+        count = len(jobs)
+        slots = self._limits[lane]
+        sandbox = jobs[0].message.sandbox
 
         def is_open() -> bool:
+            """Whether jobs may start: the worker is not stopping, and a provider is available."""
             return not gate.is_stopping and (sandbox or gate.is_open(lane))  # the sandbox needs no provider
 
         while jobs and not gate.is_stopping:
@@ -134,10 +138,10 @@ class DeliveryConsumer:
                 jobs = jobs[taken:]
                 continue
             ends_at = min(gives_up_at, *(job.message.expires_at or gives_up_at for job in jobs))
-            entry = await gate.enter(lane, (ends_at - now()).total_seconds(), len(jobs))
-            if entry is GateResult.PROBING:
+            admission = await gate.enter(lane, (ends_at - now()).total_seconds(), len(jobs))
+            if admission is GateResult.PROBING:
                 await self._start_jobs([jobs.pop(0)], tasks, finish, gate.leave)
-            elif entry is GateResult.HELD:
+            elif admission is GateResult.HELD:
                 jobs = self._expire_or_park_jobs(jobs, finish, ends_at, gives_up=ends_at == gives_up_at)
         for job in jobs:
             finish(job, None)
@@ -145,15 +149,18 @@ class DeliveryConsumer:
     def _expire_or_park_jobs(
         self, jobs: list[DeliveryJob], finish: FinishJob, at: datetime, *, gives_up: bool
     ) -> list[DeliveryJob]:
-        """End the jobs that have expired `at` the gate, or park all. Returns the others."""
-        routes, waiting = self.routes.by_lane[jobs[0].message.priority].values(), []
+        """End the jobs that expired while no provider was available. Returns those that still wait.
+
+        With `gives_up`, all jobs are parked in the broker instead.
+        """
+        routes = self.routes.by_lane[jobs[0].message.priority].values()
+        waiting = []
         for job in jobs:
             if gives_up or (job.message.expires_at is not None and job.message.expires_at <= at):
                 for route in routes:
                     job.trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skip_reason())
-                finish(
-                    job, Attempt(as_parked_retry(self.routes.hold_outcome(routes)) if gives_up else Expired())
-                )
+                outcome = as_parked_retry(self.routes.hold_outcome(routes)) if gives_up else Expired()
+                finish(job, Attempt(outcome))
             else:
                 waiting.append(job)
         return waiting
@@ -165,9 +172,10 @@ class DeliveryConsumer:
         finish: FinishJob,
         leave: Callable[[], None],
     ) -> None:
-        """Look up the contacts and start the attempts. Each job calls `leave` when it needs no slot."""
+        """Look up the contacts, and start a task for each job. A job calls `leave` to release its slot."""
         for job in jobs:
-            job.leave, job.trace.read_at = leave, monotonic()
+            job.leave = leave
+            job.trace.read_at = monotonic()
         try:
             contacts = await self.lookups.get_contacts([job.message for job in jobs])
         except Exception as error:  # noqa: BLE001 - see `_retry_after_bug`
@@ -175,20 +183,22 @@ class DeliveryConsumer:
                 finish(job, job.context.run(_retry_after_bug, job.message, error))
             return
         with self.dispatcher.collecting(jobs[0].message.priority):
-            async for some in in_small_groups(list(zip(jobs, contacts, strict=True))):
-                for job, contact in some:
+            async for group in in_small_groups(list(zip(jobs, contacts, strict=True))):
+                for job, contact in group:
                     tasks.create_task(self._run_attempt(job, contact, finish), context=job.context)
 
     async def _run_attempt(
         self, job: DeliveryJob, contact: Contact | Failed | Retry, finish: FinishJob
     ) -> None:
+        """Run the pipeline for one message, and pass on its result. An unexpected error becomes a retry."""
         try:
             attempt = await self.pipeline.deliver(
                 job.message, contact, job.trace, attempt=job.delivery.attempt, kind=job.begin_attempt()
             )
         except (Exception, asyncio.CancelledError) as error:
             # If only a future inside the attempt was cancelled, the list would wait for this job without end.
-            if (task := asyncio.current_task()) is not None and task.cancelling():
+            task = asyncio.current_task()
+            if task is not None and task.cancelling():
                 raise
             attempt = _retry_after_bug(job.message, error)
         finish(job, attempt)
@@ -206,13 +216,15 @@ class DeliveryConsumer:
     async def _report_and_settle(
         self, results: Sequence[tuple[DeliveryJob, Attempt | None]], settle: Settle
     ) -> None:
-        events, settlements = [], []
+        """Publish the status events of finished jobs, then acknowledge, delay or reject their messages."""
+        events = []
+        settlements = []
         for job, attempt in results:
             if attempt is None:
                 self._return_to_broker(job, settle)
             else:
-                own, settlement = job.context.run(job.conclude_attempt, attempt, self.schedule)
-                events += own
+                job_events, settlement = job.context.run(job.conclude_attempt, attempt, self.schedule)
+                events += job_events
                 settlements.append((job.delivery, settlement))
         # While enough messages wait here, the broker does not have to send more yet.
         can_wait = self._limits[results[0][0].message.priority].is_crowded
@@ -237,6 +249,7 @@ class DeliveryConsumer:
 
 
 def _read_job(delivery: Delivery) -> DeliveryJob | Reject:
+    """Decode a broker message into a job, and set its log context. A malformed message is rejected."""
     current_span.set(delivery.span)
     current_source.set(delivery.message.headers.get(SOURCE))
     message = read_message(delivery, DeliveryMessage)
@@ -247,7 +260,7 @@ def _read_job(delivery: Delivery) -> DeliveryJob | Reject:
 
 
 def _retry_after_bug(message: DeliveryMessage, error: BaseException) -> Attempt:
-    """The result after a bug in our code. The notification still has to end in a recorded state."""
+    """Log an unexpected error and return a retry, because the notification must end in a recorded state."""
     log.error("delivery_raised", exc_info=error)
     text = without_secrets(f"An unexpected error: {error!r}", message)
     return Attempt(Retry(Reason.OUTCOME_UNKNOWN, text))

@@ -15,45 +15,48 @@ from tidings.delivery.pipeline.provider_outcomes import combine_outcomes
 def remaining_copies(
     outbound: OutboundMessage[Content, Target], sent: Sent
 ) -> Iterator[tuple[str, OutboundMessage[Content, Target] | Outcome]]:
-    """Each copy that was not `sent` with its message: the message to send now, otherwise its outcome."""
-    taken = sent.taken
+    """Each copy (cc, bcc) that was not `sent` with its email: the message to send now, or its outcome."""
+    accepted = sent.taken
     # A record that a receipt has written lists no copies.
-    for key in taken.apart if taken.attempt else outbound.apart:
+    for key in accepted.apart if accepted.attempt else outbound.apart:
         yield key, outbound.copies[key]
-    for key in (one for one in taken.deferred if one not in taken.apart):
-        wait = Retry(Reason.PROVIDER_THROTTLED, "The provider rejected this copy temporarily", taken.provider)
+    for key in (one for one in accepted.deferred if one not in accepted.apart):
+        wait = Retry(
+            Reason.PROVIDER_THROTTLED, "The provider rejected this copy temporarily", accepted.provider
+        )
         yield key, outbound.copies.get(key, wait) if sent.repeated else wait
-    for key in taken.rejected:
+    for key in accepted.rejected:
         detail = "The provider rejected this copy. The step `sent` contains the provider's response"
-        yield key, Failed(Reason.RECIPIENT_REFUSED, detail, taken.provider)
+        yield key, Failed(Reason.RECIPIENT_REFUSED, detail, accepted.provider)
 
 
 def stop_remaining_sends(
     message: DeliveryMessage, sent: Mapping[str, Sent], tried: Container[str], why: Outcome
 ) -> Attempt:
-    """The result if a message was `sent` before, and is stopped now. Its open copies wait or fail.
+    """The result for a partly `sent` message that cannot continue now. Its unsent copies wait or fail.
 
     `tried` contains the keys of all sends in the ledger, also those with an unknown outcome.
     """
-    why, own = as_copy_outcome(why), sent.get(message.channel)
+    why = as_copy_outcome(why)
+    original = sent.get(message.channel)
     keys = (key for one in sent.values() for key in (*one.taken.apart, *one.taken.deferred))
     copies = {key: why for key in keys if key not in sent}
     # A record that a receipt has written does not say which copies went with the message.
-    is_unlisted = own is not None and not own.taken.attempt
-    asked = message.email.copies if message.email else {}
-    unknown = [key for key in asked if key not in sent and (is_unlisted or key in tried)]
+    is_unlisted = original is not None and not original.taken.attempt
+    requested = message.email.copies if message.email else {}
+    unknown = [key for key in requested if key not in sent and (is_unlisted or key in tried)]
     if isinstance(why, Failed):
         detail = (
             f"Nothing proves that it was sent, but it may have arrived. It is not tried again ({why.reason})"
         )
         copies |= dict.fromkeys(unknown, Failed(Reason.OUTCOME_UNKNOWN, detail))
     # Without a record of its own, it has devices or destinations, and the ledger lists none that still wait.
-    is_open = copies or unknown or own is None
+    is_open = copies or unknown or original is None
     return Attempt(combine_outcomes([*sent.values(), why] if is_open else [*sent.values()]), copies)
 
 
 def as_copy_outcome(outcome: Outcome) -> Outcome:
-    """The outcome as the steps of a copy show it: a copy that is not sent has failed."""
+    """Convert an outcome for a copy (cc, bcc): a suppressed or expired copy counts as failed."""
     if isinstance(outcome, Suppressed):
         return Failed(outcome.reason, outcome.detail)
     if isinstance(outcome, Expired):

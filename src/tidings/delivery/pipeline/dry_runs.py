@@ -37,32 +37,36 @@ class ChannelDryRuns(Generic[Content, Target]):
         trace = Trace()
         prepared = await self.preparation.prepare(message, trace, at=at, counts=False, contact=contact)
         if isinstance(prepared, PreparedSends):
-            ending = await self._predict_routing(prepared, trace)
+            outcome = await self._predict_routing(prepared, trace)
         else:
-            ending = prepared
-        return _build_prediction(ending, trace, at)
+            outcome = prepared
+        return _build_prediction(outcome, trace, at)
 
     async def _predict_routing(
         self, prepared: PreparedSends[Content, Target], trace: Trace
     ) -> Outcome | None:
         """The outcome before any provider is called; None if one would be called for at least one device."""
-        endings: list[Outcome] = []
+        outcomes: list[Outcome] = []
         for outbound in prepared.outbound_messages.values():
-            own = Trace()
-            answer = await self.router.dry_run(outbound, own)
-            if isinstance(answer, Held):
-                endings.append(as_parked_retry(answer))
-            elif answer:
-                endings.append(outcome_of_rejection(answer, WhenAmbiguous.RETRY))
-            trace.take_in(own)
-        return combine_outcomes(endings) if len(endings) == len(prepared.outbound_messages) else None
+            target_trace = Trace()
+            response = await self.router.dry_run(outbound, target_trace)
+            if isinstance(response, Held):
+                outcomes.append(as_parked_retry(response))
+            elif response:
+                outcomes.append(outcome_of_rejection(response, WhenAmbiguous.RETRY))
+            trace.take_in(target_trace)
+        return combine_outcomes(outcomes) if len(outcomes) == len(prepared.outbound_messages) else None
 
 
-def _build_prediction(ending: Outcome | None, trace: Trace, at: datetime) -> ChannelDryRun:
-    reason, detail = getattr(ending, "reason", None), getattr(ending, "detail", None)
-    if isinstance(ending, Expired):
+def _build_prediction(outcome: Outcome | None, trace: Trace, at: datetime) -> ChannelDryRun:
+    """The result of a dry run: whether the message would be sent, wait or not be sent, and why."""
+    reason = getattr(outcome, "reason", None)
+    detail = getattr(outcome, "detail", None)
+    if isinstance(outcome, Expired):
         reason = Reason.EXPIRED
-    would, until = Would.SEND if ending is None else Would.NOT_SEND, None
-    if isinstance(ending, Retry):
-        would, until = Would.WAIT, at + timedelta(seconds=ending.after or 0)
+    would = Would.SEND if outcome is None else Would.NOT_SEND
+    until = None
+    if isinstance(outcome, Retry):
+        would = Would.WAIT
+        until = at + timedelta(seconds=outcome.after or 0)
     return ChannelDryRun(would=would, reason=reason, detail=detail, until=until, decisions=trace.decisions)

@@ -51,7 +51,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(slots=True, eq=False)
 class DeliveryJob:
-    """A message in work. `context` contains its span and the ids for its log lines."""
+    """A message that a worker is delivering. `context` contains its span and the ids for its log lines."""
 
     delivery: Delivery
     message: DeliveryMessage
@@ -61,13 +61,14 @@ class DeliveryJob:
     """Releases its slot, while it has one."""
 
     def release_slot(self) -> None:
-        """Let another job start."""
-        leave, self.leave = self.leave, None
+        """Release the job's concurrency slot, if it still has one, so that another job can start."""
+        leave = self.leave
+        self.leave = None
         if leave is not None:
             leave()
 
     def begin_attempt(self) -> DeliveryKind:
-        """Start the attempt."""
+        """Return the kind of delivery, such as a retry. For a first one, record its time in the queue."""
         kind = DeliveryKind.of(self.delivery)
         if kind.is_first:
             _queue_wait(self.message.channel).observe((now() - self.message.begins_at).total_seconds())
@@ -76,8 +77,9 @@ class DeliveryJob:
     def conclude_attempt(
         self, attempt: Attempt, schedule: RetrySchedule
     ) -> tuple[list[StatusEvent], Settlement]:
-        """The events to report, and the settlement after that. The events are also logged and counted."""
-        message, trace = self.message, self.trace
+        """Turn an attempt's result into status events and a broker settlement. Logs and counts the events."""
+        message = self.message
+        trace = self.trace
         events, settlement = plan_settlement(message, self.delivery, attempt, schedule)
         is_unchecked = self.delivery.redelivered and not trace.has_claimed
         if is_unchecked and isinstance(attempt.outcome, Retry) and isinstance(settlement, Delay):
@@ -97,7 +99,7 @@ FinishJob = Callable[[DeliveryJob, Attempt | None], None]
 
 
 class FinishedJobs:
-    """Collects the results of a list with `count` jobs."""
+    """Collects the results of `count` delivery jobs, so that those that finish together share a report."""
 
     def __init__(self, count: int) -> None:
         self._open = count
@@ -106,7 +108,7 @@ class FinishedJobs:
         self._timer: asyncio.TimerHandle | None = None
 
     def add(self, job: DeliveryJob, attempt: Attempt | None) -> None:
-        """The `FinishJob` of the list."""
+        """Add the result of a job, and release its slot. `attempt` is None if the job never started."""
         job.release_slot()
         self._results.append((job, attempt))
         self._open -= 1
@@ -116,13 +118,15 @@ class FinishedJobs:
             self._timer = asyncio.get_running_loop().call_later(REPORT_SECONDS, self._is_due.set)
 
     async def next_batch(self) -> list[tuple[DeliveryJob, Attempt | None]]:
-        """The results that are due for a report. Empty when all have been taken."""
+        """Wait for the next results to report. Returns an empty list after the last ones."""
         if self._open:
             await self._is_due.wait()
         if self._timer is not None:
             self._timer.cancel()
         self._is_due.clear()
-        results, self._results, self._timer = self._results, [], None
+        results = self._results
+        self._results = []
+        self._timer = None
         return results
 
 
@@ -136,6 +140,7 @@ def _recipient_to_report(
 
 
 def _log_and_count_event(message: DeliveryMessage, event: StatusEvent, outcome: Outcome) -> None:
+    """Log a status event. Unless it is about a single device or copy, also update the metrics."""
     provider = event.provider or ""
     level = log.info if event.status in _INFO_STATUSES else log.warning
     level(

@@ -38,8 +38,10 @@ REASONS = {
 
 
 def outcome_of_rejection(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float = 0.0) -> Outcome:
-    """The outcome of a message after a rejection. `waited` is the age of the message in seconds."""
-    reason, provider, detail = REASONS[refused.owner], refused.provider, refused.detail
+    """Decide whether a rejected message fails or is retried. `waited` is its age in seconds."""
+    reason = REASONS[refused.owner]
+    provider = refused.provider
+    detail = refused.detail
     match refused.owner:
         case ErrorOwner.RECIPIENT | ErrorOwner.CONTENT:
             return Failed(reason, detail, provider, refused.accepted_copies)
@@ -60,12 +62,12 @@ def outcome_of_rejection(refused: Refused, when_ambiguous: WhenAmbiguous, *, wai
 
 
 def as_parked_retry(held: Held) -> Retry:
-    """Wait for a provider without using up an attempt."""
+    """The retry for a message while no provider is available. It uses up no attempt."""
     return Retry(held.reason, held.detail, held.provider, held.after, counted=False, is_turn=held.is_turn)
 
 
 def combine_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
-    """Combine the outcomes of several devices. The best one wins, and `Sent.again` contains the rest."""
+    """Combine the outcomes of several devices. The best one wins; `Sent.again` is the retry of the others."""
     best = min(outcomes, key=_rank_outcome)
     waits = [one for one in outcomes if isinstance(one, Retry)]
     if isinstance(best, Sent):
@@ -75,19 +77,20 @@ def combine_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
 
 
 def _rank_outcome(outcome: Outcome) -> tuple[int, float]:
-    """The best outcome has the lowest rank. The first of several sends is best, so repeated reports agree."""
+    """The sort key of an outcome, the best first. The earliest send wins, so repeated reports agree."""
     ranked = (Sent, Cancelled, Retry, Suppressed, Expired, Failed)
     return ranked.index(type(outcome)), outcome.taken.at.timestamp() if isinstance(outcome, Sent) else 0.0
 
 
 def _combine_retries(waits: Sequence[Retry]) -> Retry:
-    """The wait of the whole message.
+    """Combine the retries of several devices or copies into one retry of the whole message.
 
-    If each target has a turn of its own, the earliest one counts, and the message is at the attempt of the
+    If each target has a reserved time, the earliest one counts, and the message is at the attempt of the
     target that has used the fewest. Copies of an email are retried together, so their longest wait counts.
     """
     if all(wait.is_turn for wait in waits):
-        earliest, attempt = min(waits, key=lambda wait: wait.after or 0), min(wait.attempt for wait in waits)
+        earliest = min(waits, key=lambda wait: wait.after or 0)
+        attempt = min(wait.attempt for wait in waits)
         return replace(earliest, counted=all(wait.counted for wait in waits), attempt=attempt)
     longest = max(waits, key=lambda wait: wait.after or 0)
     return replace(longest, counted=any(wait.counted for wait in waits))

@@ -1,4 +1,4 @@
-"""The steps from one message of a list to its outcome: history, prepare, send, finish."""
+"""The steps of one delivery attempt: read the history, prepare, send, finish."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
@@ -74,7 +74,7 @@ class Pipeline(Generic[Content, Target]):
     def __post_init__(self) -> None:
         # A send that has not started cannot time out while it waits for a connection. If this process dies,
         # its outcome is known.
-        self._send_limits = {lane: ConcurrencyLimit(most) for lane, most in self.slots.items()}
+        self._send_limits = {lane: ConcurrencyLimit(limit) for lane, limit in self.slots.items()}
 
     async def deliver(
         self,
@@ -85,7 +85,10 @@ class Pipeline(Generic[Content, Target]):
         attempt: int,
         kind: DeliveryKind,
     ) -> Attempt:
-        """Make one attempt, with the result of looking up the `contact`."""
+        """Make one delivery attempt: read earlier sends from the ledger, prepare the message, and send it.
+
+        `contact` is the result of looking up the recipient.
+        """
         history: History = {}
         if not kind.is_first:
             try:
@@ -96,7 +99,8 @@ class Pipeline(Generic[Content, Target]):
             if not isinstance(found, dict):
                 trace.note(Step.LEDGER, Verdict.STOPPED, _describe_stop(found))
                 return Attempt(found)
-            is_stopped, history = found.pop(STOPPED, None), found
+            is_stopped = found.pop(STOPPED, None)
+            history = found
             _trace_history(trace, history)
             if is_stopped:
                 return _merge_with_history(message, history, Attempt(STOPPED_IN_DOUBT))
@@ -120,14 +124,17 @@ class Pipeline(Generic[Content, Target]):
                 prepared, trace, history, waits, attempt=attempt, kind=kind
             )
             await self.channel.after_attempt(prepared.outbound_messages, outcomes)
-            made, counted = self._summarise_attempt(prepared, outcomes), prepared.contact
-            is_counted_in_vain = all(map(is_unsent, outcomes.values()))
+            result = self._summarise_attempt(prepared, outcomes)
+            counted_contact = prepared.contact
+            must_release_caps = all(map(is_unsent, outcomes.values()))
         else:
             # A worker may have died after it had counted the message.
-            made, counted, is_counted_in_vain = Attempt(prepared), None, not kind.is_first and not history
-        if is_counted_in_vain:
-            await self.preparation.release_frequency_caps(message, counted)
-        return _merge_with_history(message, history, made) if history else made
+            result = Attempt(prepared)
+            counted_contact = None
+            must_release_caps = not kind.is_first and not history
+        if must_release_caps:
+            await self.preparation.release_frequency_caps(message, counted_contact)
+        return _merge_with_history(message, history, result) if history else result
 
     async def send_again(self, message: DeliveryMessage, key: str, *, after: str) -> Outcome:
         """Send to one device again, because the send with the provider's id `after` did not arrive."""
@@ -136,11 +143,10 @@ class Pipeline(Generic[Content, Target]):
             return prepared
         if key not in prepared.outbound_messages:
             return Failed(self.channel.no_target, "The user does not have this device any more")
-        own = f"{key}:{after}"
-        alone = replace(prepared, outbound_messages={own: prepared.outbound_messages[key]})
-        return (await self._send_to_targets(alone, Trace(), {}, None, attempt=1, kind=DeliveryKind.REPEAT))[
-            own
-        ]
+        resend_key = f"{key}:{after}"
+        alone = replace(prepared, outbound_messages={resend_key: prepared.outbound_messages[key]})
+        outcomes = await self._send_to_targets(alone, Trace(), {}, None, attempt=1, kind=DeliveryKind.REPEAT)
+        return outcomes[resend_key]
 
     def _summarise_attempt(
         self, prepared: PreparedSends[Content, Target], outcomes: Mapping[str, Outcome]
@@ -165,10 +171,13 @@ class Pipeline(Generic[Content, Target]):
         attempt: int,
         kind: DeliveryKind,
     ) -> dict[str, Outcome]:
+        """Send to each address, device and copy that is due and was not sent before. Returns all outcomes."""
+
         # The annotations are quoted, because they would be evaluated for each message.
         def send(
             key: str, outbound: "OutboundMessage[Content, Target]", own_trace: Trace
         ) -> "Awaitable[Outcome]":
+            """Send to one address or device, under its own claim in the ledger."""
             known = history.get(key)
             before = known if isinstance(known, UnconfirmedSend) else None
             claim = SendClaim(
@@ -183,44 +192,41 @@ class Pipeline(Generic[Content, Target]):
                 checked_at=read_at,
                 on_granted=trace.note_claim,
             )
-            doubt = before.provider if before and not before.in_batch else None
-            sending = self._send_to_target(outbound, claim, own_trace, doubt)
+            preferred = before.provider if before and not before.in_batch else None
+            sending = self._send_to_target(outbound, claim, own_trace, preferred)
             return self._send_and_schedule_retry(sending, waits, key, outbound) if waits else sending
 
-        sent, left, read_at = (
-            _confirmed_sends(history) if history else {},
-            prepared.outbound_messages,
-            trace.read_at,
-        )
+        sent = _confirmed_sends(history) if history else {}
+        pending = prepared.outbound_messages
+        read_at = trace.read_at
         skipped: Mapping[str, Outcome] = sent
         if waits and not kind.is_first:
-            skipped = {**{key: one for key, one in (await waits.load()).items() if key in left}, **sent}
+            not_due = await waits.load()
+            skipped = {**{key: one for key, one in not_due.items() if key in pending}, **sent}
         if skipped:
-            left = {key: one for key, one in left.items() if key not in skipped}
-        if len(left) == 1:  # as for emails: this needs no further task
-            ((key, outbound),) = left.items()
+            pending = {key: one for key, one in pending.items() if key not in skipped}
+        if len(pending) == 1:  # as for emails: this needs no further task
+            ((key, outbound),) = pending.items()
             outcomes = {key: await send(key, outbound, trace), **skipped}
         else:
-            outcomes = {**await _send_concurrently(send, left, trace), **skipped}
+            outcomes = {**await _send_concurrently(send, pending, trace), **skipped}
         if waits:
             await waits.save(outcomes)
         for key, outbound in prepared.outbound_messages.items():
-            if outbound.copies and isinstance(outcome := outcomes[key], Sent):
-                copies = {copy: one for copy, one in remaining_copies(outbound, outcome) if copy not in sent}
-                due = [(copy, one) for copy, one in copies.items() if isinstance(one, OutboundMessage)]
-                tried: dict[str, Outcome] = {}
-                step = 1 if outbound.is_large else MAX_CONCURRENT_COPIES
-                for start in range(0, len(due), step):
-                    tried |= await _send_concurrently(send, dict(due[start : start + step]), trace)
-                for copy, one in copies.items():
-                    outcomes[copy] = as_copy_outcome(tried[copy]) if isinstance(one, OutboundMessage) else one
+            outcome = outcomes[key]
+            if outbound.copies and isinstance(outcome, Sent):
+                outcomes |= await _send_copies(send, outbound, outcome, sent, trace)
         return outcomes
 
     async def _send_and_schedule_retry(
         self, sending: Awaitable[Outcome], waits: TargetWaits, key: str, to: OutboundMessage[Content, Target]
     ) -> Outcome:
-        """The outcome for one target, with its own wait. Its place is kept before the other sends end."""
-        if not isinstance(outcome := await sending, Retry):
+        """Await the send to one device or destination, and schedule its own retry if it needs one.
+
+        A paced destination keeps the message's position in its queue before the other sends end.
+        """
+        outcome = await sending
+        if not isinstance(outcome, Retry):
             return outcome
         wait = waits.schedule_retry(key, outcome)
         if self.channel.pacer and not outcome.is_turn and not to.message.sandbox:
@@ -228,13 +234,18 @@ class Pipeline(Generic[Content, Target]):
         return wait
 
     async def _send_to_target(
-        self, outbound: OutboundMessage[Content, Target], claim: SendClaim, trace: Trace, doubt: str | None
+        self,
+        outbound: OutboundMessage[Content, Target],
+        claim: SendClaim,
+        trace: Trace,
+        preferred: str | None,
     ) -> Outcome:
-        place = self._send_limits[outbound.message.priority]
-        await place.enter()
+        """Send to one address or device through the router, end its claim, and return the outcome."""
+        limit = self._send_limits[outbound.message.priority]
+        await limit.enter()
         try:
-            answer = await self.router.send(
-                outbound, claim, trace=trace, when_ambiguous=claim.policy, prefer=doubt
+            response = await self.router.send(
+                outbound, claim, trace=trace, when_ambiguous=claim.policy, prefer=preferred
             )
         except SendStopped as stopped:
             await claim.release()
@@ -247,21 +258,41 @@ class Pipeline(Generic[Content, Target]):
             claim.abandon()
             raise
         finally:
-            place.leave()
-        if not isinstance(answer, ProviderAccepted):  # otherwise the ledger has the record
-            answer = await claim.finish_unaccepted(answer)
-        if isinstance(answer, ProviderAccepted):
-            return Sent(answer)
-        if isinstance(answer, Held):
-            return as_parked_retry(answer)
-        if answer.owner is ErrorOwner.RECIPIENT:
+            limit.leave()
+        if not isinstance(response, ProviderAccepted):  # otherwise the ledger has the record
+            response = await claim.finish_unaccepted(response)
+        if isinstance(response, ProviderAccepted):
+            return Sent(response)
+        if isinstance(response, Held):
+            return as_parked_retry(response)
+        if response.owner is ErrorOwner.RECIPIENT:
             try:
-                await self.channel.recipient_refused(outbound, answer)
+                await self.channel.recipient_refused(outbound, response)
             except RemoteUnavailable as error:
                 # The provider will reject the address again, and then it can be stored.
                 return retry_for_service_outage("users", error)
         waited = (now() - outbound.message.begins_at).total_seconds()
-        return outcome_of_rejection(answer, claim.policy, waited=waited)
+        return outcome_of_rejection(response, claim.policy, waited=waited)
+
+
+async def _send_copies(
+    send: Callable[[str, OutboundMessage[Content, Target], Trace], Awaitable[Outcome]],
+    outbound: OutboundMessage[Content, Target],
+    original: Sent,
+    sent_before: Mapping[str, Sent],
+    trace: Trace,
+) -> dict[str, Outcome]:
+    """Send the copies (cc, bcc) that did not go with the `original` email. Returns their outcomes."""
+    copies = {key: one for key, one in remaining_copies(outbound, original) if key not in sent_before}
+    due = [(key, one) for key, one in copies.items() if isinstance(one, OutboundMessage)]
+    tried: dict[str, Outcome] = {}
+    group_size = 1 if outbound.is_large else MAX_CONCURRENT_COPIES
+    for start in range(0, len(due), group_size):
+        tried |= await _send_concurrently(send, dict(due[start : start + group_size]), trace)
+    return {
+        key: as_copy_outcome(tried[key]) if isinstance(one, OutboundMessage) else one
+        for key, one in copies.items()
+    }
 
 
 async def _send_concurrently(
@@ -277,35 +308,40 @@ async def _send_concurrently(
     return dict(zip(traces, outcomes, strict=True))
 
 
-def _merge_with_history(message: DeliveryMessage, history: History, made: Attempt) -> Attempt:
-    """The result of an attempt, given the sends of earlier ones."""
-    if (sent := _confirmed_sends(history)) and not isinstance(made.outcome, Sent):
-        return stop_remaining_sends(message, sent, history, made.outcome)
-    doubt = next((known for known in history.values() if isinstance(known, UnconfirmedSend)), None)
-    if doubt is not None and isinstance(made.outcome, Cancelled):
+def _merge_with_history(message: DeliveryMessage, history: History, result: Attempt) -> Attempt:
+    """Correct the result of an attempt, if earlier attempts have sent the message or may have sent it."""
+    sent = _confirmed_sends(history)
+    if sent and not isinstance(result.outcome, Sent):
+        return stop_remaining_sends(message, sent, history, result.outcome)
+    unconfirmed = next((known for known in history.values() if isinstance(known, UnconfirmedSend)), None)
+    if unconfirmed is not None and isinstance(result.outcome, Cancelled):
         return Attempt(STOPPED_IN_DOUBT, in_doubt=True)
-    if doubt is not None and isinstance(made.outcome, Expired | Suppressed):
-        return Attempt(_fail_as_unknown(doubt, made.outcome))
-    return replace(made, in_doubt=doubt is not None)
+    if unconfirmed is not None and isinstance(result.outcome, Expired | Suppressed):
+        return Attempt(_fail_as_unknown(unconfirmed, result.outcome))
+    return replace(result, in_doubt=unconfirmed is not None)
 
 
 def _confirmed_sends(history: History) -> dict[str, Sent]:
+    """The earlier sends that a provider has accepted, as outcomes by address or device."""
     return {
         key: Sent(one, repeated=True) for key, one in history.items() if isinstance(one, ProviderAccepted)
     }
 
 
-def _fail_as_unknown(doubt: UnconfirmedSend, outcome: Expired | Suppressed) -> Failed:
+def _fail_as_unknown(earlier: UnconfirmedSend, outcome: Expired | Suppressed) -> Failed:
     """The outcome of a message that must not be sent again, although an earlier send may have arrived.
 
     Unlike the other outcomes, a later receipt can still correct this one.
     """
     why = "it has expired since" if isinstance(outcome, Expired) else outcome.detail
-    text = f"It may have arrived: {NO_RESPONSE.format(provider=doubt.provider)}. It is not sent again: {why}"
-    return Failed(Reason.OUTCOME_UNKNOWN, text, doubt.provider)
+    text = (
+        f"It may have arrived: {NO_RESPONSE.format(provider=earlier.provider)}. It is not sent again: {why}"
+    )
+    return Failed(Reason.OUTCOME_UNKNOWN, text, earlier.provider)
 
 
 def _trace_history(trace: Trace, history: History) -> None:
+    """Add the earlier sends from the ledger to the trace that explains the delivery."""
     if not history:
         trace.note(Step.LEDGER, Verdict.PASSED, "nothing was sent before")
     for known in history.values():
@@ -316,6 +352,7 @@ def _trace_history(trace: Trace, history: History) -> None:
 
 
 def _describe_stop(outcome: Outcome) -> str | None:
+    """The text for the trace that says why a message was not given to a provider."""
     if isinstance(outcome, Sent):
         return f"{outcome.taken.provider} has already accepted it"
     if isinstance(outcome, Expired):

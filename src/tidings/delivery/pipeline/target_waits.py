@@ -26,25 +26,32 @@ _Waits = dict[str, tuple[float, Retry]]
 
 
 class TargetWaits:
-    """The waits of a message's targets, during one delivery with the number `attempt`."""
+    """Keeps a separate retry time and attempt count for each device or destination of a message, in Redis.
+
+    An instance serves one delivery, which has the number `attempt`.
+    """
 
     def __init__(self, redis: Redis, schedule: RetrySchedule, notification_id: UUID, attempt: int) -> None:
-        self._redis, self._key = redis, f"delivery-waits:{notification_id}"
-        self._schedule, self._attempt = schedule, attempt
+        self._redis = redis
+        self._key = f"delivery-waits:{notification_id}"
+        self._schedule = schedule
+        self._attempt = attempt
         self._delay = cache(schedule.delay)  # targets that fail in the same way share their next delivery
         self._stored: _Waits = {}
         self._new: dict[str, Retry] = {}
 
     async def load(self) -> dict[str, Retry | Failed]:
-        """The targets that are not tried now: they have failed, or wait for the time that is left."""
+        """Load the targets to skip in this delivery: they have failed, or are not due yet."""
         skipped: dict[str, Retry | Failed] = {}
         with suppress(RedisError, OSError):
-            if isinstance(found := await self._redis.get(self._key), bytes):
+            found = await self._redis.get(self._key)
+            if isinstance(found, bytes):
                 self._stored, failed = msgspec.msgpack.decode(found, type=tuple[_Waits, dict[str, Failed]])
                 skipped |= failed
         for key, (end, one) in self._stored.items():
+            left = end - time()
             # An infinite wait ends if an operator has allowed more attempts since.
-            if (left := end - time()) > 0 and (end < inf or self._schedule.exhausted(one.attempt)):
+            if left > 0 and (end < inf or self._schedule.exhausted(one.attempt)):
                 skipped[key] = replace(one, after=left)
         return skipped
 
@@ -54,7 +61,7 @@ class TargetWaits:
         return max(self._attempt, last.attempt + last.counted if last else 0)
 
     def schedule_retry(self, key: str, retry: Retry) -> Retry:
-        """The exact wait of a target for this retry. After its last attempt, the wait is infinite."""
+        """Set the exact delay of one target's retry. After its last attempt, the delay is infinite."""
         attempt = self.attempt_of(key)
         after = retry.after if retry.is_turn else self._delay(attempt, retry.after)
         if retry.counted and self._schedule.exhausted(attempt):
@@ -63,7 +70,10 @@ class TargetWaits:
         return self._new[key]
 
     async def save(self, outcomes: Mapping[str, Outcome]) -> None:
-        """Store the waits and failures, if the message returns. A single target needs only the broker."""
+        """Store the targets' waits and failures, if the message is retried.
+
+        A single target needs only the broker's delay.
+        """
         if (self._stored or len(outcomes) > 1) and any(isinstance(one, Retry) for one in outcomes.values()):
             at = time()
             waits = self._stored | {key: (at + (one.after or 0), one) for key, one in self._new.items()}

@@ -27,7 +27,7 @@ class UnknownCategory(Category, frozen=True, kw_only=True):
 
 
 def sender_of(message: DeliveryMessage, category: Category | None) -> SenderChoice:
-    """The sender of a message of this category on any channel, and whether its key can use it."""
+    """The sender of a message of this category on any channel, and whether its API key can use it."""
     options = message.email or _NO_OPTIONS
     return choose_sender(options.sender, category.sender if category else None, options.key_senders)
 
@@ -41,7 +41,7 @@ def check_consent(
     *,
     trace: Trace,
 ) -> Outcome | None:
-    """The reason why the message must not be sent now; None if it may be sent.
+    """Check the suppression list, preferences and quiet hours. Returns None if the message may be sent now.
 
     A category that recipients cannot turn off ignores preferences, mutes and an unsubscription. It is also
     sent in quiet hours, like critical messages. A dead address or a complaint stops everything. So does the
@@ -110,6 +110,7 @@ def _check_suppression_list(
 def _check_quiet_hours(
     message: DeliveryMessage, contact: Contact, channel: Channel, at: datetime, trace: Trace
 ) -> Outcome | None:
+    """Delay a message until the user's quiet hours end, or stop it if it cannot wait. None means send now."""
     end = end_of_quiet(contact, channel, at)
     if end is None:
         trace.note(Step.QUIET_HOURS, Verdict.PASSED)

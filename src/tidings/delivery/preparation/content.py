@@ -28,7 +28,7 @@ from tidings.rendering import RenderError, UnfitResult, pick_locale
 
 
 class AddedVariables(msgspec.Struct, frozen=True):
-    """The values that Tidings adds: `links` and the time zone for each template, `variables` for some."""
+    """The template variables that Tidings adds: `links` and the time zone for all, `variables` for some."""
 
     links: Mapping[str, str]
     variables: Variables
@@ -56,7 +56,10 @@ class ContentRenderer(Generic[Content, Target]):
         *,
         inert: bool,
     ) -> AddedVariables | Retry:
-        """The values that Tidings adds. Links are only signed if the message can contain them."""
+        """Collect the template variables that Tidings adds, such as the unsubscribe link and the sender.
+
+        Links are only signed if the message can contain them.
+        """
         links = {"recipient_time_zone": contact.time_zone} if contact.time_zone else {}
         named = template.named_links
         if named or not category.required or (message.content and message.content.fill_unsubscribe_url):
@@ -76,6 +79,7 @@ class ContentRenderer(Generic[Content, Target]):
     async def render(
         self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: AddedVariables
     ) -> Content | Failed | Retry:
+        """Render a message's template or inline content. Returns a failure if that is not possible."""
         try:
             if message.content is not None and message.content.fill_unsubscribe_url:
                 filled = with_link(message.content, message.channel, added.links["unsubscribe_url"])
@@ -122,7 +126,10 @@ class ContentRenderer(Generic[Content, Target]):
     async def _render_with_variables(
         self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: AddedVariables
     ) -> Content | Failed | Retry | None:
+        """Render with the variables that Tidings adds. If that fails, retry with defaults for their nulls."""
+
         async def compose(variables: Variables) -> "Content | Failed | Retry | None":
+            """Render the template with these variables added to those of the message."""
             whole = msgspec.structs.replace(message, variables={**message.variables, **variables})
             return await self.channel.compose(template, whole, contact, added.links)
 

@@ -1,4 +1,4 @@
-"""Judges the events of a digest before an attempt, each as if it were sent alone.
+"""Checks the events of a digest before an attempt, each as if it were sent alone.
 
 A worker cannot create notifications. So it ends a digest that is out of date as `digested`, and a gateway
 builds other notifications from its events (gateway/sending/digests/following.py).
@@ -21,7 +21,9 @@ from tidings.delivery.outcome import Suppressed
 def check_events(
     message: DeliveryMessage, contact: Contact, category: Category, trace: Trace, *, is_begun: bool
 ) -> DeliveryMessage | Suppressed:
-    """The digest to send, or the reason why it is not sent. `contact` has the user's own address.
+    """Check a digest for muted events and an outdated address. Returns the digest to send, or why not.
+
+    `contact` has the user's own address.
 
     `is_begun`: an earlier attempt may have arrived. Another notification would then repeat its events, so the
     digest only leaves out the muted ones.
@@ -63,7 +65,7 @@ def drop_oldest_events(added: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def has_outdated_address(message: DeliveryMessage, contact: Contact) -> bool:
-    """Whether the events that named no address would go to one that the user has given up."""
+    """Whether a digest goes to a former address of the user, which only some of its events asked for."""
     kind = CHANNELS[message.channel].single_kind
     if not (kind and message.address and message.of_events and message.of_events.some_name_no_address):
         return False
@@ -83,6 +85,6 @@ def _drop_muted_events(message: DeliveryMessage, muted: list[dict[str, Any]]) ->
 
 
 def _read_count(message: DeliveryMessage, name: str) -> int:
-    """A count of a digest. The variables of a dead letter can be edited, so it may be missing."""
+    """Read a digest's number of events or actors from its variables. An edited dead letter may lack it."""
     count = message.variables.get(name)
     return count if isinstance(count, int) else len(message.listed_events)

@@ -17,9 +17,9 @@ from tidings.kit.redis.outages import unless_redis_fails
 WINDOWS = {"hour": timedelta(hours=1), "day": timedelta(days=1), "week": timedelta(days=7)}
 
 # A sorted set for each user and channel contains the permitted notifications, by time. One script decides and
-# writes, so two workers cannot both use the last place. Repeating a call with the same id changes nothing.
-# A cancelled notification ends at its claim, and must take no place until then. So a single server also gets
-# the ledger's key. In a cluster, that key has another slot, and is read first.
+# writes, so two workers cannot both use the last slot. Repeating a call with the same id changes nothing.
+# A cancelled notification ends at its claim, and must not count until then. So a single server also gets
+# the ledger's key. In a cluster, that key has another hash slot, and is read first.
 _ADMIT = f"""
 local at, member, kept, counts = tonumber(ARGV[1]), ARGV[2], tonumber(ARGV[3]), ARGV[4] == '1'
 local ledger = table.remove(KEYS, {len(Channel) + 1})
@@ -47,7 +47,7 @@ return 1
 
 
 class FrequencyCaps:
-    """Limits the notifications to a user."""
+    """Limits how many notifications a user gets in an hour, a day or a week, counted in Redis."""
 
     def __init__(self, redis: Redis) -> None:
         self._redis = redis
@@ -81,27 +81,29 @@ class FrequencyCaps:
             for part in (WINDOWS[cap.per].total_seconds(), cap.most, "one" if cap.channel else "all")
         ]
         longest = WINDOWS["week"].total_seconds()
-        answer, ledger = None, ledger_key(notification_id)
+        reply = None
+        ledger = ledger_key(notification_id)
         with unless_redis_fails("frequency_unchecked"):
             if type(self._redis) is not Cluster:
                 keys.append(ledger)
             elif await self._redis.hexists(with_hash_tag(self._redis, ledger, LEDGER_TAG), CANCELLED):
                 return Verdict.PASSED
-            answer = await self._script(
+            reply = await self._script(
                 keys=keys,
                 args=[(at or now()).timestamp(), str(notification_id), longest, int(counts), *limits],
             )
-        if answer is None:
+        if reply is None:
             return Verdict.UNKNOWN
-        return Verdict.PASSED if answer == 1 else Verdict.STOPPED
+        return Verdict.PASSED if reply == 1 else Verdict.STOPPED
 
     async def release(
         self, user_id: UUID | str, channel: Channel, notification_id: UUID, *, sandbox: bool = False
     ) -> None:
-        """Forget a permitted notification that was not sent."""
+        """Stop counting a notification towards the caps, because it was not sent."""
         with unless_redis_fails("frequency_unchecked"):
             await self._redis.zrem(self._redis_key(user_id, channel, sandbox=sandbox), str(notification_id))
 
     def _redis_key(self, user_id: UUID | str, channel: Channel, *, sandbox: bool) -> str:
+        """The Redis key for a user's recent notifications on a channel."""
         user = with_hash_tag(self._redis, str(user_id))
         return f"{'frequency:sandbox' if sandbox else 'frequency'}:{user}:{channel}"

@@ -11,7 +11,7 @@ from tidings.contracts.users import Category
 
 
 class RecipientLinks:
-    """Creates links below the gateway's public address, signed with the service secret."""
+    """Creates signed links to unsubscribe, mute or change preferences, below the gateway's public address."""
 
     def __init__(self, public_url: str, secret: str) -> None:
         self._public_url = public_url.rstrip("/")
@@ -33,10 +33,14 @@ class RecipientLinks:
         no `mute_url`.
         """
         brand = None if sender == DEFAULT_SENDER and category.sender is None else sender
-        secret, channel, topic, links = self._secret, message.channel, message.topic, {}
+        secret = self._secret
+        channel = message.channel
+        topic = message.topic
+        links = {}
         if "preferences_url" in named or category.required:
             path = preferences_path(secret, user_id, brand, channel=channel, address=address)
-            links["unsubscribe_url"] = links["preferences_url"] = self._public_url + path
+            links["unsubscribe_url"] = self._public_url + path
+            links["preferences_url"] = self._public_url + path
         if category.required:
             return links
         path = unsubscribe_path(

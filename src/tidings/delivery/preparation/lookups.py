@@ -27,6 +27,7 @@ class LookupClient:
         self._templates = templates
 
     async def get_contact(self, message: DeliveryMessage) -> Contact | Failed | Retry:
+        """Look up the addresses, devices and preferences of a message's recipient."""
         try:
             contact = await self._users.contact(message.user_id)
         except (RemoteUnavailable, RemoteProblem) as error:
@@ -34,7 +35,7 @@ class LookupClient:
         return contact or _unknown_user_failure(message)
 
     async def get_contacts(self, messages: Sequence[DeliveryMessage]) -> Sequence[Contact | Failed | Retry]:
-        """What `contact` returns for each message, from one look-up."""
+        """Look up the recipient of each message, with one call to the user service."""
         try:
             contacts = await self._users.contacts([message.user_id for message in messages])
         except (RemoteUnavailable, RemoteProblem) as error:
@@ -48,7 +49,8 @@ class LookupClient:
         self, message: DeliveryMessage, contact: Contact
     ) -> Contact | Failed | Retry:
         """The contact with the address that the request named, even if the user has another one now."""
-        kind, named = CHANNELS[message.channel].single_kind, message.address
+        kind = CHANNELS[message.channel].single_kind
+        named = message.address
         if not (named and kind) or kind.key(named) == kind.key(getattr(contact, kind.name) or ""):
             return contact
         query = AddressedContactQuery(user_id=contact.user_id, **{kind.name: named})
@@ -81,12 +83,14 @@ class LookupClient:
             return retry_for_service_outage("templates", error)
         if template is None:
             return Failed(Reason.UNKNOWN_TEMPLATE, f"There is no template {message.template_id}")
-        if message.is_digest and isinstance(category := message.variables.get("category"), str):
-            return structs.replace(template, category=category)
+        if message.is_digest:
+            category = message.variables.get("category")
+            if isinstance(category, str):
+                return structs.replace(template, category=category)
         return template
 
     async def get_category(self, category_id: str) -> Category | Retry:
-        """A category. If there is no such category, the defaults."""
+        """Look up a notification category. An unknown one gets the default settings."""
         # Each look-up of a contact also updates the categories, so only new ones are requested.
         known = self._users.categories.get(category_id)
         try:
@@ -101,6 +105,6 @@ def _unknown_user_failure(message: DeliveryMessage) -> Failed:
 
 
 def retry_for_service_outage(service: str, error: Exception) -> Retry:
-    """Wait for one of our own services without using up an attempt."""
+    """The retry for a message while one of our own services is down. It uses up no attempt."""
     detail = f"The {service} service is not responding: {error}"
     return Retry(Reason.SERVICE_UNAVAILABLE, detail, after=SERVICE_DOWN_SECONDS, counted=False)

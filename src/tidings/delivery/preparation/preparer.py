@@ -89,11 +89,11 @@ class MessagePreparer(Generic[Content, Target]):
             return found
         contact, template, category = found
         if message.is_digest:
-            own = looked_up if isinstance(looked_up, Contact) else contact
-            judged = digests.check_events(message, own, category, trace, is_begun=is_begun)
-            if isinstance(judged, Suppressed):
-                return judged
-            message = judged
+            stored = looked_up if isinstance(looked_up, Contact) else contact
+            checked = digests.check_events(message, stored, category, trace, is_begun=is_begun)
+            if isinstance(checked, Suppressed):
+                return checked
+            message = checked
         refused = (
             self._skip_unreachable_channel(message, contact, trace) if message.template_channels else None
         )
@@ -110,30 +110,35 @@ class MessagePreparer(Generic[Content, Target]):
     async def recheck(
         self, prepared: PreparedSends[Content, Target], message: DeliveryMessage, key: str
     ) -> Outcome | None:
-        """The outcome that stops a send after a wait. If its user has changed, it is delivered again."""
+        """Check limits, recipient and expiry again after a wait. Returns None if the send may continue.
+
+        If the user has changed, the message is retried from the start.
+        """
         # Limits count a message only once. The contact is read last, because they may wait for Redis.
         limited = await self._check_limits(prepared, message, Trace(), at=now(), counts=True)
-        contact = own = await self.lookups.get_contact(message)
-        if isinstance(own, Contact) and message.address:
-            contact = await self.lookups.get_addressed_contact(message, own)
+        stored = await self.lookups.get_contact(message)
+        contact = stored
+        if isinstance(stored, Contact) and message.address:
+            contact = await self.lookups.get_addressed_contact(message, stored)
         if not isinstance(contact, Contact):
             return contact if isinstance(contact, Retry) else _USER_CHANGED
-        has_moved = isinstance(own, Contact) and digests.has_outdated_address(message, own)
-        if has_moved or _narrow_to_target(contact, key) != _narrow_to_target(prepared.contact, key):
+        is_outdated = isinstance(stored, Contact) and digests.has_outdated_address(message, stored)
+        if is_outdated or _narrow_to_target(contact, key) != _narrow_to_target(prepared.contact, key):
             return _USER_CHANGED
         return Expired() if message.expires_at and message.expires_at <= now() else limited
 
     async def release_frequency_caps(self, message: DeliveryMessage, contact: Contact | None = None) -> None:
-        """Forget a message that was not sent in the frequency caps. Its next attempt is checked again.
+        """Stop counting an unsent message towards the frequency caps. Its next attempt is checked again.
 
         With the `contact`, users without caps cost no call to Redis.
         """
         if contact is None or contact.preferences.frequency_caps:
-            user_id, channel = message.user_id if contact is None else contact.user_id, self.channel.name
+            user_id = message.user_id if contact is None else contact.user_id
+            channel = self.channel.name
             await self.caps.release(user_id, channel, message.notification_id, sandbox=message.sandbox)
 
     async def preview_content(self, message: DeliveryMessage) -> NotificationContent | Failed | Retry:
-        """The content of a message, whether or not it may be sent. Its links open no user."""
+        """Render a message for display, whether or not it may be sent. Its links act for no real user."""
         found = await self._look_up_inputs(message, Trace())
         if not isinstance(found, tuple):
             return found
@@ -159,6 +164,7 @@ class MessagePreparer(Generic[Content, Target]):
         given: Contact | None = None,
         looked_up: Contact | Failed | Retry | None = None,
     ) -> tuple[Contact, CompiledTemplate, Category] | Failed | Retry:
+        """Look up the contact, template and category of a message, and note them in the trace."""
         # The template is nearly always cached, so waiting for both at the same time would cost more than it
         # saves.
         contact = looked_up or await self.lookups.get_contact(message)
@@ -183,7 +189,8 @@ class MessagePreparer(Generic[Content, Target]):
         category = await self.lookups.get_category(template.category)
         if isinstance(category, Retry):
             return category
-        sender, channel = consent.sender_of(message, category).id, self.channel
+        sender = consent.sender_of(message, category).id
+        channel = self.channel
         trace.labels = ResultLabels(
             0, category.id, sender, channel.mailbox_provider(contact), channel.country(contact)
         )
@@ -192,7 +199,7 @@ class MessagePreparer(Generic[Content, Target]):
     def _skip_unreachable_channel(
         self, message: DeliveryMessage, contact: Contact, trace: Trace
     ) -> Outcome | None:
-        """The end of a channel that the template chose, without a dead letter, if it has no address.
+        """Suppress the message, without a dead letter, if its template chose a channel that the user lacks.
 
         If the user has no address on any of the channels, the first one fails, so that this is noticed.
         """
@@ -212,6 +219,7 @@ class MessagePreparer(Generic[Content, Target]):
         category: Category,
         trace: Trace,
     ) -> PreparedSends[Content, Target] | Failed | Retry | Suppressed:
+        """Render the content, load its files, and build an outbound message for each address or device."""
         sender = consent.sender_of(message, category)
         if sender.refusal:
             return _trace_outcome(trace, Step.RENDER, Failed(Reason.SENDER_NOT_ALLOWED, sender.refusal))
@@ -230,8 +238,10 @@ class MessagePreparer(Generic[Content, Target]):
         if isinstance(content, (Failed, Retry)):
             return _trace_outcome(trace, Step.RENDER, content)
         trace.note(Step.RENDER, Verdict.PASSED, self.channel.render_detail(content))
-        if trace.labels and (parts := self.channel.parts(content)):
-            trace.labels = msgspec.structs.replace(trace.labels, parts=parts)
+        if trace.labels:
+            parts = self.channel.parts(content)
+            if parts:
+                trace.labels = msgspec.structs.replace(trace.labels, parts=parts)
         # Secrets are hidden before rendering, which can change them.
         shown = (
             await self._renderer.render(template, hidden(message), contact, added)
@@ -259,13 +269,15 @@ class MessagePreparer(Generic[Content, Target]):
         return PreparedSends(contact, outbound_messages, policy, left_out, category)
 
     def _subject_for_lists(self, shown: Content | Failed | Retry) -> str | None:
-        """The subject or title for lists."""
+        """The shortened subject or title that lists of notifications show, with its links disabled."""
         text = None if isinstance(shown, (Failed, Retry)) else self.channel.subject(shown)
         return with_inert_links(text)[:MAX_OF_SUBJECT] if text else None
 
     def _no_target_failure(self, left_out: Sequence[Failed]) -> Failed:
+        """The failure for a user without an address or device that a provider can reach."""
         if not left_out:
-            reason, kind = self.channel.no_target, CHANNELS[self.channel.name].address
+            reason = self.channel.no_target
+            kind = CHANNELS[self.channel.name].address
             hint = ", or only suppressed ones" if kind and not kind.is_single else ""
             return Failed(reason, f"The user has {reason.replace('_', ' ')}{hint}")
         providers = {one.provider for one in left_out}
@@ -281,8 +293,11 @@ class MessagePreparer(Generic[Content, Target]):
         at: datetime,
         counts: bool,
     ) -> Suppressed | Retry | None:
-        """The limit that the notification exceeds: one of the user's, or one of the channel's."""
-        contact, category, cap, limited = prepared.contact, prepared.category, Verdict.SKIPPED, None
+        """Check the user's frequency caps and the channel's limits. Returns None if none is exceeded."""
+        contact = prepared.contact
+        category = prepared.category
+        cap = Verdict.SKIPPED
+        limited = None
         if contact.preferences.frequency_caps and not category.required:
             cap = await self._check_frequency_caps(message, contact, at=at, counts=False)
         if cap is not Verdict.STOPPED:
@@ -299,17 +314,19 @@ class MessagePreparer(Generic[Content, Target]):
         self, message: DeliveryMessage, contact: Contact, *, at: datetime, counts: bool
     ) -> Verdict:
         """Whether the user's frequency caps allow the message."""
-        user_id, channel, caps = contact.user_id, self.channel.name, contact.preferences.frequency_caps
+        user_id = contact.user_id
+        channel = self.channel.name
+        caps = contact.preferences.frequency_caps
         return await self.caps.check(
             user_id, channel, message.notification_id, caps, at=at, counts=counts, sandbox=message.sandbox
         )
 
 
-def _trace_outcome(trace: Trace, step: Step, ending: StopOutcome) -> StopOutcome:
+def _trace_outcome(trace: Trace, step: Step, outcome: StopOutcome) -> StopOutcome:
     """Add an outcome to the trace and return it. Its detail is left out, because it may quote a variable."""
-    verdict = Verdict.WAITS if isinstance(ending, Retry) else Verdict.STOPPED
-    trace.note(step, verdict, ending.reason)
-    return ending
+    verdict = Verdict.WAITS if isinstance(outcome, Retry) else Verdict.STOPPED
+    trace.note(step, verdict, outcome.reason)
+    return outcome
 
 
 def _narrow_to_target(contact: Contact, key: str) -> Contact:

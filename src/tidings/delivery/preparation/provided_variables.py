@@ -31,7 +31,10 @@ _SOMEONE: Final = {
 
 
 class ProvidedVariables:
-    """Looks up the people and the sender of a message. `own` is the installation's sender, if it is known."""
+    """Looks up the template variables that Tidings provides: the recipient, the actors and the sender.
+
+    `own` is the installation's sender, if it is known.
+    """
 
     def __init__(self, users: UsersClient, own: NamedAddress | None) -> None:
         self._users = users
@@ -57,18 +60,22 @@ class ProvidedVariables:
         return added
 
     async def _look_up_sender(self, sender_id: str) -> Variables:
+        """The template variable `sender`. An unknown id gives the installation's default sender."""
         sender = None if sender_id == DEFAULT_SENDER else await self._users.sender(sender_id)
         return self._default if sender is None else {name: getattr(sender, name) for name in TEMPLATE_FIELDS}
 
     async def _look_up_people(
         self, wanted: set[str], message: DeliveryMessage, contact: Contact
     ) -> dict[str, Any]:
+        """The `wanted` template variables about the recipient and the users who caused the events."""
         events = message.listed_events
         named = [event.get("actor_id") for event in reversed(events)] or [message.actor_id]
         actor_ids = list(dict.fromkeys(one for one in named if isinstance(one, str)))
         user_id = str(contact.user_id)
-        asked = [user_id] * ("person" in wanted) + actor_ids * bool(wanted & {"actor", "actors"})
-        found = await self._users.people(asked) if asked else {}
+        user_ids = [user_id] if "person" in wanted else []
+        if wanted & {"actor", "actors"}:
+            user_ids += actor_ids
+        found = await self._users.people(user_ids) if user_ids else {}
         actors = {
             one: {name: value for name, value in found[one].items() if name != READINGS}
             for one in actor_ids
@@ -87,30 +94,33 @@ class ProvidedVariables:
 
 
 def variants_with_defaults(added: Variables, locale: str) -> Iterator[Variables]:
-    """The variables with stand-ins for their nulls, for a template that has no `default` for them.
+    """Yield the variables with nulls replaced, such as by "Someone", for templates without a `default`.
 
-    A caller cannot prevent these nulls, so they must not cause a dead letter. The fewest stand-ins come
+    A caller cannot prevent these nulls, so they must not cause a dead letter. The fewest changes come
     first, because the template may have defaults for the other nulls.
     """
     someone = _SOMEONE.get(locale.partition("-")[0].lower(), "Someone")
 
-    def named(actor: Variables | None) -> Variables:
+    def fill_actor(actor: Variables | None) -> Variables:
+        """Fill the missing fields of the user who caused an event, with "Someone" as the name."""
         known = {name: value for name, value in (actor or {}).items() if value is not None}
         return {"name": someone, "locale": "", "external_id": "", **known}
 
-    people, others = dict[str, Any](), dict[str, Any]()
+    people: dict[str, Any] = {}
+    others: dict[str, Any] = {}
     for name, value in added.items():
         match name:
             case "actor":
-                people[name] = named(value)
+                people[name] = fill_actor(value)
             case "actors":
-                people[name] = [named(one) for one in value or [None]]
+                people[name] = [fill_actor(one) for one in value or [None]]
             case "events":
-                people[name] = [{**event, "actor": named(event["actor"])} for event in value]
+                people[name] = [{**event, "actor": fill_actor(event["actor"])} for event in value]
             case "sender":
                 others[name] = {field: one or "" for field, one in value.items()}
             case "mute_url":
                 others[name] = value or ""
-    for changes in (others, people, others | people) if others and people else (others or people,):
+    variants = [others, people, others | people] if others and people else [others or people]
+    for changes in variants:
         if changes:
             yield {**added, **changes}

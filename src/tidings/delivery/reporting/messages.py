@@ -51,6 +51,7 @@ class DeliveryKind(Enum):
 
     @classmethod
     def of(cls, delivery: Delivery) -> "DeliveryKind":
+        """Classify a broker delivery by its redelivery flag, attempt number and headers."""
         republished = delivery.message.headers.get(REPUBLISHED)
         if delivery.redelivered or republished == REQUEUED:
             return cls.REDELIVERY

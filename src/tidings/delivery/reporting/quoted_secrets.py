@@ -19,7 +19,8 @@ from tidings.kit.redis.outages import unless_redis_fails
 
 KEPT_SECONDS: Final = 7 * 24 * 3600
 """Mail servers give up after five days, and phone networks after three."""
-SHORTEST_PIECE, LONGEST_PIECE = 4, 8
+SHORTEST_PIECE = 4
+LONGEST_PIECE = 8
 """Shorter pieces would also match other text by chance."""
 LONGEST_VALUE: Final = 300
 """Of a longer text, such as a confidential email, only words that look like codes or links count."""
@@ -38,22 +39,31 @@ Report = TypeVar("Report", Receipt, StatusEvent)
 
 
 class SecretRedactor:
-    """Remembers the secrets of messages with the first of the `keys`, and recognises them with each."""
+    """Removes a message's secrets, such as one-time codes, from the delivery reports that quote them.
+
+    Fingerprints are stored with the first of the `keys`, and recognised with each.
+    """
 
     def __init__(self, redis: Redis, keys: Sequence[str]) -> None:
         self._redis = redis
         self._keys = [sha256(f"quoted secrets:{key}".encode()).digest() for key in keys]
 
     async def remember(self, message: DeliveryMessage) -> None:
-        """Call this before a message is sent, because a report can be faster than the provider's response."""
+        """Store fingerprints of a message's secrets in Redis.
+
+        Call this before the message is sent, because a report can be faster than the provider's response.
+        """
         pieces = set(_split_into_pieces(secret_texts(message))) if message.secrets else None
         if not pieces:
             return
-        about, key = message.notification_id, self._keys[0]
-        is_many = len(pieces) > MAX_PIECES
-        prints = _UNKNOWN if is_many else b"".join(sorted(_fingerprint(key, about, one) for one in pieces))
+        notification_id = message.notification_id
+        key = self._keys[0]
+        if len(pieces) > MAX_PIECES:
+            fingerprints = _UNKNOWN
+        else:
+            fingerprints = b"".join(sorted(_fingerprint(key, notification_id, one) for one in pieces))
         with unless_redis_fails("quoted_secrets_unavailable"):
-            await self._redis.set(_redis_key(about), prints, ex=KEPT_SECONDS)
+            await self._redis.set(_redis_key(notification_id), fingerprints, ex=KEPT_SECONDS)
 
     async def redact(self, reports: Sequence[Report]) -> list[Report]:
         """The reports with dots instead of secrets. If in doubt, words like codes and links are hidden."""
@@ -62,28 +72,35 @@ class SecretRedactor:
         with unless_redis_fails("quoted_secrets_unavailable"):
             found = await self._redis.mget([_redis_key(one) for one in ids]) if ids else []
         known = dict(zip(ids, cast("list[bytes | None]", found), strict=True))
-        return [
-            structs.replace(one, detail=self._redact_text(one.detail, one.notification_id, prints))
-            if one.detail and (prints := known[one.notification_id])
-            else one
-            for one in reports
-        ]
+        redacted: list[Report] = []
+        for report in reports:
+            fingerprints = known.get(report.notification_id)
+            if report.detail and fingerprints:
+                detail = self._redact_text(report.detail, report.notification_id, fingerprints)
+                redacted.append(structs.replace(report, detail=detail))
+            else:
+                redacted.append(report)
+        return redacted
 
-    def _redact_text(self, detail: str, about: UUID, prints: bytes) -> str:
-        if prints == _UNKNOWN:
+    def _redact_text(self, detail: str, notification_id: UUID, fingerprints: bytes) -> str:
+        """Replace the parts of a text that match the fingerprints of secrets with dots."""
+        if fingerprints == _UNKNOWN:
             return _WORD.sub(lambda word: HIDDEN if _looks_like_secret(word[0]) else word[0], detail)
         wanted = {
-            prints[start : start + _FINGERPRINT_BYTES] for start in range(0, len(prints), _FINGERPRINT_BYTES)
+            fingerprints[start : start + _FINGERPRINT_BYTES]
+            for start in range(0, len(fingerprints), _FINGERPRINT_BYTES)
         }
-        places = [found.start() for found in _KEPT_CHARACTER.finditer(detail)]
-        plain, quoted = "".join(detail[place] for place in places), set[int]()
+        positions = [found.start() for found in _KEPT_CHARACTER.finditer(detail)]
+        plain = "".join(detail[position] for position in positions)
+        quoted = set[int]()
         for size in range(SHORTEST_PIECE, LONGEST_PIECE + 1):
             for start in range(len(plain) - size + 1):
-                if any(_fingerprint(key, about, plain[start : start + size]) in wanted for key in self._keys):
-                    quoted.update(range(places[start], places[start + size - 1] + 1))
+                piece = plain[start : start + size]
+                if any(_fingerprint(key, notification_id, piece) in wanted for key in self._keys):
+                    quoted.update(range(positions[start], positions[start + size - 1] + 1))
         return "".join(
-            character if place not in quoted else "" if place - 1 in quoted else HIDDEN
-            for place, character in enumerate(detail)
+            character if position not in quoted else "" if position - 1 in quoted else HIDDEN
+            for position, character in enumerate(detail)
         )
 
 
@@ -106,9 +123,11 @@ def _looks_like_secret(word: str) -> bool:
 
 
 def _fingerprint(key: bytes, notification_id: UUID, piece: str) -> bytes:
+    """A short keyed hash of a piece of a secret, salted with the notification's id."""
     text = piece.casefold().encode(errors="replace")
     return blake2b(text, key=key, salt=notification_id.bytes, digest_size=_FINGERPRINT_BYTES).digest()
 
 
 def _redis_key(notification_id: UUID) -> str:
+    """The Redis key for the fingerprints of a notification's secrets."""
     return f"quoted-secrets:{notification_id}"

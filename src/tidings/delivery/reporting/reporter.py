@@ -27,7 +27,7 @@ class Reporter:
         )
         self._held = 0
         self._released = asyncio.Event()
-        self._alarm = DeadlineTimer(self._release_held_events)
+        self._timer = DeadlineTimer(self._release_held_events)
 
     async def report(self, *events: StatusEvent, can_wait: bool = False) -> None:
         """Report events. If they `can_wait`, they are held until the report is nearly full.
@@ -39,7 +39,7 @@ class Reporter:
             return
         if can_wait and self._held + 2 * len(events) <= EVENTS_PER_REPORT:  # another such list would fit
             if not self._held:
-                self._alarm.set(BACKLOG_LINGER_SECONDS)
+                self._timer.set(BACKLOG_LINGER_SECONDS)
             self._held += len(events)
             await self._released.wait()
         elif self._held:
@@ -47,11 +47,14 @@ class Reporter:
         await self._batches.submit(events)
 
     def _release_held_events(self) -> None:
-        self._alarm.close()
+        """Let the events that wait for a fuller report be published now."""
+        self._timer.close()
         self._released.set()
-        self._held, self._released = 0, asyncio.Event()
+        self._held = 0
+        self._released = asyncio.Event()
 
     async def _publish_reports(self, lists: Sequence[Sequence[StatusEvent]]) -> Sequence[None]:
+        """Publish the events of several callers to the status queue, in as few messages as possible."""
         events = [event for some in lists for event in some]
         reports = [
             StatusReport(events=events[start : start + EVENTS_PER_REPORT])
