@@ -269,8 +269,8 @@ async def test_bug_opens_no_breaker(http: ServiceHttp, remote: Remote) -> None:
 async def test_waiting_calls_leave_by_urgency(session: aiohttp.ClientSession, remote: Remote) -> None:
     """With `at_once`, an urgent call passes a backlog, and so does a call of another source."""
     http = ServiceHttp(session, remote.url, lambda: "", seconds=30, at_once=1)
-    flows = [TrafficClass(0, "shop")] * 4 + [TrafficClass(0, "blog"), TrafficClass(-1, "login")]
-    await asyncio.gather(*(in_traffic_class(flow, http.call("GET", f"/{flow.source}")) for flow in flows))
+    classes = [TrafficClass(0, "shop")] * 4 + [TrafficClass(0, "blog"), TrafficClass(-1, "login")]
+    await asyncio.gather(*(in_traffic_class(one, http.call("GET", f"/{one.source}")) for one in classes))
     assert [one.path for one in remote.asked] == ["/shop", "/login", "/shop", "/blog", "/shop", "/shop"]
 
 
@@ -326,7 +326,7 @@ async def test_calls_without_a_time_limit(session: aiohttp.ClientSession, remote
 
 
 async def test_only_own_backlog_gets_429(session: aiohttp.ClientSession, remote: Remote) -> None:
-    """The wait for a turn has a limit. Only a call behind one of its own flow is blamed on its caller."""
+    """The wait for a slot has a limit. Only a call behind its own traffic class is blamed on its caller."""
     http = ServiceHttp(session, remote.url, lambda: "", seconds=0.01, rest_seconds=0, at_once=1)
     remote.replies(Reply(seconds=1))
 
@@ -342,7 +342,7 @@ async def test_only_own_backlog_gets_429(session: aiohttp.ClientSession, remote:
 
 
 async def test_wait_for_a_turn_is_not_repeated(session: aiohttp.ClientSession) -> None:
-    """A call that has waited in vain behind another flow fails, although it has attempts left."""
+    """A call that has waited in vain behind another traffic class fails, although it has attempts left."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"
         http = ServiceHttp(session, url, lambda: "", seconds=0.001, at_once=1)

@@ -33,7 +33,7 @@ DESCRIPTION = "/schema/openapi.json"
 OF_GATEWAY = "/schema/gateway/openapi.json"
 SENDING = "/v1/notifications"
 SHORTENED = "sending through the framework"
-"""The path that has a shortcut, without it."""
+"""The path that has a fast path, without it."""
 
 
 class Cases:

@@ -40,7 +40,7 @@ UNREADABLE = ("application/json", "{")
     ]
 )
 def api(request, apis):
-    """Each service, directly and through the gateway, and sending without its shortcut."""
+    """Each service, directly and through the gateway, and sending without its fast path."""
     return apis[request.param]
 
 

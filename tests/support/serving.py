@@ -58,7 +58,7 @@ class _Server(uvicorn.Server):
 async def serving(app: ASGIApp, port: int, *, with_fast_path: bool = True) -> AsyncIterator[str]:
     """The URL of `app`, which listens on `port` in this process for as long as the block runs.
 
-    A service without its shortcut responds to all requests through the framework.
+    A service without its fast path responds to all requests through the framework.
     """
     server = _Server(
         uvicorn.Config(

@@ -23,8 +23,8 @@ async def test_changes_of_a_locked_user_leave_connections_for_others(users, user
         assert all(response.is_success for response in await asyncio.gather(*changes))
 
 
-async def test_service_has_a_flow_for_each_caller(users, users_settings, add_user):
-    """The calls have the same service token, and differ only in their flows."""
+async def test_service_has_a_traffic_class_for_each_caller(users, users_settings, add_user):
+    """The calls have the same service token, and differ only in their traffic classes."""
     locked, other, url = await add_user(), await add_user(), users_settings.database_url
     request = {"json": {"name": "Ada"}, "headers": TrafficClass(source="one key").headers()}
     async with connected(url) as holder, connected(url) as watcher:

@@ -19,7 +19,7 @@ from tidings.lab.demo.narrator import Narrator, progress
 from tidings.lab.demo.outside import Email, OutsideWorld
 from tidings.lab.demo.people import DemoPeople
 
-TIMEOUT_SECONDS: Final = 600.0
+TIMEOUT: Final = 600.0
 """Maximum seconds that a scene waits for a result."""
 FIRST_PAUSE, LONGEST_PAUSE = 0.02, 0.5
 UNSETTLED: Final = [status for status in Status if not status.settled]
@@ -103,12 +103,12 @@ async def until(look: Callable[[], Awaitable[T | None]], what: str) -> T:
     """
     pause = FIRST_PAUSE
     try:
-        async with asyncio.timeout(TIMEOUT_SECONDS):
+        async with asyncio.timeout(TIMEOUT):
             while not (found := await look()):
                 await asyncio.sleep(pause)
                 pause = min(pause * 1.5, LONGEST_PAUSE)
             return found
     except TimeoutError as error:
         raise CannotContinue(
-            f"The story waited for {what} for {TIMEOUT_SECONDS / 60:.0f} minutes. `tidings doctor` may know why."
+            f"The story waited for {what} for {TIMEOUT / 60:.0f} minutes. `tidings doctor` may know why."
         ) from error
