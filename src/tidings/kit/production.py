@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 _RESERVED = ("example", "test", "invalid", "localhost", "example.com", "example.net", "example.org")
 """Domains that cannot be registered (RFC 2606, RFC 6761)."""
 _PLACEHOLDERS = ("change", "example", "password", "openssl")
-_LEAST_LETTERS = 8
+_MIN_LETTERS = 8
 """Of 100,000 secrets with 32 random hex digits, all but one have more different digits than this."""
 
 
@@ -31,7 +31,7 @@ def fault_of_link(url: str) -> str | None:
 def is_weak_secret(secret: str) -> bool:
     """Whether a secret was typed or copied instead of generated."""
     repeats = secret in (secret + secret)[1:-1]
-    few = len(set(secret)) < _LEAST_LETTERS
+    few = len(set(secret)) < _MIN_LETTERS
     return repeats or few or any(word in secret.lower() for word in _PLACEHOLDERS)
 
 

@@ -24,7 +24,7 @@ from tidings.kit.ids import now
 SLOT = timedelta(minutes=40)
 LAG = timedelta(minutes=5)
 """A token is used from 5 to 45 minutes after its date. So clocks may differ by some minutes."""
-LEAST_AGE = timedelta(minutes=20)
+MIN_AGE = timedelta(minutes=20)
 
 _LONG_AGO = datetime.min.replace(tzinfo=UTC)
 
@@ -67,7 +67,7 @@ class ProviderTokens:
         if token != self._token:  # another caller has already replaced it
             return self._token
         moment = now().replace(microsecond=0)
-        if moment - self._disputed_at < LEAST_AGE:
+        if moment - self._disputed_at < MIN_AGE:
             return None
         self._token = self._signed(moment)
         self._dated = moment

@@ -24,7 +24,7 @@ from tidings.sms.providers.resources import SmsResources
 
 NOTIFICATION: Final = "notification_id"
 """The name of our id in the context, which events repeat."""
-LEAST_SECONDS = 5
+MIN_SECONDS = 5
 MAX_SECONDS = 259_200
 _ACCESS_DENIED: Final = "AccessDeniedException"
 
@@ -87,7 +87,7 @@ class AwsSmsProvider(AwsProvider[ComposedSms, str], HttpSmsProvider):
             "ConfigurationSetName": config.configuration_set,
             "ProtectConfigurationId": config.protect_configuration,
             "MaxPrice": None if config.max_price is None else f"{config.max_price:.5f}",
-            "TimeToLive": seconds_left(outbound, now(), minimum=LEAST_SECONDS, maximum=MAX_SECONDS),
+            "TimeToLive": seconds_left(outbound, now(), minimum=MIN_SECONDS, maximum=MAX_SECONDS),
             "DestinationCountryParameters": _registration(outbound, config.india),
             "Context": {NOTIFICATION: str(outbound.message.notification_id)},
         }
