@@ -2,7 +2,7 @@
 
 from tidings.cli.errors import CannotContinue
 from tidings.lab.demo.scenes.newsletter import letter
-from tidings.lab.demo.stage import TIMEOUT_SECONDS, StoryStage
+from tidings.lab.demo.stage import TIMEOUT, StoryStage
 from tidings.lab.demo.templates import NEWSLETTER
 
 
@@ -18,7 +18,7 @@ async def question(stage: StoryStage) -> None:
     )
     await _unsubscribe(stage)
     (missing,) = await stage.hand_in([{"user_id": str(mia.id), "variables": {"name": "Mia"}}], letter(1))
-    await stage.tidings.notifications.wait(missing, seconds=TIMEOUT_SECONDS)
+    await stage.tidings.notifications.wait(missing, seconds=TIMEOUT)
     explained = await stage.tidings.notifications.explain(missing)
     narrator.saw("The console says: {answer}", answer=explained.summary)
     if explained.advice:

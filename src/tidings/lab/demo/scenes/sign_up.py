@@ -3,7 +3,7 @@
 from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import NewNotification
 from tidings.lab.demo.narrator import stopwatch
-from tidings.lab.demo.stage import TIMEOUT_SECONDS, StoryStage
+from tidings.lab.demo.stage import TIMEOUT, StoryStage
 from tidings.lab.demo.templates import WELCOME
 
 
@@ -27,7 +27,7 @@ async def sign_up(stage: StoryStage) -> None:
     accepted = await stage.tidings.notifications.send(welcome)
     answered = seconds()
     email = await stage.arrived(accepted.id, mia)
-    await stage.tidings.notifications.wait(accepted.id, seconds=TIMEOUT_SECONDS)
+    await stage.tidings.notifications.wait(accepted.id, seconds=TIMEOUT)
     arrival = (email.received_at - accepted.accepted_at).total_seconds()
     narrator.saw(
         "The API responded after {answer_seconds}. From then on, the email cannot be lost.",
