@@ -283,7 +283,7 @@ async def test_time_starts_when_a_call_leaves(session: aiohttp.ClientSession, re
 
 
 async def test_short_call_waits_for_no_long_one(session: aiohttp.ClientSession) -> None:
-    """Calls that may take longer, such as look-ups of followers, have their own places."""
+    """Calls that may take longer, such as look-ups of followers, have their own slots."""
     has_begun, may_end = asyncio.Event(), asyncio.Event()
 
     async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

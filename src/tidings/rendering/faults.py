@@ -56,7 +56,7 @@ class PartialFault(NamedTuple):
     message: str
 
 
-def parse_partial_fault(message: str) -> PartialFault | None:
+def parse_fault_in_partial(message: str) -> PartialFault | None:
     """Parse the partial and line from a text of `split_line_number`; None if it names no partial."""
     found = _IN_PARTIAL.match(message)
     return PartialFault(found[1], int(found[2]), message[found.end() :]) if found else None

@@ -227,7 +227,7 @@ async def test_failover_keeps_doubts_on_other_nodes():
             claims = asyncio.create_task(ledger.record_and_claim((), wanted))
 
             async def is_claimed():
-                entry = await healthy.hget(with_hash_tag(redis, wanted[0].place[0], LEDGER_TAG), "email")
+                entry = await healthy.hget(with_hash_tag(redis, wanted[0].entry_key[0], LEDGER_TAG), "email")
                 return entry.startswith(b"sending")
 
             await eventually(is_claimed)

@@ -176,7 +176,7 @@ class ClaimArbiter:
 
 
 @asynccontextmanager
-async def open_arbiter(
+async def open_claim_arbiter(
     channel: str, ledger: Ledger, gateway: ServiceHttp | None
 ) -> AsyncIterator[ClaimArbiter]:
     """Open a worker's arbiter of claims, and run its jobs. Without a `gateway`, only Redis decides."""

@@ -22,7 +22,7 @@ _SKIPPED_IF_REQUIRED = [
 ]
 
 
-class UnknownCategory(Category, frozen=True, kw_only=True):
+class PlaceholderCategory(Category, frozen=True, kw_only=True):
     """The defaults for a category that does not exist. Its name may be a required one, misspelt."""
 
 
@@ -51,7 +51,7 @@ def check_consent(
         text = "The notification was accepted before an external id took over the user"
         trace.note(Step.ADDRESS, Verdict.STOPPED, "an external id has taken over the user")
         return Suppressed(Reason.USER_TAKEN_OVER, text)
-    unknown = f". {NO_CATEGORY}{category.id}" if isinstance(category, UnknownCategory) else ""
+    unknown = f". {NO_CATEGORY}{category.id}" if isinstance(category, PlaceholderCategory) else ""
     if listed := _check_suppression_list(contact, category, channel, trace):
         why = f"{listed}{unknown}" if listed is SuppressionReason.UNSUBSCRIBE else listed
         return Suppressed(Reason.ADDRESS_SUPPRESSED, f"The address is on the suppression list: {why}")

@@ -14,7 +14,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import AddressedContactQuery, Category, Contact
 from tidings.delivery.outcome import Failed, Retry
-from tidings.delivery.preparation.consent import UnknownCategory
+from tidings.delivery.preparation.consent import PlaceholderCategory
 
 SERVICE_DOWN_SECONDS = 5.0
 
@@ -97,7 +97,7 @@ class LookupClient:
             known = known or await self._users.category(category_id)
         except (RemoteUnavailable, RemoteProblem) as error:
             return retry_for_service_outage("users", error)
-        return known or UnknownCategory(id=category_id, name=category_id)
+        return known or PlaceholderCategory(id=category_id, name=category_id)
 
 
 def _unknown_user_failure(message: DeliveryMessage) -> Failed:

@@ -38,7 +38,7 @@ class DnsRecords:
         """The TXT records of a name, each as one text; empty if the name does not exist.
 
         Raises:
-            DnsSilent: no response.
+            DnsUnresponsive: no response.
         """
         answer = await self._query(name, RdataType.TXT)
         return [b"".join(one.strings).decode(errors="replace") for one in answer or ()]
@@ -47,7 +47,7 @@ class DnsRecords:
         """The hosts that accept mail for a name. An empty host means that none does (RFC 7505).
 
         Raises:
-            DnsSilent: no response.
+            DnsUnresponsive: no response.
         """
         answer = await self._query(name, RdataType.MX)
         return [one.exchange.to_text(omit_final_dot=True).strip(".") for one in answer or ()]

@@ -7,7 +7,7 @@ from tidings.cli.templates.files.faults import FileFault, steps
 from tidings.cli.templates.files.folder import Contents
 from tidings.cli.templates.files.names import ABOUT, forms_of
 from tidings.cli.templates.files.yaml_text import line_of
-from tidings.rendering.faults import parse_partial_fault, split_line_number
+from tidings.rendering.faults import parse_fault_in_partial, split_line_number
 
 Location = tuple[str, int | None]
 
@@ -31,7 +31,7 @@ def locate_path(files: Mapping[str, str], path: str, line: int | None = None) ->
 def fault_at(contents: Contents, template_id: str, path: str, message: str) -> FileFault:
     """Convert an error in a template's body to an error in one of its files, or in a partial."""
     line, text = split_line_number(message)
-    partial = parse_partial_fault(text)
+    partial = parse_fault_in_partial(text)
     if partial is not None and partial.name in contents.partial_files:
         return FileFault(contents.partial_files[partial.name], partial.message, partial.line)
     name, line = locate_path(contents.files[template_id], path, line)

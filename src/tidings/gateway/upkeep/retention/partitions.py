@@ -128,7 +128,7 @@ class PartitionStore(SqlStore):
         count: int = await self._database.fetchval(_COUNT_OUTSIDE, limit, limit=CREATE_TIMEOUT)
         return count
 
-    async def count_kept(self, partition: Partition, unchanged_since: datetime) -> int:
+    async def count_notifications_to_keep(self, partition: Partition, unchanged_since: datetime) -> int:
         """The number of notifications that wait or have changed since then; exact up to `MAX_KEPT`."""
         async with self._database.transaction(limit=LONGEST_USE) as connection:
             if not await connection.fetchval(_HAS_INDEX):

@@ -150,8 +150,8 @@ class RetentionWorker:
 
     async def _drop_or_prune(self, partition: Partition, oldest: datetime) -> None:
         """Drop an expired partition if that is worthwhile. Otherwise delete its old rows, or wait."""
-        count_kept = partial(self._partitions.count_kept, partition)
-        kept = await count_kept(oldest)
+        count_notifications_to_keep = partial(self._partitions.count_notifications_to_keep, partition)
+        kept = await count_notifications_to_keep(oldest)
         monday = Week.of(oldest).monday + WEEK
         if not kept or (kept <= MAX_KEPT and partition.size > SMALL_WEEK + kept * LONGEST_ROW):
             count = await self._partitions.drop(partition, unchanged_since=oldest)
@@ -159,7 +159,7 @@ class RetentionWorker:
             REMOVED.labels("notifications").inc(count)
             log.info("partition_dropped", partition=partition.suffix, notifications=count)
         # Deleting rows costs as much as writing them, so wait if a drop is possible within a week.
-        elif kept <= MAX_KEPT or await count_kept(monday) > MAX_KEPT:
+        elif kept <= MAX_KEPT or await count_notifications_to_keep(monday) > MAX_KEPT:
             await self._remove_rows(partition, oldest)
 
     async def _remove_rows(self, partition: Partition, oldest: datetime) -> None:
