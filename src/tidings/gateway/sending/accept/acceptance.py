@@ -58,11 +58,12 @@ Outcome = tuple[Accepted, bool] | Exception
 
 @dataclass(slots=True, eq=False)
 class Submission:
-    """A request to notify, with the results of the steps that accept it: finally a receipt or an error.
+    """A request to notify on its way through `RequestAcceptor`, with the results of the steps so far.
 
-    `log_ids` are added to log lines about it. `batch_keys` are the idempotency keys of its batch, and
-    `shared_email` the checked options that it shares with others. `body` is the JSON of a small request.
-    A request for several people needs a `quota`.
+    It ends with a `receipt`, which is the result of its commit, or with an `error`. `log_ids` are added to
+    log lines about it. `batch_keys` are the idempotency keys of its batch, and `shared_email` the checked
+    options that it shares with others. `body` is the JSON of a small request. A request for several people
+    needs a `quota`.
     """
 
     request: NewNotification
@@ -84,7 +85,7 @@ class Submission:
 
     @property
     def is_pending(self) -> bool:
-        """Whether the request has neither a receipt nor an error yet."""
+        """Whether the request is still undecided: it has neither the result of a commit nor an error."""
         return self.receipt is None and self.error is None
 
     @property
@@ -241,13 +242,16 @@ class RequestAcceptor:
         await self._charge_rate_limits(submissions)
 
     async def _find_repeated_requests(self, submissions: Sequence[Submission]) -> None:
-        """Find repeated requests first, if resolving could store an erased user again or need a service."""
+        """Look up idempotency keys early, for the requests whose recipients need a look-up.
+
+        Resolving a repeated request could store an erased user again, or need a service.
+        """
         named = [one for one in submissions if not one.request.is_for_one_id and one.is_pending]
         if named:
             await self.find_earlier_receipts(named)
 
     async def _resolve_request(self, one: Submission) -> None:
-        """Build the notifications of a request, unless it already has a receipt or an error."""
+        """Build the notifications of a request, unless it is already accepted or rejected."""
         if not one.is_pending:
             return
         add_log_ids(**one.log_ids)
@@ -315,7 +319,7 @@ class RequestAcceptor:
     async def _dispatch_and_refund_event(
         self, one: Submission, counted: CountedEvent, committed: ResolvedRequest | None
     ) -> None:
-        """Dispatch the committed notifications of an event, and refund the others to the rate limits."""
+        """Dispatch the committed notifications of a fan-out, and refund the others to the rate limits."""
         rows = committed.rows if committed else ()
         for start in range(0, len(rows), ROWS_AT_ONCE):
             self.dispatch_rows(rows[start : start + ROWS_AT_ONCE])
@@ -348,7 +352,7 @@ class RequestAcceptor:
                 one.counted = counted
 
     async def find_earlier_receipts(self, submissions: Sequence[Submission]) -> None:
-        """Find the receipts of requests whose keys were used before, and make sure that they are durable."""
+        """Find the stored results of requests with used idempotency keys, and ensure they are durable."""
         began = monotonic()
         await _await_receipts(
             submissions, [self._store.receipt(one.caller.owner, one.key) for one in submissions]
@@ -411,7 +415,7 @@ async def _await_receipts(
 
 
 async def _charge_event(one: Submission, resolved: ResolvedRequest) -> None:
-    """Charge an event to the rate limits, and leave out the recipients whose own limit is used up."""
+    """Charge a fan-out to the rate limits, and leave out the recipients whose own limit is used up."""
     try:
         one.counted_event = await one.usage.count_event(resolved.user_ids, resolved.channels)
     except (TooManyRequests, ContentTooLarge) as error:

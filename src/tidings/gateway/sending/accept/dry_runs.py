@@ -181,7 +181,7 @@ class DryRunner:
     async def _simulate_delivery(
         self, resolved: ResolvedRequest, steps: list[ExplainedStep], max_checked: int
     ) -> DryRun:
-        """Predict the outcome from the commit on, asking the channels about up to `max_checked` users."""
+        """Predict deduplication and delivery, with dry runs on the channels for up to `max_checked` users."""
         if not resolved.is_event:
             steps += _waiting_steps(resolved.first_row)
         if resolved.claims:
@@ -212,7 +212,7 @@ class DryRunner:
     async def _find_best_outcome(
         self, event: ResolvedRequest, steps: list[ExplainedStep], max_checked: int
     ) -> DryRun:
-        """The best outcome among the recipients of an event. They are tried in the order of their times."""
+        """Dry-run up to `max_checked` recipients, earliest first; returns the outcome closest to a send."""
         tried: list[DryRun] = []
         for one in sorted(event.recipients, key=_earliest_send_time)[:max_checked]:
             if any(_can_skip_recipient(outcome, one) for outcome in tried):
@@ -266,7 +266,10 @@ def _earliest_send_time(recipient: ResolvedRecipient) -> datetime:
 
 
 def _can_skip_recipient(outcome: DryRun, recipient: ResolvedRecipient) -> bool:
-    """Whether a further recipient needs no check: they cannot do better, or a service is down."""
+    """Whether a dry run need not check `recipient`, given the `outcome` of an earlier recipient.
+
+    That is the case if `recipient` cannot get the notification sooner, or if a service is down.
+    """
     if outcome.would is Would.WAIT:
         return (outcome.until or _NEVER) <= _earliest_send_time(recipient)
     return outcome.would is not Would.NOT_SEND
@@ -287,7 +290,7 @@ def _stopped_dry_run(
     replay_of: UUID | None = None,
     verdict: Verdict = Verdict.STOPPED,
 ) -> DryRun:
-    """The response if the `last` step of the gateway decides the outcome."""
+    """The result of a dry run that ends at the gateway's step `last`, before it reaches a channel."""
     return DryRun(
         would=Would.UNKNOWN if verdict is Verdict.UNKNOWN else Would.NOT_SEND,
         code=code,
@@ -310,7 +313,10 @@ def _dry_run_for_used_key(earlier: AcceptReceipt, fingerprint: bytes) -> DryRun:
 async def _check_rate_limits(
     user_id: str, channels: Sequence[Channel], usage: RateLimitUsage, steps: list[ExplainedStep]
 ) -> DryRun | None:
-    """The response if a limit is used up; otherwise the step is added to `steps`."""
+    """Check the rate limits in a dry run; returns the final result if a limit is used up.
+
+    Otherwise, it appends a passed step to `steps` and returns None.
+    """
     spent = await usage.find_exhausted_limit(user_id, channels)
     if spent is not None:
         detail = f"The limit `{spent.limit.name}` is used up: {spent.limit.quota:,} {spent.limit.words}"
@@ -328,7 +334,7 @@ def _within_limits_step(usage: RateLimitUsage) -> ExplainedStep:
 
 
 def _with_warnings_and_recipients(outcome: DryRun, resolved: ResolvedRequest) -> DryRun:
-    """The outcome with the warnings of the request, and with the people of an event."""
+    """Add the request's warnings to a dry run's result, and for a fan-out, who is included or left out."""
     outcome = msgspec.structs.replace(outcome, warnings=[*outcome.warnings, *resolved.warnings])
     if not resolved.is_event:
         return outcome

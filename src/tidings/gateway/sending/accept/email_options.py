@@ -76,7 +76,10 @@ def resolve_email_options(options: EmailOptions, channels: Collection[Channel]) 
 
 
 def keep_only_sender(options: EmailOptions | None) -> ResolvedEmailOptions:
-    """The options that remain if a template chooses no email. A sender applies to every channel."""
+    """Drop all email options but the sender, which applies to every channel.
+
+    This is for requests whose template chooses only channels other than email.
+    """
     return ResolvedEmailOptions(EmailParts(sender=options.sender) if options and options.sender else None)
 
 

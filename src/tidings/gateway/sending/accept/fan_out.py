@@ -22,7 +22,7 @@ from tidings.gateway.sending.time_zones import DEFAULT_ZONE, zone_in
 
 
 class RecipientCopy(NamedTuple):
-    """The messages of an event for one recipient, one for each channel, and their time."""
+    """One recipient's share of a fan-out: a message for each channel, and the time to send them."""
 
     recipient: ResolvedRecipient
     messages: Sequence[DeliveryMessage]
@@ -30,10 +30,10 @@ class RecipientCopy(NamedTuple):
 
 
 class FanOut:
-    """Expands one event into a copy of its `common` messages for each recipient.
+    """Copies the `common` messages of an event (a request with a list, topic or actor) for each recipient.
 
-    `everyone` is without the actor, repeats and the unknown users of a list. They are the first entries
-    of `left_out`.
+    `everyone` lists the recipients. It excludes the actor (the user who caused the event), duplicates and
+    unknown users, who become the first entries of `left_out`.
     """
 
     def __init__(
@@ -74,7 +74,10 @@ class FanOut:
     async def without_muted(
         self, part: Sequence[ResolvedRecipient], contacts: dict[str, Contact]
     ) -> Sequence[ResolvedRecipient]:
-        """Add the missing `contacts`, and leave out those who have muted the event or were just erased."""
+        """The recipients in `part`, without those who have muted the topic or were just erased.
+
+        Contacts that have to be fetched are added to `contacts`.
+        """
         request = self._request
         if not (request.topic or request.send_at_local):
             return part

@@ -37,7 +37,7 @@ MAX_GROUP_SIZE: Final = 500
 limit of each group before theirs."""
 BUSY_GROUP: Final = 8
 GATHER_SECONDS: Final = 0.01
-"""After a group with so many look-ups, the next one waits at most so long for the same callers to return."""
+"""After a group with `BUSY_GROUP` look-ups or more, the longest wait for the same callers to return."""
 MAX_QUEUES: Final = 500
 
 _UNSUPPORTED_HEADERS = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
@@ -70,7 +70,10 @@ class AcceptFastPath:
         )
 
     def respond(self, requests: Sequence[FastPathRequest]) -> None:
-        """Check each credential in its own task, because a check can take long, above all a failing one."""
+        """Start to handle `requests` in the background, with one task for each credential.
+
+        The tasks are separate because authentication can take long, above all if it fails.
+        """
         by_credential: dict[str, list[FastPathRequest]] = defaultdict(list)
         for one in requests:
             by_credential[_authorization_header(one)].append(one)

@@ -78,7 +78,10 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
 
 
 def legacy_fingerprint_of(body: bytes, key: str) -> bytes | None:
-    """The fingerprint that builds before 1.0 computed on the fast path, with the extensions of the locale."""
+    """Hash a request as the fast path did before 1.0, to recognise a retry of a request from those builds.
+
+    That hash includes the extensions of the locale. None if `body` cannot be decoded.
+    """
     try:
         return fingerprint_of(msgspec.json.decode(body, type=NewNotification), key)
     except (ValueError, RecursionError):
@@ -115,7 +118,10 @@ def encode_storable(request: msgspec.Struct) -> bytes:
 
 
 def _count_exponent_zeros(encoded: bytes) -> int:
-    """The number of zeros that exponents stand for. Text that looks like an exponent counts as well."""
+    """Sum the exponents in JSON (300 for `1e300`), to detect numbers that are huge when written out.
+
+    Text that looks like an exponent counts as well.
+    """
     return sum(map(int, _EXPONENT.findall(encoded)))
 
 
@@ -126,7 +132,7 @@ def _nul_character_error() -> Unprocessable:
 
 
 def encode_with_file_digests(email: EmailOptions) -> msgspec.Raw:
-    """Email options as they are in a fingerprint: JSON with a digest instead of each file."""
+    """Email options as they are in a fingerprint: JSON with a hash instead of each file."""
     attachments = [
         one if one.content is None else msgspec.structs.replace(one, content=sha256(one.content).digest())
         for one in email.attachments

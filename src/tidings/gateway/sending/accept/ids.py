@@ -21,7 +21,10 @@ def new_ids(count: int) -> list[UUID]:
 
 
 def group_id_of(unused: UUID) -> UUID:
-    """The first id of an event: an `unused` id, with the bits cleared that number its notifications."""
+    """The group id for the notifications of a fan-out: `unused`, with the bits that number them cleared.
+
+    It is also the id of the first notification.
+    """
     return UUID(int=unused.int & ~GROUP_BITS)
 
 

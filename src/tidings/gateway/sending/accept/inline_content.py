@@ -31,7 +31,9 @@ def content_for(content: InlineContent, category: str | None, channel: Channel) 
 
 
 def edited_content(content: InlineContent, old: MessageContent, channel: Channel) -> MessageContent:
-    """New content for a message that already has some. `fill_unsubscribe_url` stays, unless it is given.
+    """Validate edited `content`, and build the content that replaces `old` in a message.
+
+    `fill_unsubscribe_url` keeps its old value, unless it is given.
 
     Raises:
         Unprocessable: the new content could not be sent.

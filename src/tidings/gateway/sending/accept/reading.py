@@ -20,7 +20,10 @@ _SLICE = 256 * 1024
 
 
 class ToFollowers(BaseNotification):  # type: ignore[misc, valid-type] # it is a class
-    """A request that had `"to": {"followers": true}`, which release 0.1 rejects."""
+    """Marks a request with `"to": {"followers": true}`, which goes to all followers of its topic.
+
+    It has its own type because release 0.1 rejects that form.
+    """
 
 
 async def decode_files(requests: list[Any]) -> None:

@@ -38,7 +38,7 @@ log = structlog.get_logger(__name__)
 
 
 class EventParticipants(NamedTuple):
-    """The people of an event: everyone that it names, in order, and its actor.
+    """The users of a fan-out: all recipients in order, and the actor, who caused it and is not notified.
 
     `actor_ids` has the actor's id first, then those of paired users. `may_have_muted` has the ids of those
     whose contacts have to be read for their mutes. `warnings` are about the entries of `to`.
@@ -139,7 +139,10 @@ class RecipientFinder:
             return {}
 
     def category(self, category_id: str) -> Category:
-        """A category as of the last look-up of contacts. An unknown one can be muted like any other."""
+        """The category with this id, from the cache that look-ups of contacts fill.
+
+        An unknown id gets a category with default settings, so it can be muted like any other.
+        """
         return self._users.categories.get(category_id) or Category(id=category_id, name=category_id)
 
     async def check_user_exists(self, user_id: str) -> None:
@@ -169,7 +172,11 @@ class RecipientFinder:
         return zone_in(contact)
 
     async def _find_by_user_id(self, name: str, caller: Principal, *, dry_run: bool) -> str:
-        """The user in `user_id`. If the user service is not responding, the worker checks an id of ours."""
+        """Resolve a request's `user_id`, which may be an external id, to the user's `id`.
+
+        If the user service is not responding, an id in the format of Tidings is accepted, and the worker
+        checks it.
+        """
         try:
             user_id = await self._find_existing_user(name, caller, dry_run=dry_run)
         except (RemoteUnavailable, RemoteProblem) as error:
@@ -198,7 +205,10 @@ class RecipientFinder:
         return id_text(found.user_id) if found.user_id and not await self._erased_ids([name]) else None
 
     async def _erased_ids(self, names: Iterable[str]) -> set[str]:
-        """Those of these external ids that are also the `id` of an erased user. The `id` still wins."""
+        """Find the `names` that are one user's `external_id`, but also the `id` of an erased user.
+
+        An `id` takes precedence even after erasure, so these names must not reach the other user.
+        """
         if asked := list(filter(may_be_ours, names)):
             # Release 0.1 rejects `names`, but accepts own ids in lists, so the gate must not refuse.
             with suppress(RemoteProblem):
@@ -230,7 +240,10 @@ class RecipientFinder:
         return [RequestWarning(code="address_is_external_id", field=field, message=message)]
 
     async def _find_users_by_ids(self, names: list[str]) -> Sequence[UUID | None]:
-        """The user who has each name as an id. If the look-up fails, the request gets no warning."""
+        """Look up the user that each of `names` identifies, for the warning about ambiguous addresses.
+
+        If the look-up fails, all results are None, and the request gets no warning.
+        """
         found = Participants()
         with suppress(RemoteUnavailable, RemoteProblem):
             found = await self._users.participants(ParticipantQuery(names=names))
@@ -282,7 +295,7 @@ def _actor_ids_in(found: Participants) -> list[str]:
 
 
 def _unstored_actor(request: NewNotification, named: Sequence[ResolvedRecipient]) -> list[str]:
-    """The actor among the recipients that a dry run would store."""
+    """Find the id of the request's `actor` among its recipients, for dry runs, which store no new users."""
     contacts = (one.named.contact for one in named if request.actor)
     return [id_text(one.user_id) for one in contacts if one and one.external_id == request.actor]
 
@@ -307,7 +320,7 @@ def _build_recipient_queries(request: NewNotification, caller: Principal) -> lis
 
 
 def _as_bare_user_id(to: To) -> str | None:
-    """An entry that is neither an email address nor a phone number, if it can be the id of a user."""
+    """Return an entry of `to` if it is a string that can be a user's id, not an address or phone number."""
     return to if isinstance(to, str) and not kind_of(to) and _may_be_external_id(to) else None
 
 
@@ -343,7 +356,7 @@ class PerUserSequencer:
         self._last: dict[str, asyncio.Event] = {}
 
     async def run(self, request: NewNotification, work: Awaitable[T]) -> T:
-        """Do the work for a request after that for earlier requests with one of its users."""
+        """Await `work`, once earlier requests that name one of the users of `request` have finished."""
         names = {name for name, _ in _possible_external_ids(request)} & self._ordered if self._ordered else ()
         if not names:
             return await work

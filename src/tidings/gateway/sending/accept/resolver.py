@@ -192,7 +192,7 @@ class RequestResolver:
     async def _resolve_single_recipient(
         self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin, *, dry_run: bool
     ) -> tuple[Sequence[ResolvedRecipient], DigestPolicy | None]:
-        """The only recipient of a request with their rows, and the digest that the rows can wait for."""
+        """Find a request's only recipient and build their notifications; also returns any digest policy."""
         user_id, found = await self.recipients.find(request, origin.caller, dry_run=dry_run)
         contact = found.contact
 
@@ -220,7 +220,10 @@ class RequestResolver:
     async def _find_digest_policy(
         self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin
     ) -> DigestPolicy | None:
-        """The digest that a request may wait for. Occurrences of schedules and secrets never wait."""
+        """The settings of the digest that may combine this request with others; None if there is none.
+
+        Occurrences of schedules, and content with secrets, never wait for a digest.
+        """
         if origin.schedule_id is None and content.template.secrets == []:
             return await self._digest_scheduler.policy_for_request(request, content.template.compiled)
         return None
@@ -228,7 +231,7 @@ class RequestResolver:
     async def _resolve_event_recipients(
         self, request: NewNotification, origin: _RequestOrigin, event: FanOut, policy: DigestPolicy | None
     ) -> Sequence[ResolvedRecipient]:
-        """The recipients of an event, with their rows."""
+        """Build the notifications for each recipient of a fan-out, in batches; returns the recipients."""
         recipients: list[ResolvedRecipient] = []
         for start in range(0, len(event.everyone), FAN_OUT_BATCH_SIZE):
             part: Sequence[ResolvedRecipient] = event.everyone[start : start + FAN_OUT_BATCH_SIZE]
@@ -256,10 +259,10 @@ class RequestResolver:
     async def _with_template_channels(
         self, request: NewNotification, template_id: str
     ) -> tuple[NewNotification, int | None]:
-        """The request with the `channels` of its template that this installation has, and the version.
+        """Fill in a request's channels from its template; also returns the version that chose them.
 
-        A template without them has not chosen, so there is no version. It is sent in its only form, or by
-        email.
+        Channels that this installation lacks are left out. If the template lists no `channels`, the version
+        is None. The request then uses the only channel that the template has content for, otherwise email.
         """
         if request.also or request.fallback:
             message = (
@@ -499,7 +502,10 @@ def _build_rows(
 def _build_dedupe_claim(
     request: NewNotification, origin: _RequestOrigin, first: DeliveryMessage
 ) -> BusinessKeyClaim | None:
-    """The claim of a recipient's `first` notification to the `dedupe_key`, if the request has one."""
+    """Build the record that reserves a request's `dedupe_key` for the notification `first`.
+
+    None if the request has no `dedupe_key`.
+    """
     if request.dedupe_key is None:
         return None
     return BusinessKeyClaim(

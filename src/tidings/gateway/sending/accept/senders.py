@@ -25,7 +25,9 @@ class SenderChecks:
         self._users = users
 
     async def check(self, requested: str | None, category_id: str | None, key_senders: Sequence[str]) -> str:
-        """Choose and check a notification's sender, and return its id. An unknown `category_id` is None.
+        """Choose a notification's sender, check that the API key may use it, and return its id.
+
+        `category_id` is None if the template is unknown.
 
         Raises:
             Forbidden: `sender_not_allowed`.

@@ -117,7 +117,7 @@ async def _accept_in_parts(accept: AcceptPart, items: range, count: int) -> list
 
 
 def _raise_outage(outcomes: Sequence[Outcome]) -> None:
-    """Reject the whole batch because of an outage, unless a notification was accepted before it."""
+    """Fail the whole batch with an outage's error, if there was one and no notification was accepted."""
     outages = [one for one in outcomes if isinstance(one, Unavailable)]
     if outages and all(isinstance(one, ProblemError) for one in outcomes):
         raise max(outages, key=lambda one: one.status)  # a 429 would promise that nothing was committed

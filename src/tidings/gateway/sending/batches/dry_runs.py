@@ -65,7 +65,10 @@ class BatchDryRunner:
 
 
 def _apply_all_or_nothing(outcomes: list[DryRun]) -> list[DryRun]:
-    """The outcomes if the first error applies to all notifications that have not been accepted before."""
+    """Apply `all_or_nothing` to a batch's dry run: if one notification fails, the others get its error.
+
+    Notifications with their own error, and those that were accepted earlier, keep their outcome.
+    """
     errors = [(index, one) for index, one in enumerate(outcomes) if one.code]
     if not errors:
         return outcomes

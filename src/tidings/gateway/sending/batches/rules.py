@@ -54,7 +54,9 @@ class Batch:
     keys: frozenset[str]
 
     def read(self, index: int) -> tuple[NewNotification, str | None]:
-        """A notification with the defaults, and the key that it gets unless it has a `request_id`.
+        """Parse the item at `index` with the batch's defaults; returns it and its derived idempotency key.
+
+        The key is None if the item has a `request_id`, or the batch has no key.
 
         Raises:
             Unprocessable: it is not valid. The error names fields of the notification.

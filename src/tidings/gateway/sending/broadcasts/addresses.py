@@ -19,7 +19,7 @@ async def deduplicate_addresses(
 ) -> list[DueRecipient]:
     """Reserve the addresses of `due` recipients, and return all who are not skipped as `same_address`.
 
-    `present` has the digest of the address of each user who can get the notification now. Other users hold no
+    `present` has the hash of the address of each user who can get the notification now. Other users hold no
     address, but get a notification, for which the worker reports why it is not sent. The transaction of
     `connection` must have locked the broadcast.
     """
@@ -46,8 +46,8 @@ async def release_unused_addresses(
 ) -> None:
     """Release addresses that a broadcast reserved but did not use. Skipped duplicates become due again.
 
-    `used` has the address that each holder's notification went to instead, if any. The holder then holds that
-    one, so that it gets no second notification.
+    `used` maps each address to the one that its user's notification went to instead, if any. That other
+    address is then reserved, so that it gets no second notification.
     """
     released = await connection.fetch(_RELEASE_ADDRESSES, broadcast_id, list(used))
     moved = {used[row["address"]]: row["user_id"] for row in released if used[row["address"]]}

@@ -36,7 +36,11 @@ from tidings.kit.postgres.database import Database
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BroadcastParts(Parts):
-    """The collaborators and jobs of broadcasts. Changes of audiences and senders use the two fields."""
+    """The collaborators and jobs of broadcasts, with two that changes of audiences and senders use.
+
+    `needs` rejects the deletion of an audience or sender that a broadcast needs. `receivers` copies the lists
+    of users who got a broadcast to the user service, for the filters of audiences.
+    """
 
     needs: DeletionGuard
     receivers: ReceiverCopier

@@ -178,7 +178,10 @@ class BroadcastPlanner:
     async def _build_request(
         self, notification: BroadcastNotification, key: str, version: int | None
     ) -> NewNotification:
-        """The request for one recipient. If the template uses `person`, its details are still empty."""
+        """Convert a broadcast's notification to an ordinary request with bulk priority and no recipient.
+
+        If the template uses the variable `person`, its details are still empty.
+        """
         if PERSON in notification.variables:
             message = "Leave out `person`. Tidings fills it in for each recipient"
             raise invalid_field("$.variables.person", message)

@@ -101,7 +101,7 @@ class RecipientStore(SqlStore):
         return [_recipient_from_row(row) for row in rows]
 
     async def with_user(self, broadcast: Broadcast, user_id: UUID) -> Broadcast:
-        """The broadcast with this user as its `recipient`."""
+        """Look up one user's outcome in a broadcast; returns the broadcast with it as `recipient`."""
         stopped = SkipReason.STOPPED if broadcast.status is BroadcastStatus.STOPPED else None
         row = await self._database.fetchrow(_OF_USER, broadcast.id, user_id, stopped, limit=TIMEOUT)
         return msgspec.structs.replace(broadcast, recipient=_recipient_from_row(row) if row else None)
@@ -116,7 +116,10 @@ async def peek_due(connection: Connection, broadcast_id: UUID, *, limit: int) ->
 async def find_recipients_without_details(
     connection: Connection, broadcast_id: UUID, user_ids: Sequence[UUID]
 ) -> list[str]:
-    """The recipients without stored values for `person`: they are retried, or an edit has added it."""
+    """Find the recipients among `user_ids` who have no stored values for the template variable `person`.
+
+    The values are missing if a recipient is retried, or if an edit has added the variable.
+    """
     rows = await connection.fetch(_WITHOUT_DETAILS, broadcast_id, [str(one) for one in user_ids])
     return [row["user_id"] for row in rows]
 

@@ -59,7 +59,7 @@ Counts = Mapping[tuple[str, str], int]
 class ListedRecipient:
     """A user in the audience. `due_at` is the time to create the notification, unless the user is skipped.
 
-    `address` is a digest of the address. Only one recipient of a broadcast can have it.
+    `address` is a hash of the address. Only one recipient of a broadcast can have it.
     """
 
     user_id: UUID
@@ -100,12 +100,12 @@ def recipient_lister(
 
 
 def hash_address(address_key: str) -> UUID:
-    """Hash an address for storage. The digest takes a third of the space that the key would take."""
+    """Hash an address for storage. The hash takes a third of the space that the key would take."""
     return UUID(bytes=sha256(address_key.encode()).digest()[:16])
 
 
 def due_in_zone(request: NewBroadcast, zone: str | None, started_at: datetime) -> datetime | None:
-    """The time for recipients in a time zone; None if it has passed and they are skipped."""
+    """When a broadcast is due for recipients in `zone`; None if that time has passed and they are skipped."""
     wall = request.send_at_local
     if wall is None:
         return started_at
@@ -202,7 +202,7 @@ def progress_of(
 
 
 def _can_estimate_end(counts: Counts) -> bool:
-    """Whether recipients are left, and the speed so far says when they are done."""
+    """Whether a broadcast's end can be estimated: recipients are left, and only quiet hours park any."""
     parked = {reason for (status, reason), count in counts.items() if status == Status.PARKED and count}
     return counts.get((PENDING, ""), 0) + count_untried(counts) > 0 and parked <= {Reason.QUIET_HOURS}
 

@@ -165,7 +165,7 @@ class BroadcastStates:
 
 
 async def reopen(connection: Connection, broadcast_id: UUID, first: UUID) -> None:
-    """Let a finished broadcast run again. Only failures from the notification `first` on can pause it."""
+    """Let a finished broadcast run again. The automatic pause only counts failures from the id `first` on."""
     if await connection.fetchval(_transition_sql(REOPEN), broadcast_id, None, now()):
         await connection.execute(_WATCH_FROM, broadcast_id, first)
 

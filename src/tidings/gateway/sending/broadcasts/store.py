@@ -112,7 +112,7 @@ class BroadcastStore(SqlStore):
 
 
 def stored_request(request: NewBroadcast) -> dict[str, Any]:
-    """A request as it is stored."""
+    """Convert a broadcast's request to the JSON that is stored, in a form that older gateways can read."""
     # Older gateways reject unknown fields, so leave out those that were not given or are in the message.
     stored: dict[str, Any] = msgspec.to_builtins(given(request))
     stored["notification"].get("content", {}).pop("fill_unsubscribe_url", None)
@@ -120,7 +120,7 @@ def stored_request(request: NewBroadcast) -> dict[str, Any]:
 
 
 def restore_variable_order(message: DeliveryMessage, request: NewBroadcast) -> NewBroadcast:
-    """A stored request with the variables of its message, because only those keep the order of their keys."""
+    """Restore the key order of a stored request's variables from `message`, which alone keeps that order."""
     variables = {name: value for name, value in message.variables.items() if name != PERSON}
     return replace(request, notification=replace(request.notification, variables=variables))
 

@@ -21,7 +21,7 @@ from tidings.kit.postgres.database import Connection
 
 LENGTHS: Final = {WarmUpPeriod.HOUR: timedelta(hours=1), WarmUpPeriod.DAY: timedelta(days=1)}
 MAX_FORECAST: Final = 1_000
-"""A forecast of the end ignores the growth after so many periods."""
+"""The number of periods after which a forecast of the end ignores further growth."""
 FARTHEST_END: Final = timedelta(days=36_500)
 SKIPPED_STATES: Final = {
     status for status, outcome in OUTCOMES.items() if outcome is BroadcastOutcome.SKIPPED
@@ -29,9 +29,10 @@ SKIPPED_STATES: Final = {
 
 
 class WarmUpStep(msgspec.Struct, frozen=True, kw_only=True):
-    """An hour or a day of a warm-up. `before` notifications had been sent or had failed when it began.
+    """One period (an hour or a day) of a warm-up, which raises a broadcast's sending limit gradually.
 
-    The `limit` has grown from `first_limit`. It is not rounded, so that slow growth adds up.
+    `before` counts the notifications that had been sent or had failed when the period began. The `limit` has
+    grown from `first_limit`. It is not rounded, so that slow growth adds up.
     """
 
     began_at: datetime
@@ -50,7 +51,7 @@ class WarmUpStep(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def period_at(at: datetime, warm_up: WarmUp, latest: WarmUpStep | None, counts: Counts) -> WarmUpStep:
-    """The period that applies at a time: the latest, or one that begins then."""
+    """The warm-up period and its limit at the time `at`: `latest` if it still lasts, otherwise a new one."""
     done = _count_not_skipped(counts) - count_untried(counts) - count_on_hold(counts)
     first = WarmUpStep(
         began_at=at, per=warm_up.per, first_limit=warm_up.limit, limit=warm_up.limit, before=done
@@ -83,14 +84,17 @@ async def read_warm_up_quota(
 
 
 async def keep_quota_used(connection: Connection, broadcast_id: UUID, *, removed: int) -> None:
-    """Keep failed notifications charged to the warm-up's latest period when they leave the broadcast."""
+    """Keep `removed` failed notifications charged to the limit of the warm-up's latest period.
+
+    Resending takes them out of the broadcast's counts, which would otherwise free their share of the limit.
+    """
     await connection.execute(_KEEP_USED, broadcast_id, removed)
 
 
 def with_warm_up(
     broadcast: Broadcast, stored: object, counts: Counts, last_due_at: datetime | None
 ) -> Broadcast:
-    """The broadcast with the end that its warm-up allows, and with the cause if it waits for a period."""
+    """Adjust a broadcast's estimated end to its warm-up, and set `waiting_because` at the limit."""
     warm_up = broadcast.warm_up
     progress = broadcast.progress
     at = now()
@@ -113,7 +117,7 @@ def with_warm_up(
 
 
 def periods_for(count: int, warm_up: WarmUp, limit: float) -> int:
-    """The number of periods that so many notifications need, if the first one has this `limit`."""
+    """The hours or days of a warm-up that `count` notifications need, if the first period allows `limit`."""
     periods = 0
     while count > 0 and periods < MAX_FORECAST:
         grown = _cap_limit(limit * warm_up.growth, warm_up)
@@ -126,7 +130,10 @@ def periods_for(count: int, warm_up: WarmUp, limit: float) -> int:
 
 
 def _estimate_end(warm_up: WarmUp, period: WarmUpStep, left: int) -> datetime | None:
-    """The beginning of the last period, if so many notifications are left after this one."""
+    """Estimate when a warm-up's last period begins, if `left` notifications remain after `period`.
+
+    None if that is too far ahead.
+    """
     periods = periods_for(left, warm_up, _cap_limit(period.limit * warm_up.growth, warm_up))
     length = LENGTHS[period.per]
     return period.began_at + periods * length if periods < FARTHEST_END / length else None

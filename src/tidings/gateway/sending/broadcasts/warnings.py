@@ -75,9 +75,10 @@ def warm_up_warnings(warm_up: WarmUp | None, recipients: int) -> Iterator[Reques
 def _unfilled_tag_warnings(
     content: InlineContent, channel: Channel, warned: set[str]
 ) -> Iterator[RequestWarning]:
-    """A warning for each field with tags that only a template fills in, or another service.
+    """Warn of each field of inline content with placeholders that recipients would see unfilled.
 
-    The fields in `warned` already have a warning about the tag to unsubscribe.
+    Only a template fills those in, or the other service whose syntax they use. The fields in `warned` already
+    have a warning about the tag to unsubscribe.
     """
     for name, value in (msgspec.to_builtins(content.on(channel)) or {}).items():
         field = f"$.content.{channel}.{name}"
@@ -124,7 +125,10 @@ def _unsubscribe_link_warnings(
 
 
 def _without_hidden_links(html: str) -> str:
-    """The HTML without the tags for links in its comments. Other tags stay, so that a template compiles."""
+    """Remove the placeholders for unsubscribe and preference links from HTML comments, where they are hidden.
+
+    Other tags stay, so that a template compiles.
+    """
     return _COMMENT.sub(lambda comment: _LINK.sub("", comment[0]), html)
 
 

@@ -45,7 +45,10 @@ def _selection_sql(wanted: NewCancels, caller: Principal) -> tuple[str, tuple[ob
 async def _select_by_filter(
     connection: Connection, wanted: NotificationFilter, before: UUID | None, caller: Principal
 ) -> Selection:
-    """Select the newest first, as the search does. Workers begin with the oldest, so the two seldom meet."""
+    """Select the waiting notifications that match a filter, for a bulk cancel.
+
+    The newest come first, as in the search. Workers begin with the oldest, so the two seldom meet.
+    """
     statuses = [status for status in wanted.status or WAITING if not status.settled]
     if not statuses:
         return Selection([], 0, [])
@@ -107,7 +110,7 @@ CANCEL_MANY_TIMEOUT = 5.0
 
 @dataclass(frozen=True, slots=True)
 class CancelTerms:
-    """The reason for cancelling. For bulk requests also the caller and the selection.
+    """The options of a cancellation: its reason, and for bulk requests also the caller and the selection.
 
     `only_tests`: a test key has sent the request, so other notifications are not found. `replaceable`: after
     a pause, a broadcast creates other notifications for the same recipients. `whole_digests` is false if only
@@ -201,7 +204,7 @@ class CancelStore:
             await bar_retries(connection, ids)
 
     async def fallbacks_of_events(self, digest_ids: Sequence[UUID]) -> list[UUID]:
-        """The fallbacks of the events in these digests."""
+        """The ids of the fallbacks of the notifications that these digests combine."""
         rows = await self._database.fetch(_OF_EVENTS, digest_ids, limit=CANCEL_MANY_TIMEOUT)
         return [row["fallback_id"] for row in rows]
 
@@ -223,7 +226,7 @@ class CancelStore:
 async def _prevent_broadcast_replacements(
     connection: Connection, found: Sequence[LockedNotification]
 ) -> None:
-    """Keep broadcasts from creating other notifications for the same recipients."""
+    """Keep broadcasts from sending new notifications in place of those in `found`, which are cancelled."""
     recipients = [
         (one.broadcast_id, one.user_id) for one in found if one.broadcast_id and not one.status.settled
     ]

@@ -36,7 +36,7 @@ class StoredClaim:
 
     @property
     def known_entry(self) -> str | None:
-        """The ledger entry that other workers see. A send that has not ended has an unknown outcome."""
+        """This claim as a ledger entry, for other workers. An unfinished send shows as an unknown outcome."""
         return f"unsure 0 {self.provider}{IN_BATCH}" if self.provider and not self.is_sent else self.entry
 
     def is_newer_than(self, request: ClaimsRequest) -> bool:
@@ -45,7 +45,10 @@ class StoredClaim:
 
 @dataclass(frozen=True, slots=True)
 class ReportedStep:
-    """A worker's step in a timeline. Without a `target`, it is about the notification as a whole."""
+    """A status that a worker has reported, as stored in a notification's timeline.
+
+    Without a `target`, such as a device, it is about the notification as a whole.
+    """
 
     target: str | None
     status: str
@@ -91,7 +94,7 @@ class NotificationSends:
         return f"abandoned {stored.provider}{IN_BATCH}" if is_held else doubt or GRANTED
 
     def history(self) -> dict[str, str]:
-        """The entry of each send that has arrived, or may have."""
+        """The ledger entry of each send that has arrived or may have, by target, such as a device."""
         return {target: entry for target, claim in self.claims.items() if (entry := claim.known_entry)}
 
     def _set_claim(self, target: str, claim: StoredClaim) -> None:
@@ -119,7 +122,10 @@ class NotificationSends:
         return bool(self.history() or self._sent_entry(self.steps) or _unconfirmed_entry(self.steps))
 
     def _steps_of(self, target: str) -> list[ReportedStep]:
-        """The timeline steps of a target. Those of a user's address or only device name no target."""
+        """The timeline steps about the send to `target`, such as one device.
+
+        Steps about a user's address or only device are stored without a target.
+        """
         is_address = self.notification is not None and target == self.notification.channel
         named = None if is_address or not any(step.target for step in self.steps) else target
         return [step for step in self.steps if step.target == named]

@@ -72,7 +72,7 @@ async def _read_claims(connection: Connection, sends: Mapping[UUID, Notification
 
 
 async def _read_progress(connection: Connection, sends: Mapping[UUID, NotificationSends]) -> None:
-    """Read the timelines, and whether the broadcasts were paused or stopped."""
+    """Load each notification's timeline into `sends`, and mark those of paused or stopped broadcasts."""
     span = span_of(sends)
     for notification_id, *step in await connection.fetch(_STEPS, *span):
         sends[notification_id].steps.append(ReportedStep(*step))

@@ -70,7 +70,10 @@ def edited_message_of(letter: StoredDeadLetter) -> DeliveryMessage:
 
 
 def edited_part(letter: StoredDeadLetter) -> Edited | None:
-    """Whether a dead letter's edits change only its text, or also `person`. A new expiry is no edit here."""
+    """Classify a dead letter's edits: "person" if they change that template variable, otherwise "text".
+
+    None if there are no edits, or only a new expiry.
+    """
     if msgspec.structs.replace(letter.edits or NO_EDITS, expires_at=UNSET) == NO_EDITS:
         return None
     is_same = edited_message_of(letter).variables.get(PERSON) == original_message_of(letter).variables.get(
@@ -161,7 +164,7 @@ def _content_change(message: DeliveryMessage, patch: DeadLetterPatch) -> dict[st
 
 
 def _merge_variables(message: DeliveryMessage, changes: dict[str, Any]) -> dict[str, Any]:
-    """The variables with changes. Dots for a secret value leave it unchanged."""
+    """Apply `changes` to a message's variables. None deletes one, and a masked secret keeps its value."""
     kept = {name: value for name, value in message.variables.items() if name not in changes}
     merged = kept | {name: value for name, value in changes.items() if value is not None}
     for path in variable_paths(message.secrets):

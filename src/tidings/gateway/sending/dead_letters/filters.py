@@ -68,7 +68,7 @@ class DeadLetterQuery:
 async def filter_in_query(
     asked: NamedDependency[DeadLetterQuery], user_ids: NamedDependency[UserIdResolver]
 ) -> DeadLetterFilter:
-    """The filter in a query."""
+    """Build a `DeadLetterFilter` from the query parameters, with the user's id resolved."""
     return await user_ids.in_filter(DeadLetterFilter(**vars(asked)))
 
 

@@ -107,9 +107,9 @@ class DeadLetterStore:
         await self._states.finish(connection, endings)
 
     async def note_providers(self, *, before: datetime, limit: int) -> int:
-        """Store the last provider of dead letters from before a time, so that searches need not look it up.
+        """Store the last attempt's provider on dead letters older than `before`; returns how many.
 
-        Returns how many. Later ones are left out, because a report may still arrive.
+        Searches then need not look it up. Newer ones are left out, because a report may still arrive.
         """
         return len(await self._database.fetch(_NOTE_PROVIDERS, before, limit, limit=BACKGROUND_TIMEOUT))
 

@@ -28,9 +28,10 @@ _UNSENT: Final = [status for status in SETTLED if status not in {Status.SENT, St
 
 @dataclass(frozen=True, slots=True)
 class ClosedDigest:
-    """A digest with the `events` that can still be sent. `has_removed`: a removal has ended others.
+    """A digest that has been built, with the notifications in it (`events`) that can still be sent.
 
-    `is_unfit`: a worker has found that the events cannot be sent as a digest.
+    `has_removed`: other events are left out, because the user was removed from their topic. `is_unfit`: a
+    worker has found that the events cannot be sent as a digest.
     """
 
     id: UUID
@@ -53,14 +54,17 @@ async def read(connection: Connection, digest_id: UUID) -> ClosedDigest | None:
 
 
 async def next_changes(database: Database) -> list[asyncpg.Record]:
-    """The oldest changes of digests, without a lock."""
+    """Read the oldest unprocessed state changes of digests from `digest_changes`, without a lock."""
     return await database.fetch(_CHANGES, MAX_KEYS, limit=BACKGROUND_TIMEOUT)
 
 
 async def take_primary_outcomes(
     connection: Connection, changes: Sequence[asyncpg.Record]
 ) -> list[PrimaryNotification]:
-    """Consume changes of digests; returns the outcomes of their events that have a fallback to decide."""
+    """Delete `changes` from the queue of digest state changes, and return the outcomes that decide fallbacks.
+
+    There is one outcome for each notification in those digests that has a fallback.
+    """
     await connection.execute(_FORGET_CHANGES, [one["number"] for one in changes])
     rows = await connection.fetch(_FIRSTS, list({one["digest_id"] for one in changes}))
     return [
@@ -88,7 +92,10 @@ async def find_outdated(database: Database, user_ids: Sequence[str]) -> list[UUI
 
 
 async def withdraw(connection: Connection, digest_id: UUID) -> ClosedDigest | None:
-    """Redact a locked digest that has to be replaced, and return it. None: there is nothing to do now."""
+    """Delete the content of a locked, outdated digest, and return the digest so that it can be rebuilt.
+
+    None if it is not finished yet, or needs no replacement.
+    """
     state = await connection.fetchrow(_STATE, digest_id)
     if state and not Status(state["status"]).settled:
         return None
@@ -105,7 +112,10 @@ async def withdraw(connection: Connection, digest_id: UUID) -> ClosedDigest | No
 
 
 async def move_events(connection: Connection, digests: Mapping[UUID, UUID]) -> None:
-    """Move events to other `digests`, unless their present digest was sent or still waits."""
+    """Link notifications to new digests, unless their present digest was sent or still waits.
+
+    `digests` maps the id of each notification to that of its new digest.
+    """
     span = span_of(digests)
     await connection.execute(_MOVE, *span, [digests[one] for one in span.ids], _UNSENT)
 

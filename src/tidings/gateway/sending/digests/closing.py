@@ -89,7 +89,7 @@ class DigestCloser:
     digest_scheduler: DigestScheduler
 
     async def close_due(self) -> bool:
-        """Close some digests that are due; returns whether there were any."""
+        """Combine the waiting notifications of some due digests; returns whether any were due."""
         async with self.database.transaction(limit=CLOSING_TIMEOUT) as connection:
             due = await store.due_keys(connection)
         if not due:

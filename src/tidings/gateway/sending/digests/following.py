@@ -80,7 +80,10 @@ class DigestReconciler:
 async def _rebuild_digest(
     connection: Connection, old: ClosedDigest, category: Category, contact: Contact
 ) -> list[NewRow]:
-    """Store notifications for the events that are still wanted. The others keep the id of the old digest."""
+    """Replace the outdated digest `old` with new digests or single notifications, and return their rows.
+
+    Events that the user must no longer get, such as muted ones, keep the id of the old digest.
+    """
     wanted = [
         one if old.has_address else replace(one, address=None)  # a replay may go `to_current_address`
         for one in old.events

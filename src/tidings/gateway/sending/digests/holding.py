@@ -114,9 +114,10 @@ class DigestScheduler:
     async def hold_for_digest(
         self, recipients: Sequence[ResolvedRecipient], policy: DigestPolicy, contacts: Mapping[str, Contact]
     ) -> Sequence[ResolvedRecipient]:
-        """Recipients of one request, with a `digest_key` and a `send_at` on the rows that wait for a digest.
+        """Delay a request's notifications for their digest, where `policy` and the recipient allow it.
 
-        `contacts` are those of the recipients that are known already.
+        Returns `recipients`, with a `digest_key` and a `send_at` on the rows that wait. `contacts` are those
+        of the recipients that are known already.
         """
         known = await self._fetch_missing_contacts(recipients, contacts)
         return [replace(one, rows=_hold_rows(one.rows, known.get(one.user_id), policy)) for one in recipients]
@@ -158,7 +159,7 @@ def _may_wait_for_digest(request: NewNotification) -> bool:
 
 
 def has_only_sender(parts: EmailParts | None) -> bool:
-    """Whether a digest can keep all options of an email."""
+    """Whether an email has no options apart from its sender, which is all that a digest can keep."""
     return (
         parts is None
         or replace(parts, sender=None, key_senders=[], from_name=None, from_name_for=None) == _NO_PARTS
@@ -166,7 +167,10 @@ def has_only_sender(parts: EmailParts | None) -> bool:
 
 
 def _needs_fallback(category: Category, contact: Contact, message: DeliveryMessage) -> bool:
-    """Whether a digest could not reach a user. The event is then sent singly, so its fallback follows."""
+    """Whether the user is unreachable on the message's channel, has opted out, or has muted its topic.
+
+    The notification then does not wait for a digest, so that its fallback follows.
+    """
     channel = message.channel
     is_reached = CHANNELS[channel].reaches(contact) and category.wanted(contact.preferences, channel)
     return not is_reached or contact.has_muted(message.topic, category, channel)

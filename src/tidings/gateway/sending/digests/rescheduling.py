@@ -82,9 +82,9 @@ class DigestRescheduler:
 def find_premature_events(
     events: Sequence[HeldNotification], category: Category | None, contact: Contact | None
 ) -> dict[HeldNotification, datetime]:
-    """The events that are only due by the category's default, each with the user's own, later time.
+    """Find notifications that are due for a digest earlier than their user chose, each with the right time.
 
-    Events get that default while the user service is down.
+    They got the category's default time, which applies while the user service is down.
     """
     default = period_of(category, None)
     chosen = period_of(category, contact)

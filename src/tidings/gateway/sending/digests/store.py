@@ -62,12 +62,15 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def has_fixed_time(self) -> bool:
-        """Whether it is the fallback of a digest's event, which only joins others that are due with it."""
+        """Whether this notification keeps its send time, because it is the fallback of one in a digest.
+
+        It is only combined with others that are due with it.
+        """
         return self.fallback_of is not None and self.earliest is None
 
 
 def covers_sql(name: str, topic: str) -> str:
-    """SQL for `contracts.topics.covers`."""
+    """An SQL condition: `name` is `topic`, or a prefix of it that ends in `/` (`contracts.topics.covers`)."""
     return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
 
 
@@ -91,7 +94,10 @@ async def due_keys(connection: Connection) -> dict[bytes, str]:
 
 
 async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list[HeldNotification]]:
-    """Lock the events of some of these keys. Keys that another gateway has taken are left out."""
+    """Lock the notifications that wait for some of the digests `keys`, and return them grouped by digest.
+
+    Digests that another gateway has locked are left out.
+    """
     # This is a statement of its own, so that the next one sees what the last holder of a key has done.
     mine = await connection.fetchval(_LOCK_KEYS, list(keys))
     rows = await connection.fetch(_OF_KEYS, mine, MAX_EVENTS)
@@ -145,7 +151,7 @@ async def release_singly(connection: Connection, events: Sequence[HeldNotificati
 
 
 async def reschedule(connection: Connection, times: Mapping[HeldNotification, datetime]) -> None:
-    """Give locked events other times. Their fallbacks keep their distance."""
+    """Reschedule locked notifications that wait for a digest, and shift their fallbacks equally."""
     shifts = {one: at - event.send_at for event, at in times.items() for one in (event.id, event.fallback_id)}
     span = span_of(one for one in shifts if one)
     await connection.execute(_SHIFT, *span, [shifts[one] for one in span.ids], now())

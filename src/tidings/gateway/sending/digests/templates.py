@@ -28,7 +28,10 @@ def unfit_for_digests(template: CompiledTemplate) -> str | None:
 
 
 def is_stricter_about_duplicates(event: CompiledTemplate, digest: CompiledTemplate | None) -> bool:
-    """Whether an event's template does more against duplicates than the digest's, which may be missing."""
+    """Whether the template `event` has a more cautious `when_ambiguous` than the template of its digest.
+
+    That setting decides whether a send with an unknown outcome is retried. `digest` may be missing.
+    """
     pairs = [(event.when_ambiguous, digest.when_ambiguous if digest else WhenAmbiguous.RETRY)]
     pairs += product(_sms_ambiguity_policies(event), _sms_ambiguity_policies(digest) if digest else ())
     return any(_CAUTION.get(own, 0) > _CAUTION.get(other, 0) for own, other in pairs)

@@ -37,7 +37,10 @@ def due_time(
 def quiet_hours_end(
     category: Category | None, contact: Contact | None, channel: Channel, at: datetime
 ) -> datetime | None:
-    """The end of the quiet hours that keep a digest open. If they never end, the worker suppresses it."""
+    """When the user's quiet hours end, if they delay a digest at the time `at`; otherwise None.
+
+    It is also None if they never end. The worker then suppresses the digest.
+    """
     if contact is None or (category and category.required):
         return None
     end = end_of_quiet(contact, channel, at)

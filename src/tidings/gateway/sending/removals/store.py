@@ -37,19 +37,25 @@ class RemovalStore(SqlStore):
         await self._database.execute(_ADD, *astuple(removal), removal.removed_at + FIRST_PAUSE)
 
     async def take_due(self) -> FollowerRemoval | None:
-        """Take the next removal that is due for another check. The delay between its checks doubles."""
+        """Take the next removal of followers that is due for another search for notifications to cancel.
+
+        The delay between its searches doubles.
+        """
         row = await self._database.fetchrow(_TAKE, now(), FIRST_PAUSE, LONGEST_PAUSE)
         return FollowerRemoval(**row) if row else None
 
     async def since(self, moment: datetime) -> list[FollowerRemoval]:
-        """The removals at or after a time."""
+        """The removals of followers from topics that happened at or after `moment`."""
         return [FollowerRemoval(**row) for row in await self._database.fetch(_SINCE, moment)]
 
     async def delete(self, removal: FollowerRemoval) -> None:
         await self._database.execute("delete from removals where id = $1", removal.id)
 
     async def waiting(self, removal: FollowerRemoval, *, without: Collection[UUID]) -> list[UUID]:
-        """Some of the notifications to cancel. The digests among them are noted as withdrawn."""
+        """Find some waiting notifications about the topic of `removal` for its users, to cancel them.
+
+        The digests among them are marked as withdrawn, so that they are rebuilt.
+        """
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             # A user's history or the backlog can be long, and a cached plan does not know which.
             await connection.execute("set local plan_cache_mode = force_custom_plan")

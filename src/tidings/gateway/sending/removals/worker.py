@@ -47,9 +47,10 @@ class RemovalCanceller:
         return sum(item.problem is None for item in await self._cancel_waiting(removal))
 
     async def apply_missed_removals(self, events: Sequence[DeliveryMessage]) -> None:
-        """Cancel new events for users who were just removed. Call it between the commit and the publishing.
+        """Cancel new notifications whose users were removed from the topic while `events` were accepted.
 
-        It raises nothing during an outage, because the events are accepted. The job then applies them.
+        Call it between the commit and the publishing. It raises nothing during an outage, because the events
+        are accepted. The background job then applies the removals.
         """
         with suppress(Unavailable):
             for removal in await self._store.since(min(event.accepted_at for event in events)):

@@ -171,7 +171,7 @@ async def end_schedule(schedule_id: IdInPath, request: AuthenticatedRequest, sch
 async def _read_ongoing_schedule(
     schedule_id: str, principal: Principal, schedules: ScheduleStore, planner: SchedulePlanner
 ) -> Schedule:
-    """The schedule after a change.
+    """Read a schedule for the response to a change of its state, and check that it has not ended.
 
     Raises:
         Conflict: the schedule has ended.

@@ -13,7 +13,10 @@ LATEST_SHIFT = timedelta(hours=3)
 
 @dataclass(frozen=True, slots=True)
 class DueOccurrence:
-    """The due occurrence, if any. `skipped` ones were missed. Without a `following` one the schedule ends."""
+    """A schedule's occurrence to send now (`due`), the number of missed ones, and the next one.
+
+    `due` is None if there is nothing to send. Without a `following` occurrence, the schedule ends.
+    """
 
     due: Occurrence | None
     skipped: int
@@ -23,10 +26,11 @@ class DueOccurrence:
 def due_occurrence(
     recurrence: Recurrence, zone: tzinfo, *, planned: Occurrence, at: datetime, grace: timedelta
 ) -> DueOccurrence:
-    """The occurrence that is due `at` a time, from the `planned` one on.
+    """Find a schedule's occurrence to send at the time `at`, the number of missed ones, and the next one.
 
-    If several are due, only the newest is sent, and only within `grace` after its time. If the schedule was
-    planned in another time zone than `zone`, an occurrence that the change has skipped is due immediately.
+    The search starts at `planned`. If several are due, only the newest is sent, and only within `grace` after
+    its time. If the schedule was planned in another time zone than `zone`, an occurrence that the change has
+    skipped is due immediately.
     """
     newest: Occurrence | None = None
     following: Occurrence | None = None

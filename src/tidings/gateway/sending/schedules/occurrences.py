@@ -125,7 +125,7 @@ class Recurrence:
         return datetime.combine(date.fromordinal(found), time())
 
     def _periods(self, begin: datetime, end: datetime) -> Iterator[int]:
-        """The numbers of the periods to search, from that of `begin` to that of `end`."""
+        """The numbers of the rule's periods (such as weeks) from `begin` to `end`, INTERVAL apart."""
         first = self._period(self._start)
         interval = self._rule.interval
         skipped = (self._period(begin) - first) // interval
@@ -133,10 +133,10 @@ class Recurrence:
         return self._hours(numbers) if self._rule.frequency is RuleFrequency.HOURLY else iter(numbers)
 
     def _hours(self, numbers: range) -> Iterator[int]:
-        """The hours that may have an occurrence. Days without one are skipped as a whole."""
+        """The hours of an hourly rule that may have an occurrence. Days without one are skipped entirely."""
         hours = self._rule.hours
         if not self._positions(len(self._rule.minutes)):
-            return  # no hour has so many
+            return  # BYSETPOS selects none of the minutes of an hour.
         for day in range(numbers.start // 24, numbers.stop // 24 + 1):
             if self._includes(day):
                 midnight = day * 24
@@ -146,7 +146,7 @@ class Recurrence:
                         yield number
 
     def _period(self, wall: datetime) -> int:
-        """The number of the period that a time falls into, counted from the year 0."""
+        """The serial number of the year, month, week, day or hour (by FREQ) that contains the time `wall`."""
         days = wall.toordinal()
         match self._rule.frequency:
             case RuleFrequency.YEARLY:
@@ -160,7 +160,7 @@ class Recurrence:
         return days * 24 + wall.hour
 
     def _days(self, period: int) -> range:
-        """The days of a period, as ordinals."""
+        """The days of the year, month, week, day or hour with the number `period`, as date ordinals."""
         match self._rule.frequency:
             case RuleFrequency.YEARLY:
                 return range(date(period, 1, 1).toordinal(), date(period + 1, 1, 1).toordinal())
@@ -183,7 +183,10 @@ class Recurrence:
             yield datetime.combine(days[position // len(times)], times[position % len(times)])
 
     def _positions(self, count: int) -> Sequence[int]:
-        """The positions that the rule selects from so many candidates."""
+        """The indexes, from 0, that the rule's BYSETPOS selects among a period's `count` candidate times.
+
+        Without BYSETPOS, all are selected.
+        """
         if not self._rule.positions:
             return range(count)
         positions = {position - 1 if position > 0 else count + position for position in self._rule.positions}
@@ -227,7 +230,7 @@ def _local_day_ordinal(hour: datetime, minute: int, zone: tzinfo) -> int:
 def _limit_occurrences(
     found: Iterator[datetime], count: int | None, *, begin: datetime, end: datetime, since: datetime
 ) -> Iterator[datetime]:
-    """The occurrences from `since` to `end`, among the first `count` from `begin` on."""
+    """Yield the times in `found` from `since` to `end`, within a rule's COUNT, which starts at `begin`."""
     number = 0
     for one in found:
         if one < begin:
@@ -260,7 +263,7 @@ def _first_of_month(period: int) -> date:
 
 
 def _matches_position(positions: frozenset[int], position: int, count: int) -> bool:
-    """Whether `position` of `count` is one of the `positions`. Negative ones count from the end."""
+    """Whether item number `position` out of `count` is in a rule's `positions`, where -1 means the last."""
     return position in positions or position - count - 1 in positions
 
 

@@ -108,7 +108,7 @@ class SchedulePlanner:
         return replace(schedule, notification=notification)
 
     async def _resolve(self, request: NewNotification, caller: Principal) -> ResolvedRequest:
-        """Check a request as an occurrence is checked."""
+        """Validate and resolve a schedule's request, as each occurrence will. It must have one recipient."""
         if request.is_for_several:
             message = "A schedule has one recipient, and cannot send to followers. Give `to` or `user_id`"
             raise invalid_field("$.to", message)

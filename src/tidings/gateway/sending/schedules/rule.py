@@ -199,7 +199,10 @@ def normalize_schedule(new: NewSchedule) -> NewSchedule:
 
 
 def normalize_rule(text: str) -> str:
-    """`RRULE:FREQ=weekly; BYDAY=Monday;` is `FREQ=WEEKLY;BYDAY=MO`."""
+    """Rewrite an RRULE in the standard spelling.
+
+    For example, `RRULE:FREQ=weekly; BYDAY=Monday;` becomes `FREQ=WEEKLY;BYDAY=MO`.
+    """
     rule = text.strip().upper().removeprefix("RRULE:").strip("; ")
     return ";".join(_normalize_part(*part.partition("=")) for part in rule.split(";"))
 

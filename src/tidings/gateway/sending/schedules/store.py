@@ -149,7 +149,7 @@ async def _audit_ended_schedules(connection: Connection, rows: Sequence[asyncpg.
 
 
 def ordered_fields(row: asyncpg.Record) -> dict[str, Any]:
-    """The columns of a schedule, with its `key_order` applied to the variables."""
+    """Convert a schedule's row to a dict, and restore the order of its variables from `key_order`."""
     fields: dict[str, Any] = dict(row)
     if key_order := fields.pop("key_order"):
         fields["notification"]["variables"] = in_order(fields["notification"]["variables"], key_order)

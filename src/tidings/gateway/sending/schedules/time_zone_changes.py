@@ -29,7 +29,10 @@ class TimeZonePoller:
             await self._recheck_schedules(page.user_ids, up_to=received)
 
     async def _recheck_schedules(self, user_ids: Sequence[UUID], *, up_to: int) -> None:
-        """Have the schedules in these users' time zones checked again. Repeating this changes nothing."""
+        """Make the active schedules that follow these users' time zones due for a check of their next time.
+
+        `up_to` is stored as the last change received. Repeating this changes nothing.
+        """
         names = [name for user_id in user_ids for name in spellings_of(user_id)]
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_RECHECK, names, now())

@@ -94,7 +94,10 @@ class OccurrenceBuilder:
 
 
 def _planned_occurrence(schedule: DueSchedule) -> Occurrence:
-    """The occurrence that was planned. If a local time occurs twice, `next_at` tells which one it is."""
+    """Rebuild a schedule's next occurrence from its stored times.
+
+    If the local time occurs twice because the clock changes, `next_at` tells which one it is.
+    """
     wall = schedule.next_local
     zone = zone_named(schedule.zone)
     second = moment_of(wall, zone, fold=1)

@@ -21,7 +21,7 @@ from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
 from tidings.kit.postgres.stores import SqlStore
 
 MAX_REFUSALS = 3
-"""After so many refused occurrences in a row a schedule is paused, until its owner resumes it."""
+"""The number of refused occurrences in a row that pauses a schedule, until its owner resumes it."""
 NEXT_SCHEDULE = "select min(due_at) from schedules"
 
 

@@ -361,7 +361,7 @@ def _accepted_response(
 async def _read_ongoing_broadcast(
     broadcasts: BroadcastStore, broadcast_id: str, caller: Principal
 ) -> Broadcast:
-    """The broadcast after a change.
+    """Read a broadcast for the response to a change of its state, and check that it has not ended.
 
     Raises:
         Conflict: the broadcast has ended.

@@ -42,9 +42,9 @@ Edited = Literal["text", "person"]
 
 
 class BroadcastClaim(NamedTuple):
-    """The broadcast and the revision that a repeat sends. With `again`, the user may get it twice.
+    """Links a resent notification to its broadcast and revision. With `again`, the user may get it twice.
 
-    `address` is the digest of the user's present address, if the broadcast goes once to each address.
+    `address` is the hash of the user's present address, if the broadcast goes once to each address.
     """
 
     broadcast_id: UUID
@@ -74,7 +74,7 @@ class _Broadcast(msgspec.Struct, frozen=True):
     next_at: datetime
 
     def time_after(self, count: int) -> datetime | None:
-        """The time of the notification that follows `count` more; None if the speed has no limit."""
+        """When the broadcast's `per_second` allows the next send after `count` more; None without a limit."""
         return self.next_at + timedelta(seconds=count / self.per_second) if self.per_second else None
 
     async def remaining_repeats(self, connection: Connection, *, begin: bool) -> tuple[int, Conflict]:

@@ -104,7 +104,7 @@ class BroadcastRetrier:
         )
 
     async def start(self, broadcast_id: UUID, *, actor: str) -> BroadcastRetry:
-        """Start a retry, unless it would include no one, and take its first step.
+        """Start to resend a broadcast to its failed recipients, if any, and requeue the first batch of them.
 
         Raises:
             Conflict: `broadcast_ended` or `redacted_broadcast`.
@@ -148,7 +148,7 @@ class BroadcastRetrier:
         await connection.execute(_MOVE_ON, broadcast_id, *position)
 
     async def _without_old_bounces(self, failures: list[_Failure]) -> list[_Failure]:
-        """The failures, without the obstacle of a hard bounce if the user has another address by now."""
+        """Mark hard-bounced `failures` as retryable if their user has another address by now; returns all."""
         contacts = await self._finder.contacts([one.user_id for one in failures if one.bounced_at])
 
         def has_new_address(one: _Failure) -> bool:
@@ -168,7 +168,9 @@ class BroadcastRetrier:
 
 
 async def read_sendable(source: Database | Connection, statement: str, broadcast_id: UUID) -> asyncpg.Record:
-    """Read a broadcast that at least a retry could send. `statement` selects `status` and `is_redacted`.
+    """Read a broadcast's row, and check that it is not stopped or deleted and still has its content.
+
+    A finished broadcast passes, because a retry can send it. `statement` selects `status` and `is_redacted`.
 
     Raises:
         Conflict: `broadcast_ended` or `redacted_broadcast`.
@@ -194,7 +196,7 @@ def _same_content_warning(failures: Counter[str]) -> RequestWarning:
 async def _read_failures(
     connection: Connection, broadcast_id: UUID, after: UUID, up_to: UUID, *, limit: int
 ) -> list[_Failure]:
-    """Failed notifications without a final reason, by id."""
+    """Read a page of a broadcast's failed notifications by id, except those whose reason forbids a retry."""
     rows = await connection.fetch(_FAILED, broadcast_id, FAILURES, list(FINAL_REASONS), after, up_to, limit)
     return [_Failure(**row) for row in rows]
 

@@ -78,7 +78,10 @@ class CompleteDryRuns:
 
 
 def _tally_for_storage(tally: Tally) -> object:
-    """A tally without the defaults of requests, so that gateways of other releases can continue it."""
+    """Convert a dry run's progress for storage, without the request and query fields at their defaults.
+
+    Gateways of other releases, which may not know those fields, can then continue the dry run.
+    """
     return msgspec.structs.asdict(tally) | {"request": given(tally.request), "query": given(tally.query)}
 
 

@@ -63,7 +63,7 @@ class Tally(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def numbers(self) -> BroadcastPlan:
-        """The result, without the warnings that depend on the numbers."""
+        """The dry run's recipient counts so far, without the warnings that are derived from those counts."""
         return BroadcastPlan(
             recipients=self.reachable - self.skipped.get(SkipReason.TOO_LATE, 0),
             skipped=self.skipped,

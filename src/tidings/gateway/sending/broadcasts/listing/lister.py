@@ -32,7 +32,7 @@ log = structlog.get_logger(__name__)
 
 
 class _AudiencePart(msgspec.Struct, frozen=True):
-    """The next part of an audience, which this gateway reads."""
+    """A broadcast whose audience this gateway is reading, with the position at which the next page starts."""
 
     id: UUID
     request: NewBroadcast

@@ -88,7 +88,9 @@ class ReceiverCopier:
             await self._copy_in_foreground([row["id"] for row in rows], rows[0]["now"])
 
     async def catch_up(self, audience_id: str, since: datetime) -> bool:
-        """Update the lists of receivers that an audience uses; returns whether all are newer than `since`.
+        """Update the user service's lists of who got a broadcast, for those that an audience filters by.
+
+        Returns whether all of those lists are newer than `since`.
 
         Raises:
             RemoteUnavailable: the user service is not responding.
@@ -111,7 +113,10 @@ class ReceiverCopier:
         return copy is not None
 
     async def _copy_in_foreground(self, broadcast_ids: Sequence[UUID], since: datetime) -> bool:
-        """Copy at least one part of each list older than `since`; returns whether all are current in time."""
+        """Copy who got these broadcasts to the user service, for about `FOREGROUND_SECONDS` at most.
+
+        Each list older than `since` advances by at least one part. Returns whether all lists are current.
+        """
         ends = monotonic() + FOREGROUND_SECONDS
         behind = list(broadcast_ids)
         while behind := [one for one in behind if not await self._copy_part_if_stale(one, since)]:
@@ -120,7 +125,10 @@ class ReceiverCopier:
         return True
 
     async def _copy_part_if_stale(self, broadcast_id: UUID, since: datetime) -> bool:
-        """Copy the next part of a list of receivers; returns True instead if the list is current."""
+        """Copy the next users who got a broadcast to the user service, if its list is older than `since`.
+
+        Returns True if nothing had to be copied.
+        """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             copy = await connection.fetchrow(_LOCK, broadcast_id, since)
             if copy is None or copy["is_fresh"]:

@@ -64,7 +64,7 @@ class AutoPauser:
 
 
 def _has_too_many_failures(refused: int, tried: int, share: float) -> bool:
-    """Whether more than the share failed, and enough that it is not chance."""
+    """Whether to pause a broadcast: over `share` of its sends failed, and enough that it is not chance."""
     return refused > WATCHED * share or (refused >= MIN_REFUSED and refused > tried * share)
 
 

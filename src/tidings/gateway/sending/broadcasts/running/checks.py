@@ -41,7 +41,7 @@ class RunningChecks:
         self._single_person = Batcher(self._fetch_person_batch)
 
     async def fetch_address(self, message: DeliveryMessage, user_id: UUID) -> UUID | None:
-        """The digest of a reachable user's address. Concurrent calls for one broadcast share a request."""
+        """The hash of a reachable user's address. Concurrent calls for one broadcast share a request."""
         return await self._single.submit((message, user_id))
 
     async def _fetch_address_batch(self, wanted: list[tuple[DeliveryMessage, UUID]]) -> list[UUID | None]:
@@ -56,7 +56,7 @@ class RunningChecks:
     async def fetch_addresses(
         self, message: DeliveryMessage, user_ids: Sequence[UUID]
     ) -> dict[UUID, UUID] | PauseReason:
-        """The digest of the address of each user who can get the message now.
+        """The hash of the address of each user who can get the message now.
 
         The user service also caches the contacts. Otherwise, workers would request them a few at a time,
         which costs five times as much.

@@ -40,7 +40,10 @@ log = structlog.get_logger(__name__)
 
 
 class _SharedAddress(NamedTuple):
-    """The digest of an address that users share, and the notification of the one who was not skipped."""
+    """An address that several users of a broadcast share, with the one notification that was meant for it.
+
+    `address` is a hash. The other users were skipped as duplicates.
+    """
 
     address: UUID
     id: UUID | None
@@ -59,9 +62,11 @@ class BroadcastFinisher:
         self._states = states
 
     async def try_finish(self, connection: Connection, broadcast_id: UUID, counts: Counts) -> None:
-        """Check the next shared addresses, or finish the broadcast if there are none. Until then, it is due.
+        """Finish a broadcast, unless it is being retried or has shared addresses left to check.
 
-        The transaction of `connection` must have locked the broadcast, and all recipients must have outcomes.
+        Each call checks some addresses that several users share. If one got nothing, the users who were
+        skipped as duplicates become due again. The broadcast stays due until it is finished. The transaction
+        of `connection` must have locked the broadcast, and all recipients must have outcomes.
         """
         if await connection.fetchval(_IS_RETRYING, broadcast_id):
             await connection.execute(DUE_IN, broadcast_id, UNCHECKED_SECONDS)
@@ -96,7 +101,10 @@ class BroadcastFinisher:
 def _find_unused_addresses(
     shared: list[_SharedAddress], digests: Mapping[str, UUID]
 ) -> dict[UUID, UUID | None]:
-    """The addresses that certainly got nothing, each with the address that was used instead, if any."""
+    """Find the shared addresses that certainly did not get the broadcast, so that other users can have them.
+
+    Each maps to the address that its notification went to instead, if any.
+    """
     found: dict[UUID, UUID | None] = {}
     for one in shared:
         if one.status is None or one.may_have_arrived:

@@ -83,14 +83,14 @@ class WorkerSpeed:
         self.per_second = max(0, tried - before) / self._seconds if self._seconds else 0.0
 
     def wait_for(self, count: int) -> float:
-        """Seconds until it is worth asking whether the workers have taken so many more."""
+        """Seconds until the next poll: the time that workers need for `count` more sends, within limits."""
         needed = count / self.per_second if self.per_second else LONGEST_WAIT
         # The first reports come late, so a short measurement makes the workers look slow.
         return max(SHORTEST_WAIT, min(needed, self._seconds / 4, LONGEST_WAIT))
 
 
 class _Request(msgspec.Struct, frozen=True):
-    """The fields of `NewBroadcast` that a step needs. A newer release may have stored others."""
+    """The options of a stored `NewBroadcast` that sending needs. A newer release may have stored others."""
 
     per_second: float | None = None
     warm_up: WarmUp | None = None
@@ -108,7 +108,7 @@ class _DueBroadcast(msgspec.Struct, frozen=True):
 
 
 class _DueRecipientsChanged(Exception):
-    """Rolls back a step, because the next recipients changed while they were checked."""
+    """Rolls back a batch of a broadcast, because its due recipients changed while they were checked."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -199,9 +199,10 @@ async def _create_notifications(
     present: Mapping[UUID, UUID],
     people: Mapping[str, Details],
 ) -> Sequence[NewRow]:
-    """Create the notifications of these users.
+    """Store a broadcast's notifications for the due recipients `user_ids`, and update its counts.
 
-    `present` are their addresses. `people` has the details that the list lacks.
+    `present` maps users to the hashes of their current addresses. `people` contains the values of the
+    template variable `person` for recipients who have none stored.
     """
     broadcast_id = broadcast.id
     rate = broadcast.request.per_second
@@ -224,15 +225,16 @@ async def _create_notifications(
 
 
 def _scatter_across_pages(rows: Sequence[NewRow]) -> list[NewRow]:
-    """Rows in an order in which those that are sent together are stored in different pages.
+    """Reorder rows for insertion, so that those that are sent together are in different PostgreSQL pages.
 
-    A report then changes few rows of a page, and their new versions fit where the last report left old ones.
+    A batch of status updates then changes few rows of each page, and the new row versions fit into the space
+    that the previous batch left.
     """
     return [row for first in range(PAGES) for row in rows[first::PAGES]]
 
 
 def _batch_size(broadcast: _DueBroadcast) -> int:
-    """The number of notifications that one step creates."""
+    """The number of a broadcast's notifications to create in one batch."""
     rate = broadcast.request.per_second
     return MAX_AT_ONCE if rate is None else min(MAX_AT_ONCE, max(1, round(rate * SLICE_SECONDS)))
 

@@ -92,7 +92,10 @@ class ReplayStore:
         self._finished: LRUCache[UUID, Outcomes] = LRUCache(KNOWN_JOBS)
 
     async def plan(self, wanted: NewReplayJob, *, sandbox: bool) -> ReplayPlan:
-        """The result that a job would have now. With `sandbox`, only dead letters of test keys count."""
+        """Count the dead letters that a replay job would replay or skip now, without starting it.
+
+        With `sandbox`, only dead letters of test keys count.
+        """
         where, values = filter_sql(wanted.filter, only_tests=sandbox, first=4)
         statement = _PLAN.format(letters=LETTERS, where=where)
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
@@ -188,7 +191,9 @@ class ReplayStore:
         return ClaimedSlice(job["id"], ReplayTerms(**terms), [row["dead_letter_id"] for row in rows])
 
     async def commit(self, replay: Replay, *, actor: str) -> list[Replay]:
-        """Replay a dead letter, and return it unless it was edited or replayed since it was read.
+        """Store the replay of one dead letter, and return it in a list.
+
+        The list is empty if the dead letter was edited or replayed since it was read.
 
         Raises:
             Conflict: its broadcast rejects it.
