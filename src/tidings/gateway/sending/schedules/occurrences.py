@@ -73,7 +73,7 @@ class Recurrence:
         # Earlier occurrences are only needed for counting.
         begin = max(since, start) if rule.count is None else start
         end = max(since, start) + HORIZON
-        periods = self._periods(begin, end)
+        periods = self._period_numbers(begin, end)
         found = (wall for period in periods for wall in self._local_times_in_period(period, begin.date()))
         return _limit_occurrences(found, rule.count, begin=begin, end=end, since=since)
 
@@ -95,7 +95,7 @@ class Recurrence:
         self, zone: tzinfo, start: datetime, *, begin: datetime, end: datetime
     ) -> Iterator[datetime]:
         """Occurrences of an hourly rule, from the hour of `begin` to the hour of `end`."""
-        if not self._positions(len(self._minutes) or 1):
+        if not self._select_positions(len(self._minutes) or 1):
             return
         # With its own minutes, the rule searches whole hours of the clock. Otherwise each hour has one time.
         first = start - timedelta(minutes=start.astimezone(zone).minute if self._minutes else 0)
@@ -112,7 +112,7 @@ class Recurrence:
                     minute for minute in minutes if self._includes(_local_day_ordinal(hour, minute, zone))
                 ]
             if self._includes(today) or self._includes(last):
-                positions = self._positions(len(minutes))
+                positions = self._select_positions(len(minutes))
                 yield from (hour + timedelta(minutes=minutes[position]) for position in positions)
             else:
                 midnight = moment_of(self._next_day(last, end), zone)
@@ -124,18 +124,20 @@ class Recurrence:
         found = next((day for day in range(number + 1, last) if self._includes(day)), max(number, last) + 1)
         return datetime.combine(date.fromordinal(found), time())
 
-    def _periods(self, begin: datetime, end: datetime) -> Iterator[int]:
+    def _period_numbers(self, begin: datetime, end: datetime) -> Iterator[int]:
         """The numbers of the rule's periods (such as weeks) from `begin` to `end`, INTERVAL apart."""
-        first = self._period(self._start)
+        first = self._period_number_of(self._start)
         interval = self._rule.interval
-        skipped = (self._period(begin) - first) // interval
-        numbers = range(first + skipped * interval, self._period(end) + 1, interval)
-        return self._hours(numbers) if self._rule.frequency is RuleFrequency.HOURLY else iter(numbers)
+        skipped = (self._period_number_of(begin) - first) // interval
+        numbers = range(first + skipped * interval, self._period_number_of(end) + 1, interval)
+        return (
+            self._candidate_hours(numbers) if self._rule.frequency is RuleFrequency.HOURLY else iter(numbers)
+        )
 
-    def _hours(self, numbers: range) -> Iterator[int]:
+    def _candidate_hours(self, numbers: range) -> Iterator[int]:
         """The hours of an hourly rule that may have an occurrence. Days without one are skipped entirely."""
         hours = self._rule.hours
-        if not self._positions(len(self._rule.minutes)):
+        if not self._select_positions(len(self._rule.minutes)):
             return  # BYSETPOS selects none of the minutes of an hour.
         for day in range(numbers.start // 24, numbers.stop // 24 + 1):
             if self._includes(day):
@@ -145,7 +147,7 @@ class Recurrence:
                     if not hours or number - midnight in hours:
                         yield number
 
-    def _period(self, wall: datetime) -> int:
+    def _period_number_of(self, wall: datetime) -> int:
         """The serial number of the year, month, week, day or hour (by FREQ) that contains the time `wall`."""
         days = wall.toordinal()
         match self._rule.frequency:
@@ -159,7 +161,7 @@ class Recurrence:
                 return days
         return days * 24 + wall.hour
 
-    def _days(self, period: int) -> range:
+    def _days_in_period(self, period: int) -> range:
         """The days of the year, month, week, day or hour with the number `period`, as date ordinals."""
         match self._rule.frequency:
             case RuleFrequency.YEARLY:
@@ -174,15 +176,15 @@ class Recurrence:
         return range(period // 24, period // 24 + 1)
 
     def _local_times_in_period(self, period: int, since: date) -> Iterator[datetime]:
-        days = [date.fromordinal(number) for number in self._days(period) if self._includes(number)]
+        days = [date.fromordinal(number) for number in self._days_in_period(period) if self._includes(number)]
         times = self._times_of_day(period) if days else []
         if not self._rule.positions:
             yield from (datetime.combine(*one) for one in product((d for d in days if d >= since), times))
             return
-        for position in self._positions(len(days) * len(times)):
+        for position in self._select_positions(len(days) * len(times)):
             yield datetime.combine(days[position // len(times)], times[position % len(times)])
 
-    def _positions(self, count: int) -> Sequence[int]:
+    def _select_positions(self, count: int) -> Sequence[int]:
         """The indexes, from 0, that the rule's BYSETPOS selects among a period's `count` candidate times.
 
         Without BYSETPOS, all are selected.
