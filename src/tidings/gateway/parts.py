@@ -23,7 +23,10 @@ LOOK_UPS_AT_ONCE = 8
 
 @dataclass(frozen=True, slots=True)
 class Connections:
-    """The gateway's connections to everything else. Only accepting uses `look_up_session`."""
+    """The gateway's connections to the database, the broker and other services.
+
+    `look_up_session` is reserved for the HTTP look-ups that are needed to accept notifications.
+    """
 
     settings: GatewaySettings
     tokens: ServiceTokens
@@ -75,7 +78,10 @@ class QueueConsumer:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Parts:
-    """The jobs, consumers and collaborators of an `app.py`. A subclass adds those that higher groups use."""
+    """The background jobs, queue consumers and route dependencies that one package adds to the gateway.
+
+    A subclass adds the objects that the packages above it use.
+    """
 
     jobs: Sequence[Job]
     provides: Sequence[object] = ()

@@ -16,7 +16,10 @@ class IntakeGate:
     intake: ServiceHttp | None
 
     async def require(self, feature: str) -> None:
-        """Raise `Unavailable` while an earlier release runs. An intake that is down refuses nothing."""
+        """Raise `Unavailable` for a new `feature` while a service still runs an earlier release.
+
+        An SMTP intake that is down does not block the feature.
+        """
         self.gate.require(feature)
         with suppress(RemoteUnavailable, RemoteProblem):
             if self.intake and FORMAT_HEADER not in (await self.intake.call("GET", "/health/live")).headers:

@@ -14,7 +14,7 @@ _BY_REMARK = {Reason.DISPLAYED: Reached.DISPLAYED, Reason.CLICKED: Reached.CLICK
 
 @dataclass(frozen=True, slots=True)
 class PrimaryNotification:
-    """A notification that has a fallback, with its state and how far it is known to have got."""
+    """A notification that has a fallback on another channel, with its state and progress, such as clicked."""
 
     fallback_id: UUID
     status: Status
@@ -25,7 +25,7 @@ class PrimaryNotification:
     def of(
         cls, fallback_id: UUID, status: Status, reason: Reason | None, remarks: Iterable[Reason | None]
     ) -> Self:
-        """Build it from the notification's state and the reasons of its latest events.
+        """Derive a notification's progress from its state and `remarks`, the reasons of its latest events.
 
         A displayed notification counts as displayed even if its state says that it bounced on another device.
         """
@@ -34,7 +34,7 @@ class PrimaryNotification:
 
     @property
     def is_decisive(self) -> bool:
-        """Whether the notification has got far enough, or has finished, to decide about its fallback."""
+        """Whether the notification has been sent or has finished, so its fallback may need a decision."""
         return self.reached is not None or self.status.settled
 
 
@@ -51,7 +51,10 @@ class SendFallbackNow:
 
 
 def decide_fallback(primary: PrimaryNotification, unless: Reached) -> CancelFallback | SendFallbackNow | None:
-    """Decide about a waiting fallback. It is not sent if the first notification got as far as `unless`."""
+    """Decide whether to cancel a waiting fallback, send it now, or keep waiting (None).
+
+    The fallback is not sent if the `primary` notification has reached the stage `unless`, such as displayed.
+    """
     if primary.reached is not None and _ORDER.index(primary.reached) >= _ORDER.index(unless):
         return CancelFallback(Reason.NOT_NEEDED, f"The first notification was {primary.reached}")
     if primary.status is Status.CANCELLED:

@@ -19,7 +19,10 @@ FROM_PROVIDERS: Final = frozenset({Status.SENT, Status.DELIVERED, Status.BOUNCED
 
 
 class LockedNotification(msgspec.Struct, frozen=True, gc=False):
-    """A notification as it was when a transaction locked it. If it is untouched, no worker can have it."""
+    """A notification's row as it was when a transaction locked it.
+
+    `is_untouched`: no worker can have received its message.
+    """
 
     id: UUID
     status: Status
@@ -59,7 +62,7 @@ class StateTransitions:
                 self.moves.append(event)
 
     def remarks(self) -> list[StatusEvent]:
-        """The events that are not the reason for a state: deferrals, complaints, displays and clicks."""
+        """The informational events of the batch: deferrals, complaints, displays and clicks."""
         return [event for event in self.events if event.reason in REMARKS]
 
     def primaries(self) -> list[PrimaryNotification]:
@@ -76,7 +79,7 @@ class StateTransitions:
 
 
 def reason_of(event: StatusEvent) -> Reason | None:
-    """The reason to store with the new state; None for a remark, such as a click.
+    """The reason code to store with an event's state; None for an informational event, such as a click.
 
     Otherwise the stored reason would depend on which report came first.
     """

@@ -57,7 +57,7 @@ class RedactionStore(SqlStore):
     """SQL that redacts old data."""
 
     async def redact_notifications(self, older_than: datetime, *, limit: int) -> int:
-        """Redact the next notifications of that age; returns how many were examined.
+        """Redact up to `limit` notifications from before `older_than`; returns how many were examined.
 
         Unfinished ones are stored for `redact_deferred`. If another gateway is redacting, this does nothing.
         """
@@ -83,14 +83,17 @@ class RedactionStore(SqlStore):
         return len(rows)
 
     async def redact_dead_letters(self, older_than: datetime, *, limit: int) -> int:
-        """Redact the next dead letters of that age; returns how many."""
+        """Redact up to `limit` dead letters from before `older_than`; returns how many."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             rows = await connection.fetch(_OLD_LETTERS, first_id_at(older_than), limit)
             await redact_dead_letter_rows(connection, rows, erased=False)
         return len(rows)
 
     async def redact_recipients(self, older_than: datetime, *, limit: int) -> int:
-        """Delete the personal text of recipients who got no notification before their broadcast ended."""
+        """Clear the personal details of up to `limit` broadcast recipients who got no notification.
+
+        It applies to broadcasts that ended before `older_than`, and returns the number of recipients.
+        """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             return len(await connection.fetch(_RECIPIENTS, older_than, limit))
 

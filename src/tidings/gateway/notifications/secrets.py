@@ -69,7 +69,7 @@ class SecretsStore(SqlStore):
 
 
 def _without_secrets(row: asyncpg.Record) -> tuple[UUID, bytes, object]:
-    """The id of a dead letter, and its body and its edits without secrets."""
+    """Remove secret values from a dead letter's row; returns its id, new body and new edits."""
     message = decode_message(row["body"])
     body = msgspec.json.encode(deleted(message))
     if row["edits"] is None:

@@ -71,11 +71,13 @@ class NotificationStates:
     async def locking(
         self, ids: Iterable[UUID], lock_seconds: float | None
     ) -> AsyncIterator[tuple[Connection, Locked]]:
-        """A `transaction` that has locked notifications, and has read their priorities.
+        """Open a `transaction` that locks notifications and their fallbacks, and yield it with their rows.
 
-        Most have no fallback, so this does not look for fallbacks first, as `lock` does. If it finds one, it
-        starts again and locks both in the order of ids. With `lock_seconds`, a longer wait raises
-        `LockNotAvailableError`. With 0, it leaves out notifications that are locked, or whose fallback is.
+        The rows include the priority. Most notifications have no fallback, so this does not look for
+        fallbacks first, as `lock` does. If it finds one, it starts again and locks both in the order of ids.
+
+        A wait longer than `lock_seconds` raises `LockNotAvailableError`. With 0, it leaves out notifications
+        that are locked, or whose fallback is.
         """
         span = span_of(ids)
         waits = lock_seconds != 0
@@ -141,9 +143,9 @@ class NotificationStates:
 async def mark_queued(
     database: Database, ids: Sequence[UUID], *, at: Sequence[datetime], waits: bool = True
 ) -> list[UUID]:
-    """Mark notifications that the broker got `at` these times or soon after.
+    """Set published notifications to `queued`. The broker got each at its time in `at`, or soon after.
 
-    Unless it `waits`, it leaves out those that another transaction has locked, and returns them.
+    Without `waits`, it skips those that another transaction has locked, and returns their ids.
     """
     _, first, last = span_of(ids)
     statement = _MARK_QUEUED.format("" if waits else "skip locked")
@@ -181,7 +183,10 @@ def _parse_state(status: str, reason: str | None) -> tuple[Status, Reason | None
 async def _write_final_states(
     connection: Connection, endings: Sequence[StatusEvent], digests: Mapping[UUID, UUID]
 ) -> tuple[list[StatusEvent], list[PrimaryNotification]]:
-    """Write states and timelines; returns the endings that took place, and those with a fallback."""
+    """Store the final states in `endings`, with their timeline events, unless a notification has finished.
+
+    Returns the events that were applied, and those of their notifications that have a fallback.
+    """
     by_id = {one.notification_id: one for one in endings}
     if not by_id:
         return [], []
@@ -229,7 +234,10 @@ async def _decide_fallbacks(
 
 
 def _advance_columns(progress: StateTransitions, labels: Mapping[UUID, str]) -> list[list[Any]]:
-    """For each changed notification: id, state, reason, provider, time of queueing, labels, next attempt."""
+    """The SQL parameters that update the states of notifications, as one array for each column.
+
+    The columns are id, state, reason, provider, time of queueing, labels and time of the next attempt.
+    """
     moves = progress.moves
     events = progress.events
     last = {event.notification_id: event for event in moves}

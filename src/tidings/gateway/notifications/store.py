@@ -76,7 +76,7 @@ class NotificationStore:
         self._look_ups: Batcher[tuple[str, str], AcceptReceipt | None] = Batcher(self._read_receipts)
 
     def commit(self, requests: Sequence[ResolvedRequest]) -> list[asyncio.Future[AcceptReceipt]]:
-        """Commit each request with its key. A used key gives its first request's receipt.
+        """Store each request with its idempotency key. A used key gives the result of its first request.
 
         Requests that come at the same time share a transaction. Those that may take longer wait in queues of
         their own, which hold up no others. A key older than `lifetime` is free again.
@@ -116,14 +116,15 @@ class NotificationStore:
         return [earlier.get((one.owner, one.key)) or fresh_receipt(one) for one in requests]
 
     def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
-        """The receipt of the request that used a key within `lifetime`, if there is one.
+        """Look up the result of the request that used an idempotency key within `lifetime`, if any.
 
-        Only the `barrier` makes it durable. `commit` needs none: it locks a used key, which is a write.
+        The result is only durable after a wait for the commit `barrier`. `commit` needs no such wait: it
+        locks a used key, which is a write.
         """
         return self._look_ups.add((owner, key))
 
     async def holders(self, request: ResolvedRequest) -> dict[str, DedupeHolder]:
-        """The notifications that have the business key and would be sent instead, by recipient."""
+        """Map each duplicate recipient of a request to the earlier notification with its `dedupe_key`."""
         async with self._database.connection(limit=_commit_timeout(request)) as connection:
             return request.holders_in(await find_holders(connection, request.claims))
 
@@ -236,7 +237,7 @@ class NotificationStore:
 
 
 def is_large(count: int, size: int) -> bool:
-    """Whether so many notifications, with `size` bytes together, are committed one request at a time."""
+    """Whether a request with `count` notifications and `size` bytes in all is too large to share a commit."""
     return count > ROWS_AT_ONCE or size > BYTES_AT_ONCE
 
 
@@ -270,7 +271,10 @@ def _keys_of(request: ResolvedRequest) -> set[str]:
 async def _read_earlier_receipts(
     connection: Connection, taken: Sequence[ResolvedRequest], duplicates: Sequence[ResolvedRequest]
 ) -> dict[tuple[str, str], AcceptReceipt]:
-    """The earlier receipts, for requests with a used key and for those with a used business key."""
+    """Read the stored results for requests that repeat an earlier one, by owner and idempotency key.
+
+    The requests in `taken` have a used idempotency key, and those in `duplicates` a used `dedupe_key`.
+    """
     both = [*taken, *duplicates]
     rows = await connection.fetch(_READ_KEYS, [one.owner for one in both], [one.key for one in both])
     found = _receipts_by_key(rows)

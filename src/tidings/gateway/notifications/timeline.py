@@ -20,7 +20,10 @@ from tidings.kit.postgres.database import Connection, sparse
 async def add(
     connection: Connection, events: Sequence[StatusEvent], parts: Mapping[UUID, int] = MappingProxyType({})
 ) -> None:
-    """Store events. `parts` has the shared parts of short rows, whose events may share their traces."""
+    """Insert status events into the timelines of their notifications.
+
+    `parts` maps notifications of broadcasts to the ids of their shared data, so that events can share traces.
+    """
     if events:
         traces = await stored_traces(connection, events, parts)
         await connection.execute(_INSERT_EVENTS, *_event_columns(events, traces))
@@ -58,7 +61,7 @@ def _strip_nul(texts: Iterable[str | None]) -> list[str | None]:
 
 
 def _possible_duplicate_sends(events: Sequence[StatusEvent], sent: Container[UUID]) -> list[StatusEvent]:
-    """The reports of sends that may not be the first ones of their attempts.
+    """Select the `sent` events that may show that one attempt was sent twice.
 
     `sent` contains the notifications that had been sent before these reports.
     """

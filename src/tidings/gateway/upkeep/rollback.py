@@ -41,7 +41,10 @@ _OBSTACLES: Final = {
 
 
 async def find_obstacles(url: str) -> list[str]:
-    """A line for each kind of thing that the gateway's schema contains, with its count and what to do."""
+    """List the stored data that prevents a rollback, because the previous release cannot handle it.
+
+    Each line names one kind of data, its count and what to do.
+    """
     lines = []
     async with connected(url, writable=False, server_settings={"search_path": "gateway"}) as connection:
         for name, (query, advice) in _OBSTACLES.items():

@@ -35,7 +35,7 @@ Log = Literal[LoggingService, "all"]
 
 
 class AuditLogReader:
-    """Reads the gateway's log from its database, and the others over HTTP.
+    """Reads audit logs: the gateway's from its database, and those of other services over HTTP.
 
     Ids of entries are in the order of time, whoever wrote them, so that one cursor leads through all logs.
     """

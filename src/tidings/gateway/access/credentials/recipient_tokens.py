@@ -73,7 +73,7 @@ class RecipientClaimsBuilder:
     async def _find_recipient(
         self, given: TokenRecipient, caller: Principal
     ) -> tuple[TokenRecipient, FoundRecipient]:
-        """Find or create the user of a token.
+        """Find or create the user for whom an inbox token is requested.
 
         Also returns `given`, corrected if its `user_id` turns out to be an `external_id`.
         """
@@ -108,9 +108,9 @@ class RecipientClaimsBuilder:
 
 
 def recipient_warnings(wanted: NewAccessToken, claims: Mapping[str, Any]) -> list[RequestWarning]:
-    """A warning if an address was given as a new `external_id`.
+    """Warn if an inbox token is requested for a new `external_id` that looks like an address.
 
-    It stays an id: people who can choose their id must not open the inbox of any address.
+    The text still counts as an id: people who can choose their id must not open the inbox of any address.
     """
     given = wanted.recipient
     kind = kind_of(given) if isinstance(given, str) and _PLACEHOLDER_CLAIM in claims else None
@@ -176,7 +176,11 @@ class RecipientTokenVerifier:
         return partial(self._is_key_valid, self._unseal_key_digest(claims), claims)
 
     async def _resolve_user_id(self, claims: Mapping[str, Any]) -> UUID:
-        """The id of a token's user. For a placeholder user, look up the `external_id` again."""
+        """The id of the user whose inbox a token opens.
+
+        If the user was only stored for tokens, the `external_id` is looked up again, because it may have
+        passed to a user with an address.
+        """
         user_id = None
         if _PLACEHOLDER_CLAIM in claims:
             wanted = WantedRecipient(

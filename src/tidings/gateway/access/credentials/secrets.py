@@ -30,7 +30,7 @@ class HashedSecret:
 
 
 def new_key(mode: Mode) -> str:
-    """A key with 256 random bits."""
+    """Generate the secret of an API key, with 256 random bits."""
     return f"tdg_{mode}_{secrets.token_urlsafe(32)}"
 
 
@@ -39,7 +39,10 @@ def hash_secret(key: str) -> HashedSecret:
 
 
 def digest_of(key: str) -> bytes:
-    """The digest that finds a key. Keys are random, so a slow hash would only cost time."""
+    """The SHA-256 digest under which an API key is stored.
+
+    Keys are random, so a slow hash would only cost time.
+    """
     return sha256(key.encode()).digest()
 
 
@@ -53,11 +56,14 @@ class DigestSealer:
         self._secrets = secrets
 
     def seal(self, token_id: str, digest: bytes) -> str:
-        """The sealed digest for the token with this id."""
+        """Encrypt an API key's digest for the access token with the id `token_id`."""
         return urlsafe_b64encode(seal(self._secrets[0], token_id, digest, purpose=PURPOSE)).decode("ascii")
 
     def unseal(self, token_id: str, sealed: str) -> bytes | None:
-        """The digest; None if there is none, or if it was sealed with another service secret."""
+        """Decrypt the API key's digest in an access token.
+
+        Returns None if there is no digest, or if it was encrypted with another service secret.
+        """
         try:
             return unseal(self._secrets, token_id, decode_base64url(sealed), purpose=PURPOSE)
         except Unsealable:

@@ -18,7 +18,7 @@ from tidings.kit.security.encryption import Unsealable, seal, unseal
 
 @dataclass(frozen=True, slots=True)
 class StoredKey:
-    """A signing key with its private part sealed."""
+    """A key that signs access tokens, as it is stored: with its private part encrypted."""
 
     id: str
     public_key: bytes
@@ -27,7 +27,7 @@ class StoredKey:
 
 
 class SigningStore(SqlStore):
-    """SQL for the key in use, and for earlier keys while tokens signed with them may be valid."""
+    """SQL for the keys that sign access tokens. Retired keys are kept while their tokens may be valid."""
 
     async def find_active(self) -> StoredKey | None:
         """The key that signs; None before the first one is created."""
@@ -35,7 +35,7 @@ class SigningStore(SqlStore):
         return None if row is None else StoredKey(**row)
 
     async def trusted(self, *, retired_after: datetime) -> list[StoredKey]:
-        """The key in use, and those retired after the given time, newest first."""
+        """Read the active signing key and the keys retired after `retired_after`, newest first."""
         rows = await self._database.fetch(_TRUSTED, retired_after)
         return [StoredKey(**row) for row in rows]
 

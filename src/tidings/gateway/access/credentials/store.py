@@ -36,7 +36,7 @@ class ApiKeyRecord:
 
 
 class KeyStore(SqlStore):
-    """API keys. They are checked by digest and managed by id."""
+    """SQL for API keys. They are checked by their secret's digest and managed by id."""
 
     async def find_by_digests(self, digests: Sequence[bytes]) -> list[ApiKeyRecord | None]:
         """The key for each digest; None if it is unknown, revoked or expired."""
@@ -76,7 +76,7 @@ class KeyStore(SqlStore):
             await record(connection, actor, "api_key.created", str(key.id), detail)
 
     async def key(self, key_id: UUID) -> ApiKey | None:
-        """A key, even if it was revoked or has expired."""
+        """Read an API key by its id, even if it was revoked or has expired."""
         row = await self._database.fetchrow(_READ_ONE, key_id)
         return None if row is None else _key_from_row(row)
 
@@ -86,7 +86,7 @@ class KeyStore(SqlStore):
         return {str(row["id"]): row["name"] for row in rows}
 
     async def list_keys_with_sender(self, sender_id: str) -> list[str]:
-        """The names of the valid keys that are limited to this sender and others."""
+        """The names of the valid API keys whose list of permitted senders contains `sender_id`."""
         rows = await self._database.fetch(_WITH_SENDER, sender_id, now())
         return [row["name"] for row in rows]
 

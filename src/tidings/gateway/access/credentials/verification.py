@@ -78,7 +78,7 @@ class ApiKeyVerifier:
         return record and self._record_use_if_valid(record)
 
     async def find_for_token(self, digest: bytes | None, key_id: str) -> ApiKeyRecord | None:
-        """The key behind a token: by the digest of its secret, or without one by its id."""
+        """Find the API key that an access token was issued for: by `digest`, or without it by `key_id`."""
         # Tokens of builds before 1.0 may not say which secret they were made with. Others may be sealed
         # with a service secret that was replaced.
         return await (self.find_by_id(UUID(key_id)) if digest is None else self.find_by_digest(digest))

@@ -69,17 +69,20 @@ class ResponseBuffer:
 
 
 class ResponseEncryption:
-    """Seals responses with the first service secret, each for its owner and key."""
+    """Encrypts the responses that are stored for idempotency keys, with the first service secret.
+
+    Each response is bound to its owner and its idempotency key.
+    """
 
     def __init__(self, secrets: Sequence[str]) -> None:
         self._secrets = secrets
 
     def seal(self, owner: str, key: str, response: StoredResponse) -> bytes:
-        """The sealed response for the table."""
+        """Encrypt a response, so that it can be stored under the idempotency `key` of `owner`."""
         return seal(self._secrets[0], f"{owner} {key}", msgspec.msgpack.encode(response), purpose=PURPOSE)
 
     def unseal(self, owner: str, key: str, sealed: bytes) -> StoredResponse | None:
-        """The response; None if it was sealed with another service secret."""
+        """Decrypt a stored response; None if it was encrypted with another service secret."""
         try:
             content = unseal(self._secrets, f"{owner} {key}", sealed, purpose=PURPOSE)
         except Unsealable:

@@ -26,7 +26,10 @@ class WriteClaim:
 
 @dataclass(frozen=True, slots=True)
 class EarlierResponse:
-    """The earlier use of a key. `sealed` is its response; None while the request is still running."""
+    """The stored record of the request that first used an idempotency key.
+
+    `sealed` is its encrypted response; None while the request is still running.
+    """
 
     fingerprint: bytes
     sealed: bytes | None
@@ -65,7 +68,7 @@ class ResponseStore:
                 # It was released at this moment, so it is free.
 
     async def renew(self, claims: Collection[WriteClaim]) -> None:
-        """Extend claims for another lease, except for those that have a response or another holder."""
+        """Extend the leases of claimed idempotency keys, unless they have a response or another holder."""
         columns = zip(*((one.owner, one.key, one.id) for one in claims), strict=True)
         await self._database.execute(_RENEW, *map(list, columns), now() + self.lease, limit=RENEW_TIMEOUT)
 

@@ -147,7 +147,10 @@ def _discard_exception(task: asyncio.Future[bytes]) -> None:
 
 
 def _encode_charges(charges: Sequence[Charge], keys: dict[str, int]) -> list[tuple[int, ...]]:
-    """The charges as the script reads them. `keys` collects their counters, each with its number."""
+    """Encode rate limit charges as arguments of the Redis script that counts them.
+
+    The Redis key of each counter is added to `keys`, with the index by which the arguments refer to it.
+    """
     return [
         (
             keys.setdefault(one.limit.counter + one.key, len(keys) + 1),

@@ -39,7 +39,7 @@ class Limit:
 
 @dataclass(frozen=True, slots=True)
 class Policies:
-    """The limits on requests, those on notifications, and those on requests with the token of a recipient."""
+    """The configured rate limits: on requests, on notifications, and on requests with a recipient's token."""
 
     request: tuple[Limit, ...]
     notification: tuple[Limit, ...]
@@ -47,7 +47,7 @@ class Policies:
 
 
 def policies_of(settings: GatewaySettings) -> Policies:
-    """The limits from the settings; 0 turns a limit off."""
+    """Build the rate limits from the settings; 0 turns a limit off."""
     burst = settings.limit_burst_seconds
     requests = settings.limit_requests_per_second * burst
     to_one = "notifications to one user on one channel in an hour"

@@ -60,7 +60,10 @@ class RateLimitUsage:
         await self._count_charges(self._request_charges())
 
     async def ensure_request_counted(self) -> None:
-        """Count the request if it was rejected before it was counted, because it could not be read."""
+        """Charge the request to the rate limits if that has not happened yet, without rejecting it.
+
+        This covers requests that were rejected early, because they could not be read.
+        """
         if not self.request_counted:
             with suppress(TooManyRequests):  # the response says what is wrong with it
                 await self.count_request()
@@ -70,7 +73,9 @@ class RateLimitUsage:
         await self._count_charges([*self._request_charges(), *self._key_charges(0)])
 
     async def find_exhausted_limit(self, user_id: str, channels: Sequence[Channel]) -> RateLimitStatus | None:
-        """The limit that would reject notifications to a user on these channels. Only the request is counted.
+        """Find a rate limit that would reject notifications to a user on `channels`, if there is one.
+
+        The request is charged, but the notifications are not.
 
         Raises:
             TooManyRequests: a limit on requests is used up.
@@ -94,7 +99,9 @@ class RateLimitUsage:
     async def count_event(
         self, user_ids: Sequence[str], channels: Sequence[Channel], *, dry_run: bool = False
     ) -> "CountedEvent":
-        """Count a notification on each channel to several users, except those whose own limit is used up.
+        """Charge a request with several recipients to the rate limits, once per user and channel.
+
+        Users whose own limit is used up are not charged, and are listed in the result.
 
         A `dry_run` only counts the request.
 
@@ -146,7 +153,7 @@ class RateLimitUsage:
 
     @property
     def counters(self) -> RateLimitCounters | None:
-        """The counters, unless the caller is not limited."""
+        """The rate limit counters in Redis; None if the caller is not limited."""
         return None if self.caller.kind == "service" else self.limits.counters
 
     def start_count(self, user_id: str | None, channels: Sequence[Channel]) -> "RunningCount":
@@ -168,7 +175,7 @@ class RateLimitUsage:
         return counters.count(charges) if counters and charges else None
 
     async def finish(self, count: Future[LimitVerdict | None] | None) -> LimitVerdict | None:
-        """Wait for a count, and note the state of each limit.
+        """Wait for a pending rate limit check, and record each limit's remaining quota in `statuses`.
 
         Raises:
             TooManyRequests: a limit is used up.
@@ -224,7 +231,7 @@ class CountedEvent:
     limited: dict[str, RateLimitStatus] = field(default_factory=dict)
 
     async def refund(self, user_ids: Collection[str]) -> None:
-        """Refund the notifications to these users."""
+        """Refund the rate limit charges for the notifications to `user_ids`."""
         self.usage.refund_key(len(user_ids) * len(self.channels) if self.for_key else 0)
         await self.usage.count_per_user([one for one in user_ids if one in self.for_users], self.channels, -1)
 

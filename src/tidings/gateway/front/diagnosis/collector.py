@@ -93,7 +93,10 @@ class DiagnosisCollector:
         return Diagnosis(severity=worst(findings), checked_at=now(), findings=findings)
 
     async def _read_process_reports(self) -> tuple[list[ProcessReport] | None, list[str]]:
-        """The reports, or None without Redis, and the names of the processes that are too old."""
+        """Read the reports that the services' processes store in Redis; None without Redis.
+
+        Also returns the names of the processes whose release is too old to run beside this one.
+        """
         if self._cache_url is None:
             return None, []
         try:
@@ -107,7 +110,10 @@ class DiagnosisCollector:
 async def _collect_findings(
     name: str, service: ServiceHttp | None, reports: Iterable[ProcessReport]
 ) -> _ServiceFindings:
-    """The findings of a service. If its `name` contains an address, their subjects get it, too."""
+    """Run the diagnosis of one service, and return its findings.
+
+    If `name` contains an address, as in `outbox at shop:8009`, the subject of each finding gets it too.
+    """
     kind, at, address = name.partition(" at ")
     # A report does not say which of several addresses its process has.
     response = await _diagnose_service(kind, service, () if at else reports)
@@ -143,7 +149,7 @@ async def _diagnose_service(
 
 
 async def _diagnose_front_end(subject: Subject, variable: str, service: ServiceHttp) -> Sequence[Finding]:
-    """The findings of a service that only shows its health."""
+    """Diagnose the console, the SMTP intake or an outbox relay, starting with its health endpoint."""
     health = (await service.call("GET", "/health/ready")).read(Health)
     if health.service != subject.name:
         return [subject.error(f"Its address leads to the {health.service} service", f"Correct {variable}")]

@@ -22,7 +22,7 @@ _MANUAL: Final = (
 
 
 def lost_messages_check(store: OverdueStore, inspector: QueueInspector) -> DiagnosticCheck:
-    """The check that compares waiting notifications with the queues."""
+    """The diagnostic check that reports waiting notifications whose messages the broker has lost."""
 
     async def examine() -> Iterable[Finding]:
         try:

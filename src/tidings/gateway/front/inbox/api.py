@@ -137,7 +137,10 @@ async def close_inbox(
 def _user_service_route(
     part: str, methods: list[Method], query: Callable[[AuthenticatedRequest], str]
 ) -> HTTPRouteHandler:
-    """The route to a part of the recipient's own data in the user service."""
+    """Build a route that forwards a recipient's requests for their own data to the user service.
+
+    `part` is the last segment of the path, such as `preferences`.
+    """
 
     @route(
         f"{PATH}/{part}",

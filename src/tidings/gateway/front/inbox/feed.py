@@ -45,17 +45,17 @@ class CountStream:
         self._woken.set()
 
     def finish(self) -> None:
-        """Send nothing more."""
+        """End the stream of inbox counts."""
         self.ended = True
         self._woken.set()
 
     async def check(self) -> None:
-        """Finish the stream if its token was withdrawn."""
+        """End the stream if its reader's token is no longer valid."""
         if not await self._permission():
             self.finish()
 
     async def take(self, *, within: float) -> bytes | None:
-        """The newest event; None if there is none within that many seconds, or the stream has ended."""
+        """Wait for the newest inbox counts; None after `within` seconds, or if the stream has ended."""
         await is_set_within(self._woken, within)
         self._woken.clear()
         event = self._newest
@@ -121,7 +121,10 @@ class CountFeed:
             await stream.check()
 
     async def follow(self) -> None:
-        """Receive changes until the connection ends, or one arrives while there are no streams."""
+        """Listen to the inbox service for changed inboxes, and schedule new counts for their streams.
+
+        Returns when the connection ends, or when a change arrives while no stream is open.
+        """
         if self._inboxes is not None and self._streams:
             async with aclosing(self._inboxes.changes()) as changes:
                 async for changed in changes:
@@ -131,7 +134,7 @@ class CountFeed:
             self.follower.wake_in(DOWN_SECONDS)
 
     async def send_due_counts(self) -> bool:
-        """Send the new counts of some inboxes; returns whether there are more."""
+        """Fetch the counts of a batch of changed inboxes for their streams; returns whether more are due."""
         if self._inboxes is None or not self._due:
             return False
         parts = [self._due.pop() for _ in range(min(MAX_OWNERS, len(self._due)))]

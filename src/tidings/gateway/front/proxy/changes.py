@@ -34,7 +34,10 @@ MAX_READ_BYTES: Final = {"senders": 64 * 1024, "categories": MAX_BODY_BYTES, "au
 
 
 class ForwardedChangeValidator:
-    """Rejects unknown domains, unfit digest templates, and deletions of what API keys or broadcasts need."""
+    """Validates changes to senders, categories and audiences before they go to the user service.
+
+    It rejects unknown domains, unfit digest templates, and deletions of what API keys or broadcasts need.
+    """
 
     def __init__(
         self,

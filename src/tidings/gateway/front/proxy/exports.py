@@ -54,7 +54,7 @@ class UserExports:
     async def complete(
         self, request: Request[Principal, None, State], response: ASGIResponse, planner: SchedulePlanner
     ) -> ASGIResponse:
-        """Add the gateway's data and the inbox to the response, if the caller may read them.
+        """Add the gateway's data and the inbox to a user's data export, if the caller may read them.
 
         Responses other than an export do not change. The notifications are read while they are sent, page by
         page.
@@ -97,7 +97,7 @@ class UserExports:
 
 
 async def _read_inbox_messages(inboxes: InboxesClient, user_id: UUID, *, only_tests: bool) -> list[InboxItem]:
-    """All messages to a user, then those of test keys."""
+    """Read a user's inbox messages for a data export: first the live ones, then those of test keys."""
     owners = [InboxOwner(user_id=user_id, sandbox=test) for test in (False, True) if test or not only_tests]
     try:
         return [message for owner in owners for message in await inboxes.messages(owner)]
@@ -128,7 +128,10 @@ async def _stream_export_json(
     page: list[Notification],
     pages: AsyncIterator[list[Notification]],
 ) -> AsyncIterator[bytes]:
-    """The exported object with the fields in `parts`, and with `paired`, `notifications` and `contents`."""
+    """Stream a user's data export as JSON: the fields in `parts`, the notifications and their contents.
+
+    `paired` contains the exports of further users, which are nested in this one.
+    """
     yield msgspec.json.encode(parts)[:-1]
     if paired is not None:
         yield b',"paired":['
@@ -156,7 +159,7 @@ async def _stream_export_json(
 async def _waiting_broadcasts(
     database: Database, user_id: UUID, *, only_tests: bool
 ) -> list[WaitingBroadcast]:
-    """The broadcasts that have listed the user and have not ended, oldest first."""
+    """Read the unfinished broadcasts that have the user among their recipients, oldest first."""
     rows = await database.fetch(_WAITING, user_id, only_tests)
     return [msgspec.convert(dict(row), WaitingBroadcast) for row in rows]
 

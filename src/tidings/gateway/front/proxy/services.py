@@ -43,7 +43,7 @@ FORWARDED = {
 _IMPORT = re.compile(r"/v1/(users|suppressions)/import(/dry-run)?/?")
 """Only imports end with their caller. After other writes, the gateway may have its own part to do."""
 INBOX = "inbox"
-"""The service that handles below `/users/{id}/inbox`, and below `/inbox` for people in your application."""
+"""The service that handles the paths below `/users/{id}/inbox`, and the recipients' paths below `/inbox`."""
 _INBOX_OF_USER = re.compile(r"/v1/users/(?!external/inbox/?$)([^/]+)(/inbox(?:/.*)?)")
 """In `/v1/users/external/inbox`, the last part is an `external_id`."""
 _NEW_FOR_OWN_IDS = re.compile(r"/v1/users/(?:external/[^/]+|([^/]+)(?:/export|/contact|/tokens.*)?)/?")
@@ -61,14 +61,17 @@ async def _is_external_id_unsupported(path: str, status: int, user_ids: UserIdRe
 
 
 async def _resolve_inbox_path(path: str, user_ids: UserIdResolver) -> str:
-    """The percent-encoded path of an inbox with the user's `id`. Other paths, and unknown users, stay."""
+    """Replace an `external_id` in the percent-encoded path of an inbox with the user's `id`.
+
+    Other paths, and those of unknown users, do not change.
+    """
     asked = _INBOX_OF_USER.fullmatch(path)
     user_id = asked and await user_ids.find(unquote(asked[1]))
     return f"/v1/users/{user_id}{asked[2]}" if asked and user_id else path
 
 
 def service_of(path: str) -> str | None:
-    """The service that handles a path below `/v1`, which `path` leaves out."""
+    """The name of the service that handles an API path, if any. `path` is given without `/v1`."""
     first = path.removeprefix("/").partition("/")[0]
     if first == INBOX or _INBOX_OF_USER.fullmatch(f"/v1{path}"):
         return INBOX

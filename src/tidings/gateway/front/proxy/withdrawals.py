@@ -49,9 +49,10 @@ async def cancel_for_removed(
 async def cancel_fallback(
     path: str, status: int, caller: Principal, search_store: SearchStore, canceller: Canceller
 ) -> None:
-    """Cancel the fallback, after the inbox service has responded to a DELETE of `path` with `status`.
+    """Cancel the fallback notification of an inbox message that the caller has deleted.
 
-    A message that has arrived and is not found also counts: the caller may repeat a request that failed here.
+    `status` is the inbox service's response to the DELETE of `path`. A 404 also counts if the message had
+    arrived, because the caller may be repeating a request that failed here.
 
     Raises:
         Unavailable: PostgreSQL or Redis is not responding, so the fallback may still be sent.

@@ -90,7 +90,7 @@ def _extend_operation(
 
 
 def _merge_error_response(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, Any]:
-    """A response as JSON that also lists the codes of `spec`."""
+    """Add the description and the error examples of `spec` to the OpenAPI response `known`, if any."""
     shown = {
         str(one.summary): {"summary": one.summary, "value": msgspec.to_builtins(one.value)}
         for one in spec.examples or ()
@@ -109,9 +109,9 @@ def _merge_error_response(known: Mapping[str, Any] | None, spec: ResponseSpec) -
 
 
 def _operation_with_idempotency_key(route: HTTPRouteHandler) -> type[Operation]:
-    """The operation class of a write, which also tells clients when they may add an `Idempotency-Key`.
+    """Build an OpenAPI operation class that documents the `Idempotency-Key` header of a write route.
 
-    A route with keys of its own declares the header itself, if it reads it.
+    A route that handles idempotency itself also declares the header itself, if it reads it.
     """
     base: Any = route.operation_class
 

@@ -49,7 +49,7 @@ def forwarded_part(service: str, document: Document) -> Document:
 
 
 def whole_api(own: Document, parts: Mapping[str, Document]) -> Document:
-    """The gateway's `own` description with the forwarded `parts`. It names the services that have no part.
+    """Merge the gateway's `own` OpenAPI document with the `parts` of other services, and name missing ones.
 
     Services take their types from `contracts`, so a name means the same type in all of them.
     """
@@ -92,14 +92,17 @@ def _referenced_schemas(node: object, schemas: Document) -> Document:
 
 
 def _with_recipient_token(path: str, item: Document) -> Document:
-    """A path of the inbox service, with the credential that the gateway requires for it."""
+    """Mark the OpenAPI operations of a path below `/v1/inbox` as requiring a recipient's token."""
     if not path.startswith(PATH):
         return item
     return {method: {**operation, "security": [{RECIPIENT: [INBOX]}]} for method, operation in item.items()}
 
 
 def _added_paths(paths: Document) -> dict[str, Any]:
-    """The paths that the gateway adds below `/v1/inbox`, derived from the forwarded `paths`."""
+    """Build the OpenAPI paths that the gateway adds below `/v1/inbox`: count stream, preferences and mutes.
+
+    Their descriptions are derived from the forwarded `paths`.
+    """
     added: dict[str, Any] = {}
     if counts := paths.get(f"{PATH}/counts"):
         added[f"{PATH}/stream"] = {"get": _describe_count_stream(counts["get"])}

@@ -64,7 +64,7 @@ class StreamSubscription:
             self.finish(StreamEnd.CREDENTIAL_ENDED)
 
     async def take(self, *, within: float) -> list[PositionedEvent]:
-        """All events since the last call; empty if none arrives within that many seconds."""
+        """Wait for events, and return all since the last call; empty if none arrives in `within` seconds."""
         if not await is_set_within(self._woken, within):
             return []
         if self.end is None:
@@ -147,7 +147,7 @@ class EventFeed:
             self._streams.discard(subscription)
 
     async def current_position(self) -> Position:
-        """The current position. A subscription made before this call receives all later events."""
+        """The feed's position in the order of events. An existing subscription receives all later events."""
         present = self._position or await self._store.current_position()
         if self._position is None:
             self._position = present
@@ -166,7 +166,7 @@ class EventFeed:
             await stream.check()
 
     async def distribute_events(self) -> bool:
-        """Send new steps to the streams; returns whether there may be more."""
+        """Read a page of new events, and offer it to the open streams; returns whether there may be more."""
         if not self._streams:
             self._position = None  # the next stream starts at the current position
         if self._position is None:

@@ -35,7 +35,10 @@ class PositionedEvent:
 
 @dataclass(frozen=True, slots=True)
 class EventPage:
-    """Events in order. `behind`: there are more, but their order is not certain yet."""
+    """A page of notification events, in order.
+
+    `behind`: more may follow, because the page is full or the order of later events is not certain yet.
+    """
 
     steps: Sequence[PositionedEvent]
     behind: bool
@@ -70,10 +73,10 @@ class EventStore(SqlStore):
         return EventPage(steps, behind=len(settled) < len(rows) or len(rows) == limit)
 
     async def leave_out_restored(self, *, limit: int) -> int:
-        """Exclude events from streams that came with a backup from another server; returns how many.
+        """Hide a batch of events that came with another server's backup from streams; returns how many.
 
-        Their transactions have higher numbers. When this server reaches those numbers, the events would look
-        new.
+        Streams read events by transaction number, and those of the backup are higher. When this server
+        reaches those numbers, the events would look new.
         """
         return len(await self._database.fetch(_LEAVE_OUT_RESTORED, limit, limit=BATCH_TIMEOUT))
 

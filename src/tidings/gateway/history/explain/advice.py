@@ -68,7 +68,10 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
 
 
 def advice(found: Notification, outage: Reason | None = None) -> str | None:
-    """The advice for its state, or for the `outage` that holds it up; None if there is nothing to do."""
+    """Advise the caller what to do about a notification's state, or about the `outage` that delays it.
+
+    Returns None if there is nothing to do.
+    """
     text = _advice_for_state(found, outage)
     if text and "$.content" in found.deleted_secrets and ("again" in text or "replay" in text):
         return f"{text} Its content was deleted, so send it from your application with a new `request_id`."
@@ -90,7 +93,10 @@ def _advice_for_state(found: Notification, outage: Reason | None) -> str | None:
 
 
 def _channel_advice(found: Notification, reason: Reason | None, target: str | None = None) -> str | None:
-    """The channel's own advice. After the last attempt, it is for the error of the attempts before."""
+    """The advice that the notification's channel defines for `reason`, if any.
+
+    If all attempts are used up, the advice is for the error that caused the last retry.
+    """
     if reason is Reason.ATTEMPTS_EXHAUSTED:
         retries = [one for one in found.timeline if one.status is Status.RETRYING and one.target == target]
         reason = retries[-1].reason if retries else None

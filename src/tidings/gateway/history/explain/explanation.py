@@ -46,7 +46,7 @@ def explanation(
 
 
 def with_digest(event: Explanation, digest: Explanation) -> Explanation:
-    """The explanation of an event, continued with the outcome of the digest that it went into."""
+    """Extend the explanation of a notification that went into a digest with that digest's outcome."""
     outcome = f"The digest {digest.summary.removeprefix('It ')}"
     step = ExplainedStep(
         step=Step.DIGEST, verdict=_verdict_for_status(digest.status), detail=outcome, until=digest.until

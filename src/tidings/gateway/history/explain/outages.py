@@ -40,7 +40,7 @@ _BROKER: Final = Outage(
 
 @dataclass(frozen=True, slots=True)
 class ChannelCondition:
-    """How well a channel works for a priority. `per_second` is the present speed of its providers.
+    """A channel's current `outage` for one priority, if any, and its providers' throughput `per_second`.
 
     `known`: the gateway has the address of the channel's service.
     """
@@ -67,7 +67,7 @@ class OutageFinder:
         return None
 
     async def channel(self, channel: Channel, priority: Priority) -> ChannelCondition:
-        """The condition of a channel, as far as its service reports it."""
+        """Fetch a channel's current outage, if any, and its throughput from the channel's service."""
         states = await self._providers.of_channel(channel)
         recent = [one.recent for one in states.providers] if states else []
         speed = sum((one.calls - one.failures) / one.seconds for one in recent if one.seconds)

@@ -61,7 +61,7 @@ class WaitDescription:
 
 
 def is_due(found: Notification, facts: ExplanationFacts) -> bool:
-    """Whether nothing but an outage or other notifications can delay the next attempt."""
+    """Whether a notification's next attempt is due, so that only an outage or a backlog can delay it."""
     if found.status in {Status.ACCEPTED, Status.QUEUED}:
         return True
     if found.status is Status.SCHEDULED:
@@ -143,7 +143,7 @@ def _format_duration(seconds: float) -> str:
 
 
 def summary(found: Notification, waits: WaitDescription | None) -> str:
-    """The state in one or two sentences."""
+    """Describe a notification's state in one or two sentences."""
     if waits is not None or found.digest_id is not None:
         return waits.summary if waits else f"It went into the digest {found.digest_id}."
     last = _decisive_event(found)
@@ -169,12 +169,12 @@ def summary(found: Notification, waits: WaitDescription | None) -> str:
 
 
 def left_out(found: Notification) -> str | None:
-    """The reasons why an event has no recipients, with a count for each; None if none are recorded."""
+    """The timeline's text on why all recipients of a request were left out; None if there is no such text."""
     return next((one.detail for one in found.timeline if one.reason is Reason.NO_RECIPIENTS), None)
 
 
 def is_skipped(found: Notification) -> bool:
-    """Whether the template chose a channel on which the user has no address."""
+    """Whether a notification was suppressed because the user has no address on its channel."""
     return found.status is Status.SUPPRESSED and found.reason in MISSING_ADDRESS
 
 
@@ -194,7 +194,7 @@ def unreached_targets(found: Notification) -> list[TimelineEvent]:
 
 
 def _describe_unreached_targets(found: Notification) -> str:
-    """A sentence for each of the first addresses that it has not reached."""
+    """Describe the addresses that a sent notification has not reached, naming up to `_MAX_NAMED`."""
     kind = CHANNELS[found.channel].address
     misses = unreached_targets(found)
     noun = kind.noun if kind and not kind.is_single else "copy"
@@ -208,7 +208,7 @@ def _describe_unreached_targets(found: Notification) -> str:
 
 
 def _describe_reaction(found: Notification) -> str:
-    """Whether the recipient displayed or clicked it, as far as that was reported."""
+    """A sentence on whether the recipient displayed or clicked the notification; empty without a report."""
     reasons = {step.reason for step in found.timeline}
     return next((f" {remark}" for reason, remark in _REMARKS.items() if reason in reasons), "")
 

@@ -14,13 +14,19 @@ from tidings.kit.ids import now
 
 
 class ProviderReader:
-    """Reads from the services by their names. Channels without an address are missing."""
+    """Fetches provider states and delay forecasts from the channels' services.
+
+    `services` maps names to HTTP clients. Channels whose service has no address are left out.
+    """
 
     def __init__(self, services: Mapping[str, ServiceHttp]) -> None:
         self._services = services
 
     async def read(self) -> ProviderStates:
-        """All providers. A service that is not responding is a gap, not an error."""
+        """Fetch the states of all channels' providers.
+
+        If a service is not responding, its channel's `gap` field says so, and no error is raised.
+        """
         asked = [
             _fetch_channel_states(channel, self._services[channel])
             for channel in Channel
@@ -36,9 +42,9 @@ class ProviderReader:
     async def forecast_delays(
         self, message: DeliveryMessage, *, recipients: int, countries: Mapping[str, int], starts_at: datetime
     ) -> list[RequestWarning]:
-        """A warning for each allowance that is too small to send a message to so many recipients.
+        """Warn about each sending quota that is too small for sending `message` to `recipients` users.
 
-        There are none if the channel's service cannot say. Messages of test keys use no allowance.
+        There are no warnings if the channel's service gives no forecast. Messages of test keys use no quota.
         """
         service = self._services.get(message.channel)
         if service is None or message.sandbox:

@@ -23,9 +23,10 @@ _REPORTED: Final[Mapping[Reason | None, int]] = {
 
 
 def labels_to_store(events: Sequence[StatusEvent], moves: Sequence[StatusEvent]) -> dict[UUID, str]:
-    """The labels by which results group each notification: from its send, or else from its newest state.
+    """Choose each notification's labels for the delivery statistics, such as category and sender.
 
-    A send has the last word even if it changes no state, because its receipt may have overtaken it.
+    They come from its `sent` event, otherwise from its last change of state in `moves`. A `sent` event wins
+    even if it changes no state, because the provider's receipt may have overtaken it.
     """
     sends = [event for event in events if event.status is Status.SENT]
     return {event.notification_id: _encode_labels(event.labels) for event in (*moves, *sends) if event.labels}
@@ -39,7 +40,10 @@ def _encode_labels(labels: ResultLabels) -> str:
 async def add_reactions(
     connection: Connection, remarks: Sequence[StatusEvent], labels: Mapping[UUID, str]
 ) -> None:
-    """Store the reactions among `remarks`, and `labels`, on notifications that the transaction has locked."""
+    """Record the complaints, displays and clicks in `remarks` on their notifications, for the statistics.
+
+    It also stores the `labels` by which they are grouped. The transaction must have locked the notifications.
+    """
     bits = dict.fromkeys(labels, 0)
     for event in remarks:
         if bit := _REPORTED.get(event.reason):

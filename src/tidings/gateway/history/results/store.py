@@ -29,14 +29,15 @@ class ResultQuery:
 
 
 class ResultStore(SqlStore):
-    """Counts of notifications, with their shares."""
+    """SQL for delivery statistics: the counts and rates of outcomes such as bounces and clicks."""
 
     async def read(
         self, periods: Sequence[Span], wanted: ResultQuery, *, limit: int
     ) -> dict[tuple[str | None, int | None], Figures]:
-        """The figures by group and position of the period, for the `limit` largest groups, in this order.
+        """Read the delivery statistics of the `limit` largest groups, largest first.
 
-        None stands for all groups, or all periods. Those without notifications are left out.
+        Each key is a group's name and an index into `periods`; None stands for all groups, or all periods.
+        Groups and periods without notifications are left out.
         """
         needed = {*wanted.filters, wanted.split} - {None}
         # The second condition lets PostgreSQL use the partial indexes.
@@ -60,11 +61,11 @@ class ResultStore(SqlStore):
         return None if first is None else (first, last + HOUR)
 
     async def add_up(self) -> None:
-        """Add recent changes to the results, unless another gateway is doing it."""
+        """Roll pending changes up into the delivery statistics, unless another gateway is doing it."""
         await add_up_in_steps(self._database, "result_changes", _ADD_UP, lock="results")
 
     async def remove(self, older_than: datetime, *, limit: int) -> int:
-        """Delete results of days before a time; returns how many."""
+        """Delete a batch of delivery statistics of days before `older_than`; returns the number of rows."""
         levels = [f"{level} {unit}" for level in _LEVELS for unit in _UNITS]
         # Days are deleted whole, so that they always agree with their hours.
         before = _start_of_day(older_than)
@@ -76,7 +77,10 @@ def _start_of_day(moment: datetime) -> datetime:
 
 
 def _whole_days(periods: Sequence[Span]) -> Span:
-    """The time that can be read by days instead of hours. It is empty if a period begins within a UTC day."""
+    """The part of `periods` that consists of whole UTC days, for which daily totals can replace hourly ones.
+
+    The range is empty if a period other than the first begins within a UTC day.
+    """
     since = periods[0][0]
     until = periods[-1][1]
     first = _start_of_day(since)

@@ -89,7 +89,10 @@ def _expected_subject(message: DeliveryMessage, template: CompiledTemplate | Non
 
 
 def _fill_subject(template: CompiledTemplate, message: DeliveryMessage) -> str:
-    """The subject with its plain variables. It is empty if the subject has conditions or loops."""
+    """Predict a message's subject by substituting its variables, without rendering the template.
+
+    The result is empty if the subject has conditions or loops.
+    """
     locale = pick_locale(template, message.channel, [message.locale])
     source: str = template.forms[locale].on(message.channel).subject if locale else ""
     if _SYNTAX.search(_EXPRESSION.sub("", source)):

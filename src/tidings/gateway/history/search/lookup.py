@@ -16,7 +16,9 @@ LOOKUP_TIMEOUT = 5.0
 
 
 async def look_up(connection: Connection, wanted: NewLookup, *, sandbox: bool) -> list[LookedUp]:
-    """The notifications that exist, in the transaction of `connection`. `sandbox`: a test key is asking.
+    """Read the states of notifications by their ids or request ids. Unknown ids are left out.
+
+    It runs in the transaction of `connection`. `sandbox`: the caller has a test key.
 
     Raises:
         Unprocessable: `lookup_too_large`.
@@ -31,7 +33,10 @@ async def look_up(connection: Connection, wanted: NewLookup, *, sandbox: bool) -
 async def _count_outcomes(
     connection: Connection, rows: list[asyncpg.Record]
 ) -> dict[UUID, list[dict[str, object]]]:
-    """The counts of each request, by the id of its group or of its only notification."""
+    """Count the notifications of each request in `rows` by state and reason.
+
+    The result's keys are a request's `group_id`, or the id of its only notification.
+    """
     last_ids = {row["id"]: row["id"] for row in rows if not row["group_id"]} | {
         group: UUID(int=group.int | GROUP_BITS) for row in rows if (group := row["group_id"])
     }

@@ -53,7 +53,7 @@ _BOUNCED: Final = (Status.BOUNCED, Status.FAILED)
 
 
 class _Index(NamedTuple):
-    """An index: the columns before the id, and the condition on its notifications."""
+    """A database index for searches: its `columns` before the id, and the SQL condition on its rows."""
 
     columns: tuple[str, ...]
     only: str
@@ -113,7 +113,7 @@ class SearchQueryBuilder:
 
     @property
     def settings(self) -> str:
-        """The settings for the transaction that runs the statement.
+        """The `set local` statements that configure PostgreSQL's planner for this search.
 
         If PostgreSQL has a choice of indexes, the best one depends on how common the values are, so it has to
         plan each search.
@@ -168,7 +168,7 @@ class SearchQueryBuilder:
         return _BY_TEMPLATE if wanted.template_id else _BY_STATUS
 
     def _index_scans_sql(self, index: _Index, statuses: Sequence[Status]) -> str:
-        """A lookup for each combination of values in the columns of the index."""
+        """SQL that scans `index` once for each combination of the filter's values in its columns."""
         wanted = self._wanted
         choices = {
             "status": statuses,

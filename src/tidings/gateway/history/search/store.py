@@ -93,7 +93,7 @@ class SearchStore(SqlStore):
         )
 
     async def outcomes(self, wanted: NewLookup, *, sandbox: bool) -> list[LookedUp]:
-        """The states of notifications and of their groups, all read at the same time."""
+        """Read the states of notifications, with their requests' counts by state, from one snapshot."""
         async with (
             self._database.connection(limit=LOOKUP_TIMEOUT) as connection,
             _snapshot_transaction(connection),

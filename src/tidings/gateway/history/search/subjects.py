@@ -32,7 +32,7 @@ _LAST: Final = UUID(int=2**128 - 1)
 
 
 class Matches(NamedTuple):
-    """The ids that were found. If older notifications are left, they have ids below `before`."""
+    """The notification ids that a subject search found. The search can continue below `before`, if set."""
 
     ids: list[UUID]
     before: UUID | None
@@ -41,7 +41,7 @@ class Matches(NamedTuple):
 async def find_subjects(
     connection: Connection, query: SubjectSearch, *, before: UUID | None, only_tests: bool
 ) -> Matches:
-    """Search the notifications below `before`, in the transaction of `connection`.
+    """Search the subjects of notifications with ids below `before`, in the transaction of `connection`.
 
     Raises:
         Unprocessable: the text has no word, or contains U+0000.
@@ -94,7 +94,7 @@ def _base_letter(letter: str) -> str:
 
 @cache
 def _spellings() -> dict[str, str]:
-    """All forms of each letter."""
+    """Map each base letter to its variants in case and accent, such as `e` to `E`, `e` and `é`."""
     found = defaultdict[str, str](str)
     for letter in filter(str.isalpha, (chr(code) for codes in _ALPHABETS for code in codes)):
         found[_base_letter(letter)] += letter

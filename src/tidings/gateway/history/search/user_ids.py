@@ -44,7 +44,10 @@ class UserIdResolver:
         return None if user_id is None else str(user_id)
 
     async def find_for_filter(self, name: str) -> str | None:
-        """Resolve a filter's user to their `id`. If the name is that `id`, the user service is not needed.
+        """Resolve the `id` or `external_id` in a search filter to the user's `id`; None if it is unknown.
+
+        The user service is called, unless `name` looks like one of our ids and has notifications. If the
+        service is down, a name that only looks like one of our ids gives None instead of an error.
 
         Raises:
             Unavailable: as `find`, if the name cannot be our id.

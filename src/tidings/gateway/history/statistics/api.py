@@ -74,10 +74,10 @@ _EXAMPLE = Statistics(
 async def periods_in_query(
     *, since: Since = None, until: Until = None, by: By = None, time_zone: Zone = "UTC"
 ) -> list[Span]:
-    """The periods that a query asks for.
+    """Divide the time range of a statistics request into the hours or days that `by` asks for.
 
     Raises:
-        Unprocessable: a time or zone is none, or there would be too many periods.
+        Unprocessable: a time or time zone is invalid, or there would be too many periods.
     """
     span = span_asked_for(*validate_time_range(since, until), at=now())
     try:

@@ -38,7 +38,7 @@ class BacklogStore(SqlStore):
     """Counts notifications that are due, but not sent."""
 
     async def read(self, *, sandbox: bool) -> dict[str, ChannelBacklog]:
-        """The counts by channel, of notifications sent with test keys or of the others."""
+        """Count the due, unsent notifications by channel: test ones with `sandbox`, otherwise live ones."""
         rows = await self._database.fetch(_count_statement(sandbox=sandbox))
         return {row["channel"]: ChannelBacklog(**row) for row in rows}
 

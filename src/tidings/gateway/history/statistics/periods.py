@@ -18,7 +18,7 @@ Span = tuple[datetime, datetime]
 
 
 def span_asked_for(since: datetime | None, until: datetime | None, *, at: datetime) -> Span:
-    """The whole hours that a request covers, by default the last 24.
+    """The time range of a statistics request, rounded out to whole hours; by default the last 24.
 
     Raises:
         Unprocessable: the time is out of range.
@@ -33,7 +33,7 @@ def span_asked_for(since: datetime | None, until: datetime | None, *, at: dateti
 
 
 def periods_in(span: Span, interval: Interval | None, zone: tzinfo) -> list[Span]:
-    """Divide the time into periods; without an interval there is one."""
+    """Divide `span` into hours, or into days in `zone`. Without an `interval`, it is one period."""
     if interval is None:
         return [span]
     since, until = span

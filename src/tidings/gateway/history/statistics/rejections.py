@@ -128,7 +128,7 @@ def _invalid_fields(row: asyncpg.Record, draft: Template) -> Iterator[str]:
 
 
 def _suggest_variable_name(field: str, sent: Counter[str], names: set[str]) -> str | None:
-    """The name that was probably meant: a similar one that requests have, or that the template also uses."""
+    """Suggest a similar name from `names` for a template variable that no request has `sent`."""
     name = field.removeprefix(f"{ROOT}.")
     if name in sent:
         return None

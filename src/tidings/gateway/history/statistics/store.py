@@ -28,7 +28,7 @@ class StatisticsQuery:
 
 @dataclass(frozen=True, slots=True)
 class OutcomeCount:
-    """The count of one group in a period. `period` is the period's position."""
+    """The number of notifications in one group, such as a state, in the period with the index `period`."""
 
     period: int
     name: str
@@ -41,7 +41,7 @@ class OutcomeStore(SqlStore):
     async def read(
         self, periods: Sequence[Span], wanted: StatisticsQuery, *, limit: int
     ) -> list[OutcomeCount]:
-        """The counts of consecutive periods, for the `limit` largest groups."""
+        """Count notifications in each of the consecutive `periods`, for the `limit` largest groups."""
         given = {name: value for name in _CONDITIONS if (value := getattr(wanted, name)) is not None}
         texts = [_CONDITIONS[name].format(f"${number}") for number, name in enumerate(given, start=4)]
         by_template = wanted.split is Split.TEMPLATE_ID or wanted.template_id is not None
@@ -56,7 +56,7 @@ class OutcomeStore(SqlStore):
         return [OutcomeCount(row["period"] - 1, row["name"], row["count"]) for row in rows]
 
     async def add_up(self) -> None:
-        """Add recent changes to the counts, in small steps.
+        """Roll pending changes up into the counts of notifications by outcome, in small batches.
 
         If another gateway is doing it, this does nothing.
         """

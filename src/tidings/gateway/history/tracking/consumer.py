@@ -67,7 +67,7 @@ class StatusReportHandler:
         return Acknowledge()
 
     async def _store_reports(self, reports: list[_Events], lock_seconds: float = 0) -> list[_Events]:
-        """Store reports; returns the events of each that were left out."""
+        """Store status reports; returns each report's events whose notifications were locked or unknown."""
         events = [event for report in reports for event in report]
         sends, stored = await self._store.track(events, lock_seconds)
         for sent in sends:

@@ -40,7 +40,7 @@ ENGAGEMENTS = Counter(
 
 
 class Engagement(Incoming, frozen=True, kw_only=True):
-    """The reported event; `action` is the clicked button, if there was one."""
+    """A browser's report that a notification was displayed or clicked. `action` is the button, if any."""
 
     event: Literal["displayed", "clicked"]
     action: Slug | None = None

@@ -23,7 +23,8 @@ class TimedSend(msgspec.Struct, frozen=True):
 class TrackingStore:
     """Stores status events in timelines, and updates the states of their notifications.
 
-    `on_marked` gets the notifications that a commit has marked as queued, so that they need no other mark.
+    After a commit, `on_marked` gets the ids of the notifications whose time of queueing it has also stored,
+    so that the dispatcher need not set them to `queued`.
     """
 
     def __init__(

@@ -36,7 +36,10 @@ class UserChangePoller:
         self._feed = feed
 
     async def catch_up(self) -> None:
-        """Apply all changes. If the user service is down, they wait there."""
+        """Fetch the user service's pending replies and removed destinations, and store their callbacks.
+
+        Callbacks about deleted replies are redacted. If the user service is down, the changes wait there.
+        """
         try:
             while changes := await self._feed.pending():
                 async with self._database.transaction() as connection:

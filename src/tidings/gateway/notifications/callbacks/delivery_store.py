@@ -31,14 +31,14 @@ class DeliveryStore(SqlStore):
         return [msgspec.convert(dict(row), CallbackDelivery) for row in rows]
 
     async def find(self, endpoint_id: UUID, delivery_id: UUID) -> CallbackDeliveryDetail | None:
-        """One delivery, with its body."""
+        """Read one delivery of a callback event, with its body."""
         row = await self._database.fetchrow(_READ, endpoint_id, delivery_id)
         if row is None:
             return None
         return msgspec.convert({**row, "body": msgspec.json.decode(row["body"])}, CallbackDeliveryDetail)
 
     async def backlog(self, endpoint_id: UUID, since: datetime | None, *, most: int) -> CallbackBacklog:
-        """Count the undelivered events since a time, up to `most` in each state."""
+        """Count an endpoint's undelivered callback events from `since` on, up to `most` in each state."""
         row = await self._database.fetchrow(_BACKLOG, endpoint_id, since, most)
         return msgspec.convert(dict(row or {}), CallbackBacklog)
 
@@ -66,7 +66,7 @@ class DeliveryStore(SqlStore):
         return len(rows)
 
     async def drop_old(self, *, limit: int = 500) -> bool:
-        """Delete some events that are older than they are kept; returns whether there may be more."""
+        """Delete up to `limit` callback deliveries older than `KEPT`; returns whether there may be more."""
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(READS_SHORT_ROWS)
             return len(await connection.fetch(_DROP, now() - KEPT, limit)) == limit

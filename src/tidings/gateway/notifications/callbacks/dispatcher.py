@@ -28,7 +28,10 @@ DATABASE_DOWN_SECONDS: Final = 1.0
 
 
 class CallbackDispatcher:
-    """Posts due events. Their rows stay due until a result is stored, so a killed gateway loses none."""
+    """Posts due callback events to their endpoints.
+
+    Their rows stay due until a result is stored, so a killed gateway loses none.
+    """
 
     def __init__(self, store: LeaseStore, sender: CallbackSender, policy: CallbackPolicy) -> None:
         self._store = store
@@ -42,7 +45,10 @@ class CallbackDispatcher:
         self.wakeup = Wakeup()
 
     async def run_round(self) -> None:
-        """Store the outcomes, lease endpoints with due events, read those, and release idle endpoints."""
+        """Run one iteration of the callback dispatcher, in one transaction.
+
+        It stores the results of posts, leases endpoints, reads their due events, and releases idle endpoints.
+        """
         queues = self._queues
         outcomes = {key: queue.outcomes.copy() for key, queue in queues.items()}
         async with self._store.transaction() as connection:
@@ -98,7 +104,7 @@ class CallbackDispatcher:
         self.wakeup.clear()
 
     async def take_over(self, delivery: Delivery) -> Settlement:
-        """Make an event due that a build before 1.0 has put into the callbacks queue."""
+        """Handle a callback that a build before 1.0 has published to the broker: make it due in the table."""
         try:
             await self._store.take_over(msgspec.json.decode(delivery.message.body, type=CallbackOrder))
         except msgspec.DecodeError as error:

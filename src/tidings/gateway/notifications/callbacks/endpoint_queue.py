@@ -58,9 +58,10 @@ class EndpointQueue:
         return [*waiting, *self.posts, *(one.delivery_id for one in self.outcomes)]
 
     def renew(self, lease: Lease, stored: int) -> int:
-        """Apply a renewed lease, whose failure count already includes the first `stored` outcomes.
+        """Update the queue with its endpoint's renewed lease; returns how many more events to read.
 
-        Returns how many events to read, so that the queue stays busy until the next round.
+        That number keeps the queue busy until the dispatcher's next iteration. The lease's failure count
+        already includes the first `stored` entries of `outcomes`.
         """
         self._lease = lease
         self._failures = failures_after(lease.failures, self.outcomes[stored:])
@@ -71,13 +72,13 @@ class EndpointQueue:
         return max(0, min(2 * (limit + stored), MAX_AHEAD) - len(self._waiting))
 
     def add(self, events: Sequence[DueEvent]) -> None:
-        """Post these events after those that wait."""
+        """Append callback events to the queue for posting."""
         until = monotonic() + FRESH_SECONDS
         self._waiting.extend((event, until) for event in events)
         self._start_posts()
 
     def clear_waiting(self) -> None:
-        """Start no further posts of the events that were read."""
+        """Discard the queued callback events whose requests have not started."""
         self._waiting.clear()
 
     def abort(self) -> None:

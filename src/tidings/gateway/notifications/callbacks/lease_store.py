@@ -24,7 +24,7 @@ LEASE: Final = timedelta(seconds=10)
 
 
 class Lease(NamedTuple):
-    """An endpoint that only this gateway posts to. `keys` are the secrets to sign with."""
+    """This gateway's exclusive right to post to a callback endpoint. `keys` are the secrets to sign with."""
 
     endpoint_id: UUID
     url: str
@@ -34,7 +34,7 @@ class Lease(NamedTuple):
 
 
 class DueEvent(NamedTuple):
-    """A delivery, with the number of the attempt that is due."""
+    """A callback event that is due to be posted to an endpoint, with the number of this attempt."""
 
     id: UUID
     event_id: UUID
@@ -43,7 +43,7 @@ class DueEvent(NamedTuple):
 
 
 class AttemptOutcome(NamedTuple):
-    """The result of an attempt.
+    """The result of one attempt to post a callback event.
 
     `next_at`: time of the next one. `overtaken`: a request that began later has already succeeded.
     """
@@ -63,11 +63,12 @@ class AttemptOutcome(NamedTuple):
 
 
 def failures_after(failures: int, outcomes: Iterable[AttemptOutcome]) -> int:
-    """An endpoint's failures in a row, after further outcomes in the order of their arrival.
+    """Update a callback endpoint's count of consecutive `failures` with `outcomes`, in order of arrival.
 
-    Timeouts arrive together even if successes lay between their requests, so overtaken ones do not count. Nor
-    does a retry begin a run: the endpoint has accepted others since, so the event is the cause. A rejected
-    retry never counts, or a few events could make the pauses of a healthy endpoint long.
+    A failure does not count if a later request has already succeeded, because timeouts arrive together even
+    if successes lay between their requests. A failed retry does not count while the count is 0: the endpoint
+    has accepted other events, so this event is the cause. A rejected retry never counts, or a few events
+    could make the pauses of a healthy endpoint long.
     """
     for one in outcomes:
         rejected = one.result.attempt.status_code in REJECTIONS
@@ -108,9 +109,10 @@ class LeaseStore:
         held: Sequence[UUID],
         leases: Mapping[UUID, Lease],
     ) -> dict[UUID, list[DueEvent]]:
-        """Up to the `wanted` number of each endpoint's due events, oldest first, except those `held`.
+        """Read the `wanted` number of each endpoint's due events, oldest first, except the ids in `held`.
 
-        After a pause, it is the newest event without an attempt, because the oldest may be the cause.
+        An endpoint that was paused for its failures gets only its newest untried event, if it has one,
+        because the oldest may be the cause of the failures.
         """
         due: dict[UUID, list[DueEvent]] = defaultdict(list)
         paused = {
@@ -156,7 +158,7 @@ class LeaseStore:
             await self._record_failures(connection, key, failures_after(failures, some), some)
 
     async def take_over(self, order: CallbackOrder) -> None:
-        """End the lease that builds before 1.0 take on a single event."""
+        """Make a callback due now that a build before 1.0 has leased and published to the broker."""
         await self._database.execute(
             _TAKE_OVER, order.delivery_id, order.attempt, now(), limit=BACKGROUND_TIMEOUT
         )

@@ -79,7 +79,7 @@ class CallbackRecorder:
     async def record(
         self, connection: Connection, *, moves: Sequence[StatusEvent], remarks: Sequence[StatusEvent] = ()
     ) -> None:
-        """Store events in the caller's transaction, which has changed the states and holds their locks.
+        """Store callbacks for status events. The caller's transaction has changed and locked the states.
 
         Args:
             connection: inside the transaction.
@@ -116,7 +116,7 @@ class CallbackRecorder:
         )
 
     async def record_changes(self, connection: Connection, changes: Changes) -> None:
-        """Store changes in the user service, in the caller's transaction."""
+        """Store callbacks for users' replies and removed chat destinations, in the caller's transaction."""
         replies = [
             ReplyCallback(type=EventType.REPLY_RECEIVED, timestamp=one.received_at, data=one)
             for one in changes.replies

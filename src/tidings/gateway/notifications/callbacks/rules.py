@@ -54,7 +54,7 @@ class CallbackPolicy:
 
 
 def policy_of(settings: GatewaySettings) -> CallbackPolicy:
-    """The policy from the settings."""
+    """Build the limits and retry delays of callbacks from the settings."""
     return CallbackPolicy(
         hosts=frozenset(settings.callback_hosts),
         retry_delays=settings.callback_retry_delays,

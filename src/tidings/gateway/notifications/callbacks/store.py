@@ -107,7 +107,7 @@ class EndpointStore(SqlStore):
         return [_endpoint_from_row(row) for row in rows]
 
     async def find(self, endpoint_id: UUID, owner: str | None) -> CallbackEndpoint | None:
-        """One endpoint."""
+        """Read a callback endpoint by its id."""
         row = await self._database.fetchrow(_READ, endpoint_id, owner)
         return None if row is None else _endpoint_from_row(row)
 
@@ -138,7 +138,10 @@ class EndpointStore(SqlStore):
     async def rotate(
         self, endpoint_id: UUID, owner: str | None, secret: str, *, old_until: datetime, actor: str
     ) -> CallbackEndpoint | None:
-        """Sign with a new secret. The previous one also signs until `old_until`. None if nothing changes."""
+        """Replace an endpoint's signing secret. The previous secret also signs until `old_until`.
+
+        Returns None if there is no such endpoint, or if it already has this secret.
+        """
         async with self._database.transaction() as connection:
             row = await connection.fetchrow(_ROTATE, endpoint_id, owner, secret, old_until, now())
             if row is None:
@@ -173,7 +176,10 @@ def secrets_of(row: asyncpg.Record) -> tuple[str, ...]:
 
 
 def _build_patch(present: PutCallbackEndpoint, wanted: NamedCallbackEndpoint) -> CallbackEndpointPatch | None:
-    """The fields to change, if any. `enabled` is only compared if the request sets it."""
+    """Build the patch that turns the `present` callback endpoint into the `wanted` one; None if they agree.
+
+    `enabled` is only compared if the request sets it.
+    """
     given: dict[str, object] = {
         name: getattr(wanted, name)
         for name in ("url", "events", "channels", "description")

@@ -34,7 +34,10 @@ SourceBatch = dict[UUID, Dispatch | None]
 
 @dataclass(slots=True)
 class PublishWindow:
-    """A sliding window that limits how many notifications of one source wait at the broker."""
+    """A sliding window that limits how many notifications of one source wait at the broker.
+
+    A source is a combination of API key, template and sender.
+    """
 
     min_size: int
     published: list[UUID] = field(default_factory=list)
@@ -67,7 +70,7 @@ class PublishWindow:
         return count
 
     def widen(self) -> None:
-        """Briefly allow `min_size` more notifications, as if workers had taken all published ones."""
+        """Briefly free `min_size` slots of a stalled window, as if workers had taken all its messages."""
         self._taken = deque([(monotonic(), len(self.published))])
 
 
@@ -111,7 +114,7 @@ class QueueBacklog:
             self.wakeup.wake()
 
     def add_first(self, source: str | None, ids: Sequence[UUID]) -> None:
-        """Add the oldest notifications of a source. They go before those that were just committed."""
+        """Put notifications at the front of their source's queue, ahead of those that were just committed."""
         queue = self._queue_for(source)
         for one in reversed(ids):
             queue.waiting.setdefault(one, None)
@@ -123,7 +126,7 @@ class QueueBacklog:
         return [source for source, queue in self._queues.items() if source and queue.swept]
 
     def full_windows(self) -> list[PublishWindow]:
-        """The windows that have too few free slots for their queued notifications, and could advance."""
+        """The publish windows that hold back queued notifications until workers take published ones."""
         wanted = [(queue.window, len(queue.waiting)) for queue in self._queues.values()]
         return [
             window for window, count in wanted if window and window.published and window.free_slots() < count

@@ -70,7 +70,7 @@ class NotificationDispatcher:
         self.backlogs[dispatch.queue].add(dispatch)
 
     async def publish_due(self, queue: str) -> bool:
-        """Publish a burst from the backlog of a queue; returns whether more may fit."""
+        """Publish a batch from the backlog of a broker queue; returns whether more may be publishable now."""
         backlog = self.backlogs[queue]
         burst = backlog.take(BURST)
         try:
@@ -115,7 +115,7 @@ class NotificationDispatcher:
         return await self._store.drop_expired_keys(limit=BURST) == BURST
 
     async def sweep(self, priority: Priority) -> bool:
-        """Add some due notifications to the backlogs; returns whether more may be due."""
+        """Load a batch of due, unpublished notifications from the table; returns whether more may be due."""
         began = monotonic()
         backlogs = {channel: self.backlogs[work_queue(channel, priority)] for channel in Channel}
         swept = [source for backlog in backlogs.values() for source in backlog.swept_sources()]
@@ -173,7 +173,7 @@ class NotificationDispatcher:
         DISPATCHED.labels(path).inc(len(burst))
 
     async def _report_too_large(self, large: Sequence[Dispatch]) -> None:
-        """Report messages that no broker accepts, as a worker reports messages that it cannot send."""
+        """Publish a `failed` status event for each message that is too large for the broker."""
         events = [
             StatusEvent(
                 notification_id=one.notification_id,

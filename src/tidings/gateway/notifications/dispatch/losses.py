@@ -29,7 +29,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Inconclusive:
-    """The reason why a queue's overdue messages may still exist."""
+    """The result of a queue inspection that cannot prove that messages are lost, with the reason."""
 
     reason: str
 
@@ -63,7 +63,7 @@ class QueueInspector:
         return EmptyQueue(expected, held_from, has_delayed, has_consumers=counts.consumers > 0)
 
     async def _read_lowest_ids(self, expected: ExpectedMessages) -> list[UUID]:
-        """The lowest id that each worker holds; empty if that is unknown."""
+        """Read from Redis the lowest message id that each worker of a queue holds; empty if unknown."""
         if self._cache_url is None:
             return []
         key = worker_reports_key(expected.channel)

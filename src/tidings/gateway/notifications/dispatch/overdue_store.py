@@ -48,9 +48,10 @@ class ExpectedMessages:
 
 @dataclass(frozen=True, slots=True)
 class EmptyQueue:
-    """A queue without waiting messages. Overdue notifications with an id below `held_from` are lost.
+    """The result of an inspection that found a broker queue empty, so that overdue messages may be lost.
 
-    If it `has_delayed` messages, that only applies to notifications whose next attempt has a known time.
+    They are lost if their id is below `held_from`, the lowest id that a worker holds. If the queue
+    `has_delayed` messages, that only applies to notifications whose next attempt has a known time.
     """
 
     expected: ExpectedMessages

@@ -37,9 +37,10 @@ UNDECIDED = f"""(
 
 
 class Dispatch(msgspec.Struct, frozen=True):
-    """A committed notification that the broker does not have yet.
+    """A committed notification that is still to be published to the broker.
 
-    At `due_at`, a sweeper finds it, unless it was marked as queued before. `source` names its window.
+    Unless it is marked as queued by `due_at`, a background job finds and publishes it. `source` selects its
+    `PublishWindow`.
     """
 
     notification_id: UUID
@@ -51,7 +52,7 @@ class Dispatch(msgspec.Struct, frozen=True):
 
     @classmethod
     def of(cls, row: NewRow) -> "Dispatch":
-        """The message for the broker of a row that was just committed."""
+        """Build the broker message for a notification that was just committed."""
         message = row.message
         queue = work_queue(message.channel, message.priority)
         due_at = message.accepted_at + DISPATCH_GRACE
@@ -60,7 +61,7 @@ class Dispatch(msgspec.Struct, frozen=True):
 
     @classmethod
     def leased(cls, row: asyncpg.Record, until: datetime) -> "Dispatch":
-        """The message for the broker of a row with the `DISPATCHED_COLUMNS`."""
+        """Build the broker message from the `DISPATCHED_COLUMNS` of a row that is leased `until` a time."""
         queue = work_queue(Channel(row["channel"]), Priority(row["priority"]))
         headers = row["headers"]
         if republished := row.get("republished"):
@@ -74,15 +75,16 @@ class DispatchStore(SqlStore):
     async def mark_queued(
         self, ids: Sequence[UUID], *, at: Sequence[datetime], waits: bool = True
     ) -> list[UUID]:
-        """Mark notifications that the broker has; returns the locked ones, unless it `waits`."""
+        """Set published notifications to `queued`. Without `waits`, skip locked ones and return their ids."""
         return await mark_queued(self._database, ids, at=at, waits=waits)
 
     async def find_due(
         self, priority: Priority, *, without: Sequence[str], limit: int
     ) -> list[asyncpg.Record]:
-        """The oldest notifications that should have been published: channel, source and ids of each source.
+        """Find notifications that are due for publishing; returns their ids by channel and source.
 
-        Those on channels of a newer release are left to its gateways, and held ones to their digests.
+        It skips the sources in `without`. Notifications on channels of a newer release are left to its
+        gateways, and those that wait for a digest are left to that digest.
         """
         return await self._database.fetch(
             _FIND_DUE, now(), without, limit, priority, list(Channel), limit=BACKGROUND_TIMEOUT
@@ -101,7 +103,7 @@ class DispatchStore(SqlStore):
         return [leased[one] for one in ids if one in leased]
 
     async def find_untried(self, ids: Iterable[UUID]) -> set[UUID]:
-        """Those of the notifications that no worker has reported, and that are not finished."""
+        """Find the unfinished notifications among `ids` for which no worker has reported an attempt."""
         rows = await self._database.fetch(_STATES, *span_of(ids), limit=BACKGROUND_TIMEOUT)
         return {one for one, status in rows if status in {Status.ACCEPTED, Status.SCHEDULED, Status.QUEUED}}
 
@@ -110,7 +112,7 @@ class DispatchStore(SqlStore):
         await self._database.execute(_RELEASE, *span_of(ids), now() + after, limit=BACKGROUND_TIMEOUT)
 
     async def requeue(self, *, after: UUID, limit: int) -> list[UUID]:
-        """Make notifications due again that the broker had; returns their ids, which all come after `after`.
+        """Make up to `limit` published notifications with ids above `after` due again; returns their ids.
 
         This is for a broker that has lost messages. If it still has some of them, they are sent only once, as
         long as the delivery ledger contains them.
@@ -119,7 +121,10 @@ class DispatchStore(SqlStore):
         return [row["id"] for row in rows]
 
     async def drop_expired_keys(self, *, limit: int) -> int:
-        """Delete expired idempotency keys and business keys; returns the most that one table had."""
+        """Delete up to `limit` expired rows from each table of idempotency keys and dedupe keys.
+
+        Returns the largest number that was deleted from one table.
+        """
         async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
             return max([len(await connection.fetch(statement, now(), limit)) for statement in _DROP_EXPIRED])
 

@@ -82,12 +82,12 @@ class AttachmentStore(SqlStore):
     """Reads stored attachments from PostgreSQL."""
 
     async def read_size(self, attachment_id: UUID) -> int | None:
-        """The bytes of a file; None if the file does not exist."""
+        """Read the size of an attachment in bytes; None if the attachment does not exist."""
         size: int | None = await self._database.fetchval(_SIZE, attachment_id, limit=READ_TIMEOUT)
         return size
 
     async def read_slices(self, attachment_id: UUID, size: int) -> AsyncIterator[bytes]:
-        """The content of a file. If the file is deleted meanwhile, this raises `unknown_attachment`."""
+        """Yield an attachment's content in chunks. Raises `unknown_attachment` if it is deleted meanwhile."""
         for start in range(0, size, SLICE_BYTES):
             found = await self._database.fetchval(
                 _READ, attachment_id, start, SLICE_BYTES, limit=READ_TIMEOUT

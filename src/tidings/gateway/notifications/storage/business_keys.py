@@ -21,7 +21,8 @@ class BusinessKeyClaim(NamedTuple):
     """The claim of a notification to be the only one with its owner's `dedupe_key` `until` a time.
 
     `request_key` is the idempotency key of its request, and `batch_keys` are those of its whole batch. They
-    stay the same if the batch is sent again. An event has None. `address` is the one that the request names.
+    stay the same if the batch is sent again. `batch_keys` is None for an event (a request that can have
+    several recipients). `address` is the one that the request names.
     """
 
     owner: str
@@ -35,7 +36,10 @@ class BusinessKeyClaim(NamedTuple):
 
 
 class DedupeHolder(NamedTuple):
-    """The notification that is sent instead of a later one, and whether it is for another user or address."""
+    """The earlier notification that holds a `dedupe_key`, and so is sent instead of a duplicate.
+
+    `other_recipient`: it is for another user or address than the duplicate.
+    """
 
     notification_id: UUID
     other_recipient: bool
@@ -43,9 +47,10 @@ class DedupeHolder(NamedTuple):
 
 @dataclass(slots=True)
 class _HeldKey:
-    """A business key in use. `by_user` contains the first notification, unless that was deleted.
+    """A `dedupe_key` in use, with the notification that holds it for each user.
 
-    `addresses` are those that the requests of these notifications named, by user.
+    `by_user` includes the key's first notification, unless that was deleted. `addresses` are those that the
+    requests of these notifications named, by user.
     """
 
     first_id: UUID
@@ -55,7 +60,7 @@ class _HeldKey:
     addresses: dict[str, str | None] = field(default_factory=dict)
 
     def add(self, user_id: str, notification_id: UUID, address: str | None) -> None:
-        """Record the notification that a user holds the key with."""
+        """Record the notification that holds this `dedupe_key` for a user."""
         self.by_user[user_id] = notification_id
         self.addresses[user_id] = address
 
@@ -72,10 +77,10 @@ class _HeldKey:
 async def claim_business_keys(
     connection: Connection, claims: Sequence[BusinessKeyClaim]
 ) -> dict[UUID, DedupeHolder]:
-    """Claim business keys. Maps each notification whose key is in use to the notification that has the key.
+    """Claim the `dedupe_key` of new notifications; maps each duplicate to the notification that has its key.
 
-    The idempotency keys of such requests, which are claimed already, then refer to the earlier notification.
-    Those of events do not change.
+    The idempotency key of a duplicate request, which is claimed already, then refers to the earlier
+    notification. That of an event (a request that can have several recipients) does not change.
     """
     # Of two claims to one key, the earlier wins. Keys are locked in sorted order, which prevents deadlocks.
     first: dict[tuple[str, str], BusinessKeyClaim] = {}
@@ -117,7 +122,10 @@ async def find_holders(
 async def _load_held_keys(
     connection: Connection, rows: Sequence[asyncpg.Record], claims: Sequence[BusinessKeyClaim]
 ) -> dict[tuple[str, str], _HeldKey]:
-    """The keys in these rows by owner and name, with the notifications for the recipients of the claims."""
+    """Load the notifications that hold each `dedupe_key` in `rows` for the recipients of `claims`.
+
+    The result's keys are pairs of owner and `dedupe_key`.
+    """
     held = {(row["owner"], row["key"]): _HeldKey(*row[2:]) for row in rows}
     earlier = {key.first_id: key for key in held.values()}
     for one in claims:

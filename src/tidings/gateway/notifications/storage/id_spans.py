@@ -28,7 +28,7 @@ Otherwise it would plan a search for one id each time, which takes ten times as 
 
 
 class Span(NamedTuple):
-    """Sorted, distinct ids with the least and the greatest: three parameters of a statement."""
+    """Sorted, distinct ids with their bounds, as SQL parameters that let PostgreSQL skip other partitions."""
 
     ids: list[UUID]
     first: UUID
@@ -36,6 +36,6 @@ class Span(NamedTuple):
 
 
 def span_of(ids: Iterable[UUID]) -> Span:
-    """The span of some ids. Without ids, it matches nothing."""
+    """Sort distinct ids and find their bounds, for partition pruning. An empty span matches no row."""
     ordered = sorted(set(ids), key=attrgetter("int"))  # ids compare themselves much more slowly
     return Span(ordered, ordered[0], ordered[-1]) if ordered else Span([], _NIL, _NIL)

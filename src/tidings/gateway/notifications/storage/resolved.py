@@ -57,9 +57,10 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
     digest_key: bytes | None = None
 
     def all_headers(self) -> dict[str, str]:
-        """The broker headers, including the source by which the dispatcher limits queued messages.
+        """The message's broker headers, plus a hash of its channel, API key, template and sender.
 
-        A broadcast needs no source, because it only creates as much as workers take.
+        The dispatcher limits the queued messages of each such source. A broadcast needs no hash, because it
+        only creates as many notifications as workers take.
         """
         if self.broadcast_id:
             return self.headers
@@ -87,7 +88,7 @@ class ResolvedRecipient(msgspec.Struct, frozen=True):
 def leave_out(
     recipients: Iterable[ResolvedRecipient], reason_for: Callable[[ResolvedRecipient], LeftOutReason | None]
 ) -> tuple[list[ResolvedRecipient], list[LeftOut]]:
-    """The recipients who stay, and the others with their reasons. Both keep their order."""
+    """Split recipients into those to notify and those that `reason_for` excludes. Both keep their order."""
     staying = []
     left_out = []
     for one in recipients:
@@ -127,12 +128,12 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def first_row(self) -> NewRow:
-        """The notification that the idempotency key belongs to. It is on the request's own channel."""
+        """The request's first notification, on its main channel. The idempotency key refers to it."""
         return self.recipients[0].rows[0] if self.recipients else self.unsent[0]
 
     @property
     def first(self) -> DeliveryMessage:
-        """The message of the first row."""
+        """The delivery message of the request's first notification."""
         return self.first_row.message
 
     @property
@@ -147,7 +148,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def claims(self) -> list[BusinessKeyClaim]:
-        """The claims to the business key: one for each recipient, or none."""
+        """The claims to the request's `dedupe_key`: one for each recipient, or none."""
         return [one.claim for one in self.recipients if one.claim]
 
     def without(self, user_ids: Collection[str], reason: LeftOutReason) -> Self:
@@ -199,7 +200,7 @@ class AcceptReceipt(msgspec.Struct, frozen=True):
 
     @property
     def made(self) -> bool:
-        """Whether this request has created the notification."""
+        """Whether the request has created a new notification, rather than being a repeat or a duplicate."""
         return self.fresh and not self.deduplicated
 
 

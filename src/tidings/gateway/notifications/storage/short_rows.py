@@ -33,7 +33,10 @@ READS_SHORT_ROWS: Final = "set local tidings.reads_short_rows = on"
 
 
 class StoredTrace(msgspec.Struct, frozen=True):
-    """The columns `trace` and `subject` of an event."""
+    """A worker's log of decisions (`trace`) as it is stored with a timeline event.
+
+    If a broadcast stores the trace once for its recipients, `trace` is `[]` and only the `subject` is kept.
+    """
 
     trace: str | None
     subject: str | None = None
@@ -42,10 +45,10 @@ class StoredTrace(msgspec.Struct, frozen=True):
 async def short_rows(
     connection: Connection, common: DeliveryMessage, rows: Sequence[NewRow]
 ) -> Sequence[NewRow]:
-    """Store the message that a broadcast's `rows` share once, and return the rows without it.
+    """Store the `common` message of a broadcast once, and return `rows` with only their own fields.
 
-    Store them in the same transaction.
-    Their messages may differ from `common` in the ids of notification and user, and in the variable `person`.
+    Insert the rows in the same transaction. Their messages may differ from `common` in the ids of
+    notification and user, and in the variable `person`.
     """
     if len(rows) <= 1:
         return rows
@@ -68,9 +71,10 @@ def _encode_unshared_fields(message: DeliveryMessage, common: DeliveryMessage) -
 async def stored_traces(
     connection: Connection, events: Sequence[StatusEvent], parts: Mapping[UUID, int]
 ) -> list[StoredTrace]:
-    """The trace of each event as it is to be stored. `parts` has the shared parts of locked short rows.
+    """Prepare each event's trace (the worker's decisions) for storage, storing a broadcast's usual one once.
 
-    A trace is only shared once two recipients have it, and without the subject, so it is never personal.
+    `parts` maps locked notifications of broadcasts to the ids of their shared data. A trace is only shared
+    once two recipients have it, and without the subject, so it is never personal.
     """
     split = {
         index: (parts[event.notification_id], *_without_subject(event))
@@ -92,7 +96,10 @@ async def stored_traces(
 
 
 def _without_subject(event: StatusEvent) -> tuple[str, str | None]:
-    """The trace without the text of the subject, and that text. A trace has one subject at most."""
+    """Split an event's trace (the worker's decisions) into JSON without the subject line, and that line.
+
+    A trace has one subject at most.
+    """
     subject = next((one.detail for one in event.trace if one.step == Step.SUBJECT), None)
     rest = [(one.step, one.verdict, None) if one.step == Step.SUBJECT else one for one in event.trace]
     return _to_json(rest), subject

@@ -17,7 +17,7 @@ delay.
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """The seconds since the oldest notification of a priority was due."""
+    """How long the oldest waiting notification of a channel and priority has been due, in seconds."""
 
     channel: Channel
     priority: Priority

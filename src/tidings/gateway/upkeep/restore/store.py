@@ -82,14 +82,17 @@ async def hold_work(database: Database) -> HeldWork:
 
 
 async def leave_out_restored_steps(database: Database) -> None:
-    """Make sure that event streams do not repeat the steps that a backup brought from another server."""
+    """Hide all timeline events that came with another server's backup, so that streams do not repeat them."""
     steps = EventStore(database)
     while await steps.leave_out_restored(limit=STEPS_AT_ONCE):
         pass
 
 
 async def _cancel_unsent(database: Database, recorder: CallbackRecorder) -> None:
-    """Cancel the notifications of halted broadcasts, which a starting gateway would publish first."""
+    """Cancel the waiting notifications of paused and stopped broadcasts after a restore.
+
+    Otherwise a starting gateway would publish them first.
+    """
     ids = [row["id"] for row in await database.fetch(_UNSENT, WAITING)]
     store = CancelStore(database, NotificationStates(database, recorder))
     for start in range(0, len(ids), MAX_CANCELS):

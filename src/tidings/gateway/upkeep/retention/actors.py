@@ -9,7 +9,7 @@ from tidings.kit.postgres.database import Connection
 
 
 async def caused_by(connection: Connection, user_id: UUID, *, limit: int) -> list[UUID]:
-    """The next notifications with this actor, and the digests that list them.
+    """Find up to `limit` notifications that name an erased user as their `actor`, plus their digests.
 
     Those that a worker may have are left for later, because they may still become dead letters.
     """
@@ -18,7 +18,10 @@ async def caused_by(connection: Connection, user_id: UUID, *, limit: int) -> lis
 
 
 async def forget_actor(connection: Connection, user_id: UUID, ids: Sequence[UUID]) -> None:
-    """Remove the actor from locked notifications, and from their subjects, dead letters and callbacks."""
+    """Remove an erased user as the `actor` (who caused them) from locked notifications.
+
+    This includes their subjects, dead letters and callbacks.
+    """
     if not ids:
         return
     span = span_of(await _with_digests(connection, ids))  # a digest may have closed before the lock

@@ -55,7 +55,7 @@ class HistoryEraser:
         self._ledger = ledger
 
     async def last_received(self) -> int:
-        """The number of the last erasure that was received."""
+        """The sequence number of the last user erasure that was fetched from the user service."""
         number: int = await self._database.fetchval("select heard_up_to from data_life", limit=BATCH_TIMEOUT)
         return number
 
@@ -128,7 +128,10 @@ def _cancellation_events(ids: Sequence[UUID]) -> list[StatusEvent]:
 
 @dataclass(frozen=True)
 class _ErasureBatch:
-    """The rows of a user for one step, selected without a lock. No worker can send the `barred` ones."""
+    """The ids of an erased user's notifications and dead letters to process next, selected without a lock.
+
+    The `barred` notifications are cancelled in the ledger, so no worker can send them.
+    """
 
     scheduled: list[UUID]
     settled: list[UUID]
@@ -182,7 +185,10 @@ def _next_check_at(erased_at: datetime, unsettled_after: timedelta | None) -> da
 async def _record_progress(
     connection: Connection, row: asyncpg.Record, done: tuple[int, int], again: datetime | None, *, first: bool
 ) -> None:
-    """Add the cancelled and redacted notifications of a step. `first`: the erasure is now complete."""
+    """Add `done`, a batch's counts of cancelled and redacted notifications, to a user's erasure record.
+
+    `again` is the time of the next check. `first`: the erasure has just completed, which is audited.
+    """
     cancelled = row["cancelled"] + done[0]
     redacted = row["redacted"] + done[1]
     applied_at = now() if first else row["applied_at"]

@@ -30,7 +30,7 @@ _DEFAULTS: Final = [f"{table}_default" for table in _KEYS]
 
 
 class Busy(Exception):
-    """The tables were in use for longer than other queries can wait. A later try may succeed."""
+    """Work on a partition is not possible now, for example because its tables are in use. Retry later."""
 
 
 class Interrupted(Busy):
@@ -65,7 +65,7 @@ class Week:
         return f"{self.monday:%Y%m%d}"
 
     def following(self, count: int) -> Iterator["Week"]:
-        """This week and that many weeks after it."""
+        """Yield this week and the `count` weeks after it."""
         return (Week(self.monday + number * WEEK) for number in range(count + 1))
 
 
@@ -86,7 +86,7 @@ class Partition:
     """The bytes of its notifications, without indexes and long values."""
 
     def overlaps(self, week: Week) -> bool:
-        """Whether an id can be in both."""
+        """Whether the partition's range of ids overlaps that of `week`; False for the default partition."""
         if self.end is None:
             return False
         return self.end > week.first and (self.first is None or self.first < week.end)
@@ -129,7 +129,10 @@ class PartitionStore(SqlStore):
         return count
 
     async def count_notifications_to_keep(self, partition: Partition, unchanged_since: datetime) -> int:
-        """The number of notifications that wait or have changed since then; exact up to `MAX_KEPT`."""
+        """Count the notifications that must be copied out of an expired partition before it is dropped.
+
+        They are unfinished, or have changed after `unchanged_since`. The count is exact up to `MAX_KEPT`.
+        """
         async with self._database.transaction(limit=LONGEST_USE) as connection:
             if not await connection.fetchval(_HAS_INDEX):
                 raise Busy("the index notifications_changed_late is not built yet")
@@ -138,7 +141,8 @@ class PartitionStore(SqlStore):
     async def drop(self, partition: Partition, *, unchanged_since: datetime) -> int:
         """Drop a partition without reading it. Returns an estimate of the deleted notifications.
 
-        Notifications that wait or have changed since then stay, in a new partition with the same name.
+        Notifications that are unfinished, or have changed after `unchanged_since`, stay in a new partition
+        with the same name.
 
         Raises:
             Busy: the tables are in use, or another gateway is dropping it.

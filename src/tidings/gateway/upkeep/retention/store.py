@@ -18,7 +18,10 @@ class RetentionStore(SqlStore):
     async def remove_settled(
         self, partition: Partition, *, older_than: datetime, after: UUID, limit: int
     ) -> list[UUID]:
-        """Delete the next finished notifications of a partition, unchanged since then; returns their ids."""
+        """Delete up to `limit` finished notifications of a partition, with their events; returns their ids.
+
+        It only deletes those with ids above `after` that have not changed since `older_than`.
+        """
         statement = _TAKE.format(table=f"notifications_{partition.suffix}")
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             end = first_id_at(older_than)
@@ -31,7 +34,7 @@ class RetentionStore(SqlStore):
         return ids
 
     async def remove(self, table: str, older_than: datetime, *, limit: int) -> int:
-        """Delete the next rows of a table that were recorded or ended before a time; returns how many."""
+        """Delete up to `limit` rows that were recorded or ended before `older_than`; returns how many."""
         bound = first_id_at(older_than) if table in _BY_ID else older_than
         key = "ctid" if table in _WITHOUT_ID else "id"
         statement = _REMOVE.format(table=table, key=key, chosen=_BY_ID.get(table) or _BY_TIME[table])

@@ -195,7 +195,7 @@ async def _run_all(steps: Iterable[Step]) -> None:
 async def _run_batches(
     counter: Counter, work: Callable[..., Awaitable[int]], oldest: datetime, size: int = BATCH
 ) -> None:
-    """Run batches until one is not full."""
+    """Repeat the clean-up `work` for data from before `oldest`, until it handles fewer than `size` rows."""
     count = size
     while count == size:
         count = await work(oldest, limit=size)

@@ -14,7 +14,10 @@ MAX_SUBJECT_CHARS: Final = 40
 
 @dataclass(frozen=True, slots=True)
 class Person:
-    """A person. `name` is shown to others, and `owner` is the id under which their data is stored."""
+    """A person who has signed in with an OpenID provider.
+
+    `name` is shown to others, and `owner` is the id under which their data is stored.
+    """
 
     owner: str
     name: str

@@ -32,7 +32,7 @@ class SessionRecord:
 
 
 class SessionStore(SqlStore):
-    """Sessions. They are checked by digest and managed by id."""
+    """SQL for console sessions. They are checked by their token's digest and managed by id."""
 
     async def add(self, session: SessionRecord, digest: bytes) -> None:
         """Store a session, and delete expired ones."""
@@ -49,7 +49,7 @@ class SessionStore(SqlStore):
         return None if row is None else msgspec.convert(dict(row), SessionRecord)
 
     async def session(self, session_id: UUID) -> Session | None:
-        """A session that has not ended."""
+        """Read a console session by its id, unless it has ended."""
         row = await self._database.fetchrow(f"{_READ} and s.id = $2", now(), session_id)
         return None if row is None else _session_from_row(row)
 
