@@ -14,7 +14,7 @@ from tidings.chat.queues import DestinationQueues
 from tidings.chat.settings import ChatSettings
 from tidings.chat.targets import Pace
 from tidings.contracts.codes import Channel
-from tidings.delivery.ledger.store import REDIS_TIMEOUT
+from tidings.delivery.ledger.outage import REDIS_TIMEOUT
 from tidings.delivery.worker import channel_api, open_channel_app, open_collaborators, open_runtime
 from tidings.kit.http.process import Service, serving
 from tidings.kit.redis.cache import open_redis

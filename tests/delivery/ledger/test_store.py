@@ -12,7 +12,8 @@ from support.polling import eventually
 from support.servers import PATIENCE, ValkeyNode
 from tidings.contracts.ledger import KEPT_SECONDS, LEDGER_TAG
 from tidings.delivery.ledger.entries import AbandonedClaim, Claim, EntryChange, UnconfirmedSend, entry_key_of
-from tidings.delivery.ledger.store import FAILOVER_SECONDS, Ledger, LedgerUnavailable, open_ledger
+from tidings.delivery.ledger.outage import FAILOVER_SECONDS
+from tidings.delivery.ledger.store import Ledger, LedgerUnavailable, open_ledger
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis

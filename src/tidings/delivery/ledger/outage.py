@@ -5,6 +5,10 @@ from time import monotonic
 from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import TimeoutError as RedisTimeoutError
 
+REDIS_TIMEOUT = 3.0
+"""How long Redis may block, for example for a snapshot, or be down, before sends continue without it."""
+FAILOVER_SECONDS = 40.0
+"""How long sends wait for a replica to take over. By default, that takes Sentinel 30 s and a cluster 15 s."""
 _TIMEOUT_ERRORS = (RedisTimeoutError, TimeoutError)
 CONNECTION_ERRORS = (RedisConnectionError, OSError)
 
@@ -12,11 +16,12 @@ CONNECTION_ERRORS = (RedisConnectionError, OSError)
 class RedisOutageTracker:
     """Tracks whether Redis is down, and whether claims still wait for it, for up to `timeout` seconds.
 
-    `can_fail_over`: a replica can take over, as with Sentinel or a cluster.
+    `can_fail_over`: a replica can take over, as with Sentinel or a cluster. The default of `timeout` is then
+    `FAILOVER_SECONDS`, and otherwise `REDIS_TIMEOUT`.
     """
 
-    def __init__(self, timeout: float, *, can_fail_over: bool) -> None:
-        self._timeout = timeout
+    def __init__(self, timeout: float | None, *, can_fail_over: bool) -> None:
+        self._timeout = timeout or (FAILOVER_SECONDS if can_fail_over else REDIS_TIMEOUT)
         self._can_fail_over = can_fail_over
         self._down_since: float | None = None
         self.is_unresponsive = False

@@ -60,10 +60,6 @@ FAST_RENEW_SECONDS = 0.1
 """The interval while Redis lacks entries or may lose some, because this process has the only safe copy."""
 AT_RISK_SECONDS = 4.0
 """How long Redis can still lose an entry. Redis may write to the disk 2 s later, and replicas lag."""
-REDIS_TIMEOUT = 3.0
-"""How long Redis may block, for example for a snapshot, or be down, before sends continue without it."""
-FAILOVER_SECONDS = 40.0
-"""How long sends wait for a replica to take over. By default, that takes Sentinel 30 s and a cluster 15 s."""
 CLAIM_RETRY_SECONDS = 0.1
 """How often a send that waits for its claim checks whether Redis is back."""
 MAX_STEPS = 100
@@ -91,9 +87,7 @@ class Ledger:
         self, redis: Redis, *, steps_redis: Redis | None = None, outage_timeout: float | None = None
     ) -> None:
         self._redis = redis
-        can_fail_over = fails_over(redis)
-        timeout = outage_timeout or (FAILOVER_SECONDS if can_fail_over else REDIS_TIMEOUT)
-        self._outage = RedisOutageTracker(timeout, can_fail_over=can_fail_over)
+        self._outage = RedisOutageTracker(outage_timeout, can_fail_over=fails_over(redis))
         self._owner: Final = secrets.token_hex(8)
         self._script = LedgerScript(steps_redis or redis, self._owner)
         self._steps: Batcher[Sequence[LedgerStep], Sequence[bytes]] = Batcher(
