@@ -38,7 +38,7 @@ _Key = tuple[str, int, int]
 
 
 @dataclass(slots=True, eq=False)
-class _MessageRun:
+class _PendingMessage:
     """An unsettled message. If the broker delivers it again meanwhile, that copy joins this run."""
 
     key: _Key
@@ -62,8 +62,8 @@ class HandlerRunner:
         self._slots = slots
         self._longest = longest
         self._context = copy_context()  # a handler must not inherit the log fields or the span of another
-        self._runs: dict[_Key, _MessageRun] = {}
-        self._waiting: deque[_MessageRun] = deque()
+        self._pending: dict[_Key, _PendingMessage] = {}
+        self._waiting: deque[_PendingMessage] = deque()
         self._next_start: asyncio.Handle | None = None
         self._active = 0
         self._tasks: set[asyncio.Task[None]] = set()
@@ -77,7 +77,7 @@ class HandlerRunner:
 
     @property
     def lowest_id(self) -> str | None:
-        return min((message_id for message_id, _, _ in self._runs), default=None)
+        return min((message_id for message_id, _, _ in self._pending), default=None)
 
     def start(self, arrived: Sequence[tuple[Delivery, SendSettlement]]) -> None:
         """Handle messages that arrived together, then settle them. After `stop`, this does nothing."""
@@ -86,16 +86,16 @@ class HandlerRunner:
         for delivery, send in arrived:
             # Different messages may have the same id, and must not settle each other.
             key = (delivery.message.id, delivery.attempt, hash(delivery.message.body))
-            run = _MessageRun(key, delivery, [send], is_suspect=delivery.returns >= SUSPECT_FROM)
-            if delivery.redelivered and key in self._runs:
-                self._runs[key].copies.append(send)
+            pending = _PendingMessage(key, delivery, [send], is_suspect=delivery.returns >= SUSPECT_FROM)
+            if delivery.redelivered and key in self._pending:
+                self._pending[key].copies.append(send)
             elif delivery.redelivered and key in self._unsent:
-                self._send_settlement(run, self._unsent.pop(key))
-            elif run.is_suspect:
-                self._start_or_defer_suspect(run)
+                self._send_settlement(pending, self._unsent.pop(key))
+            elif pending.is_suspect:
+                self._start_or_defer_suspect(pending)
             else:
-                self._runs.setdefault(key, run)
-                self._waiting.append(run)
+                self._pending.setdefault(key, pending)
+                self._waiting.append(pending)
         if len(arrived) > 1:
             self._start_waiting_messages()
         elif self._waiting and self._next_start is None:
@@ -119,11 +119,11 @@ class HandlerRunner:
         for sent in self._sending:
             sent.cancel()
 
-    def _start_or_defer_suspect(self, suspect: _MessageRun) -> None:
+    def _start_or_defer_suspect(self, suspect: _PendingMessage) -> None:
         """Start a message that may have crashed consumers, or delay it if the quarantine is full."""
         returns = suspect.delivery.returns
         if self._active < self._slots and QUARANTINE.admit(suspect, returns):
-            self._runs.setdefault(suspect.key, suspect)
+            self._pending.setdefault(suspect.key, suspect)
             self._active += 1
             self._start_handler_task([suspect])
         elif sent := self._send_settlement(suspect, Delay(DEFERRAL_SECONDS, counted=False, returns=returns)):
@@ -137,24 +137,24 @@ class HandlerRunner:
             self._active += size
             self._start_handler_task([self._waiting.popleft() for _ in range(size)])
 
-    def _start_handler_task(self, runs: Sequence[_MessageRun]) -> None:
-        task = asyncio.create_task(self._run_handler(runs), context=self._context.copy())
+    def _start_handler_task(self, messages: Sequence[_PendingMessage]) -> None:
+        task = asyncio.create_task(self._run_handler(messages), context=self._context.copy())
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _run_handler(self, runs: Sequence[_MessageRun]) -> None:
-        unsettled = {id(run.delivery): run for run in runs}
+    async def _run_handler(self, messages: Sequence[_PendingMessage]) -> None:
+        unsettled = {id(pending.delivery): pending for pending in messages}
 
         def settle(delivery: Delivery, settlement: Settlement) -> None:
             if not isinstance(settlement, Settlement):
                 raise TypeError(f"a handler must give a settlement, not {settlement!r}")
-            if run := unsettled.pop(id(delivery), None):
-                self._finish_message(run, settlement)
+            if pending := unsettled.pop(id(delivery), None):
+                self._finish_message(pending, settlement)
 
         bug: BaseException | None = None
         try:
-            await QUARANTINE.wait_for_start(is_suspect=runs[0].is_suspect)
-            await self._handler([run.delivery for run in runs], settle)
+            await QUARANTINE.wait_for_start(is_suspect=messages[0].is_suspect)
+            await self._handler([pending.delivery for pending in messages], settle)
             if unsettled:
                 bug = RuntimeError("the handler returned without settling the message")
         except asyncio.CancelledError as error:
@@ -169,10 +169,10 @@ class HandlerRunner:
         if bug is not None:
             left = list(unsettled.values())
             unsettled.clear()
-            self._retry_after_handler_error(left, bug, alone=len(runs) == 1)
+            self._retry_after_handler_error(left, bug, alone=len(messages) == 1)
 
     def _retry_after_handler_error(
-        self, left: Sequence[_MessageRun], bug: BaseException, *, alone: bool
+        self, left: Sequence[_PendingMessage], bug: BaseException, *, alone: bool
     ) -> None:
         """Retry a single message later. Try each message of a list alone, so that only the cause waits."""
         if alone and left:
@@ -185,32 +185,35 @@ class HandlerRunner:
             )
             return
         _log.error("group_handler_raised", queue=self._queue, messages=len(left), exc_info=bug)
-        for run in left:
+        for pending in left:
             if self._stopped:
-                self._finish_message(run, Requeue())
+                self._finish_message(pending, Requeue())
             else:
-                run.delivery = replace(run.delivery, redelivered=True)  # the handler may have begun it
-                self._start_handler_task([run])
+                # The handler may have begun the message.
+                pending.delivery = replace(pending.delivery, redelivered=True)
+                self._start_handler_task([pending])
 
-    def _finish_message(self, run: _MessageRun, settlement: Settlement) -> None:
+    def _finish_message(self, pending: _PendingMessage, settlement: Settlement) -> None:
         self._active -= 1
-        if run.is_suspect:
-            QUARANTINE.release(run)
-        self._send_settlement(run, settlement)
+        if pending.is_suspect:
+            QUARANTINE.release(pending)
+        self._send_settlement(pending, settlement)
         if self._waiting and (self._next_start is None or not self._active):
             self._start_waiting_messages()
 
-    def _send_settlement(self, run: _MessageRun, settlement: Settlement) -> asyncio.Future[bool] | None:
+    def _send_settlement(
+        self, pending: _PendingMessage, settlement: Settlement
+    ) -> asyncio.Future[bool] | None:
         """Settle every delivered copy of a message. A later redelivery no longer joins this run."""
-        if self._runs.get(run.key) is run:
-            del self._runs[run.key]
-        for send in run.copies:
-            sent = send(run.delivery, settlement)
+        if self._pending.get(pending.key) is pending:
+            del self._pending[pending.key]
+        for send in pending.copies:
+            sent = send(pending.delivery, settlement)
             if sent is not None and sent not in self._sending:
                 self._sending[sent] = []
                 sent.add_done_callback(self._keep_unsent_settlements)
         if sent is not None:  # only the connection of the last copy counts
-            self._sending[sent].append((run.key, settlement))
+            self._sending[sent].append((pending.key, settlement))
         return sent
 
     def _keep_unsent_settlements(self, sent: asyncio.Future[bool]) -> None:

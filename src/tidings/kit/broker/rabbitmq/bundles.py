@@ -72,7 +72,7 @@ def _encode_bundle(members: Sequence[Message]) -> Message:
 
 
 @dataclass(slots=True, eq=False)
-class _BundleRun:
+class _PendingBundle:
     """A bundle whose messages are being handled. `original` changes if the broker redelivers the bundle."""
 
     id: str
@@ -90,43 +90,45 @@ class BundleTracker:
     def __init__(self, settler: MessageSettler, runner: HandlerRunner) -> None:
         self._settler = settler
         self._runner = runner
-        self._runs: OrderedDict[str, _BundleRun] = OrderedDict()
+        self._pending: OrderedDict[str, _PendingBundle] = OrderedDict()
 
     @property
     def settled_ids(self) -> list[str]:
         """The ids of finished messages that wait for the rest of their bundles."""
-        unfinished = (run for run in self._runs.values() if len(run.settled) < run.members)
-        return [one.delivery.message.id for run in unfinished for one in run.settled]
+        unfinished = (pending for pending in self._pending.values() if len(pending.settled) < pending.members)
+        return [one.delivery.message.id for pending in unfinished for one in pending.settled]
 
     async def start_bundle(
         self, original: ReceivedMessage, bundle: Delivery, members: Sequence[Delivery], *, returns: int
     ) -> None:
         """Start handlers for the messages of a bundle that has returned to its queue so many times."""
-        running = self._runs.get(bundle.message.id)
-        if running is not None:
-            running.original = original
-            await self._settle_if_complete(running)
+        known = self._pending.get(bundle.message.id)
+        if known is not None:
+            known.original = original
+            await self._settle_if_complete(known)
             return
         if returns > 1:
             await self._settler.split_bundle(original, members)
             return
-        run = _BundleRun(bundle.message.id, original, len(members))
-        self._runs[bundle.message.id] = run
-        if len(self._runs) > _REMEMBERED:
-            self._runs.popitem(last=False)  # its connection was lost, and another consumer has got it
-        settle = partial(self._record_member_settlement, run)
+        pending = _PendingBundle(bundle.message.id, original, len(members))
+        self._pending[bundle.message.id] = pending
+        if len(self._pending) > _REMEMBERED:
+            self._pending.popitem(last=False)  # its connection was lost, and another consumer has got it
+        settle = partial(self._record_member_settlement, pending)
         self._runner.start([(member, settle) for member in members])
 
     def _record_member_settlement(
-        self, run: _BundleRun, member: Delivery, settlement: Settlement
+        self, pending: _PendingBundle, member: Delivery, settlement: Settlement
     ) -> asyncio.Task[bool] | None:
-        run.settled.append(SettledDelivery(member, settlement))
-        return asyncio.create_task(self._settle_if_complete(run)) if len(run.settled) == run.members else None
+        pending.settled.append(SettledDelivery(member, settlement))
+        is_complete = len(pending.settled) == pending.members
+        return asyncio.create_task(self._settle_if_complete(pending)) if is_complete else None
 
-    async def _settle_if_complete(self, run: _BundleRun) -> bool:
+    async def _settle_if_complete(self, pending: _PendingBundle) -> bool:
         """Settle a finished bundle. Always True: if the link is lost, the run keeps the settlements."""
-        if len(run.settled) == run.members and await self._settler.settle(run.original, run.settled):
-            self._runs.pop(run.id, None)
+        is_complete = len(pending.settled) == pending.members
+        if is_complete and await self._settler.settle(pending.original, pending.settled):
+            self._pending.pop(pending.id, None)
         return True
 
 
