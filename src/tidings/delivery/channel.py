@@ -33,8 +33,11 @@ class OutboundMessage(Generic[Content, Target]):
     """One composed message for one address or device.
 
     `unsubscribe_url` is the link for one-click unsubscribing (RFC 8058); None if recipients cannot turn off
-    the category. If `only_copy` is set, it is sent to that copy alone. `copies` has such a message for each
-    copy, or the reason why it gets none. The copies in `apart` are not among the recipients of this message.
+    the category.
+
+    A copy is a cc or bcc recipient. If `only_copy` is set, the message is sent to that copy alone. `copies`
+    has such a message for each copy, or the reason why it gets none. The copies in `apart` are not among the
+    recipients of this message.
     """
 
     message: DeliveryMessage
@@ -80,7 +83,7 @@ class Send(Generic[Content, Target]):
     context: Context = field(default_factory=copy_context)
 
     def begin(self) -> None:
-        """Start the clock of the response time, if the send has waited in the provider's own queue."""
+        """Start measuring the provider's latency now, so that a wait in its own queue does not count."""
 
     def fail(self, error: Exception) -> None:
         """End this send, and no other, because of a bug. Outside the pipeline, the error is raised."""
@@ -88,7 +91,7 @@ class Send(Generic[Content, Target]):
 
     @property
     def is_stopped(self) -> bool:
-        """Whether its claim will certainly be denied, so that the send is not worth a connection."""
+        """Whether the ledger claim is certain to be denied, so that the provider need not connect."""
         return False
 
     @property
@@ -264,15 +267,15 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         """The composed message as the API shows it. `outbound` is None if there is no address or device."""
 
     async def load_files(self, _message: DeliveryMessage, content: Content, /) -> Content | Failed | Retry:
-        """The content with its files, if the channel has any. They may use memory until this task ends."""
+        """Load the content's attachments, if any. They may use memory until the current task ends."""
         return content
 
     def has_large_files(self, _content: Content, /) -> bool:
-        """Whether `load_files` has reserved memory for the content."""
+        """Whether the attachments are so large that `load_files` has reserved memory for them."""
         return False
 
     def with_copies(self, outbound: OutboundMessage[Content, Target], /) -> OutboundMessage[Content, Target]:
-        """The message with its `copies`, if the channel has any."""
+        """Return the message with a separate one for each cc or bcc recipient, if the channel has any."""
         return outbound
 
     def fits(self, message: DeliveryMessage, contact: Contact, content: Content, /) -> bool:
@@ -305,7 +308,7 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         return 0
 
     def when_ambiguous(self, template: CompiledTemplate, _content: Content, /) -> WhenAmbiguous:
-        """The policy for a send that a provider may have accepted."""
+        """The policy on sending again if it is unknown whether a provider has accepted the message."""
         return template.when_ambiguous
 
     def sender(self, _content: Content, /) -> MessageSender | None:

@@ -85,7 +85,8 @@ def still_unknown(lost: Refused, second: Refused) -> Refused:
 class Held:
     """No provider can be tried now, because of open breakers or used-up budgets. This uses up no attempt.
 
-    `after` is the minimum wait in seconds. `is_turn` has the same meaning as in `Retry`.
+    `after` is the minimum wait in seconds. `is_turn`: that time is reserved for the message, so no jitter is
+    added.
     """
 
     reason: Reason

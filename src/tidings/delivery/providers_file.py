@@ -196,7 +196,7 @@ def _parse_domains(tables: Any, kind: type[DomainConfig], providers: Providers) 
 
 
 def _join_domain_name(name: str, table: Mapping[str, Any]) -> str:
-    """The domain that TOML has split at its dots."""
+    """Rebuild a domain name that lacked quotation marks, so that TOML read it as nested tables."""
     inner = next(((key, value) for key, value in table.items() if isinstance(value, dict)), None)
     return name if inner is None else f"{name}.{_join_domain_name(*inner)}"
 
@@ -228,7 +228,7 @@ def _parse_provider(name: str, table: Any, kinds: Any) -> ProviderConfig:  # noq
 
 
 def _normalise_kind(name: str, table: Any, kinds: Any) -> Any:  # noqa: ANN401 - as above
-    """The same table, with its `kind` in our spelling."""
+    """Trim and lower-case the `kind` in a provider's TOML table. Raises `ValueError` if it is unknown."""
     if not isinstance(table, dict) or not isinstance(table.get("kind"), str):
         return table
     kind = table["kind"].strip().lower()

@@ -50,7 +50,7 @@ def spellings_of(user_id: UUID) -> list[str]:
 
 
 def stored_forms(text: str) -> list[str]:
-    """The forms in which an id may be stored: ours, or that of a caller, in builds before 1.0."""
+    """The spellings under which an id may be stored: normalised, or as given, in builds before 1.0."""
     return list(dict.fromkeys([normalize_id(text), text]))
 
 

@@ -56,7 +56,7 @@ class Wakeup:
 
     @property
     def requested_at(self) -> float:
-        """The event loop's time at which a run is wanted, apart from intervals; infinite if none is."""
+        """The event loop's time of the next explicit wake-up; infinite if none. Intervals do not count."""
         return asyncio.get_running_loop().time() if self.is_woken else self._requested_at
 
     def wake(self) -> None:
@@ -105,7 +105,7 @@ class Job:
     outages: tuple[type[Exception], ...] = ()
     """Further errors that are logged as `waits`."""
     every: float | None = None
-    """Run at the start, and at most so many seconds after each run."""
+    """Run at the start, and at most this many seconds after each run."""
     due: str | None = None
     """Run at the time that this query returns, if any. It runs several times a second: use an index."""
     wakeup: Wakeup = field(default_factory=Wakeup)
@@ -137,7 +137,7 @@ class JobState(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(slots=True)
 class _Progress:
-    """The results of a job's runs so far. `paused_until` is a time of the event loop."""
+    """Tracks a background job's steps, failure and pause. `paused_until` is a time of the event loop."""
 
     steps: int = 0
     has_failed: bool = False

@@ -48,9 +48,11 @@ def listener_job(
     is_wanted: Callable[[], bool],
     check_seconds: float = CHECK_SECONDS,
 ) -> Job:
-    """A job that calls `receive` with each payload, and with None if notifications may have been missed.
+    """Create a background job that listens to PostgreSQL's `NOTIFY` on `channel`.
 
-    `name` identifies the connection in PostgreSQL. It connects when woken, and stays while it is wanted.
+    It calls `receive` with each payload, and with None if notifications may have been missed. It connects
+    when woken, and stays connected while `is_wanted` returns True. `name` identifies the connection in
+    PostgreSQL.
     """
 
     async def listen() -> None:

@@ -33,7 +33,7 @@ class UnfitResult(RenderError):
 
 
 def advice_for_missing(variables: Sequence[str]) -> str:
-    """A hint for the error about missing variables: the recipient is `person`, not `user`. Often empty."""
+    """If the variable `user` is missing, a hint to write `person` instead; otherwise an empty string."""
     advice = ". For the recipient, write `person` in the template, as in `person.name`"
     return advice if "user" in variables else ""
 
@@ -49,7 +49,7 @@ def split_line_number(message: str) -> tuple[int | None, str]:
 
 
 class PartialFault(NamedTuple):
-    """An error on a line of a partial template."""
+    """An error in a partial (a shared template that others include): its name, the line and the message."""
 
     name: str
     line: int
@@ -57,6 +57,9 @@ class PartialFault(NamedTuple):
 
 
 def parse_fault_in_partial(message: str) -> PartialFault | None:
-    """Parse the partial and line from a text of `split_line_number`; None if it names no partial."""
+    """Split an error message about an included template (a partial) into its name, line and text.
+
+    `message` is the text that `split_line_number` returns. The result is None if it names no partial.
+    """
     found = _IN_PARTIAL.match(message)
     return PartialFault(found[1], int(found[2]), message[found.end() :]) if found else None

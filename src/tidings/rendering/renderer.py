@@ -171,7 +171,10 @@ _UNCHANGED = _SourceVariant(nulls=False, needs=None)
 
 @dataclass(frozen=True, slots=True)
 class _CompiledForm:
-    """A template's content for one channel and locale. `names` are those of its fields in the engine."""
+    """A template's compiled content for one channel and locale.
+
+    `names` are the names under which the engine stores its fields, such as the subject.
+    """
 
     channel: Channel
     locale: str

@@ -46,12 +46,18 @@ class SendClaimRequest(ClaimRequest, frozen=True, kw_only=True):
 
     @property
     def may_go_without_redis(self) -> bool:
-        """Whether the message may be sent while Redis is down, because no worker can have sent it before."""
+        """Whether the message may be sent while Redis is down: only on its first delivery.
+
+        With `at_most_once` (the policy `give_up`), it must also have been published only once.
+        """
         return self.kind is DeliveryKind.FIRST if self.at_most_once else self.kind.is_first
 
     @property
     def may_have_begun(self) -> bool:
-        """Whether an earlier delivery may have made this send. A retry can be due to another recipient."""
+        """Whether an earlier delivery of the message may already have sent it to this address or device.
+
+        A retry only counts if there can be several recipients, because another one may have caused it.
+        """
         if self.kind is DeliveryKind.RETRY:
             _, target = self.entry_key
             return target != self.message.channel or bool(self.message.email and self.message.email.copies)
@@ -179,7 +185,11 @@ class ClaimArbiter:
 async def open_claim_arbiter(
     channel: str, ledger: Ledger, gateway: ServiceHttp | None
 ) -> AsyncIterator[ClaimArbiter]:
-    """Open a worker's arbiter of claims, and run its jobs. Without a `gateway`, only Redis decides."""
+    """Open the `ClaimArbiter`, which decides whether this worker may send a message.
+
+    While the block runs, background jobs report ended claims to the gateway, and poll it for paused and
+    stopped broadcasts. Without a `gateway`, only Redis decides.
+    """
     claims = GatewayClaims(gateway)
     halted = HaltedBroadcasts(gateway)
     async with Jobs(channel, [claims.job(), halted.job()]).running():

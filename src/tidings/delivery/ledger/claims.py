@@ -198,7 +198,10 @@ class SendClaim:
         return stopped
 
     def needs_recheck(self) -> bool:
-        """Whether consent and limits were checked too long ago, or a claim has waited for Redis since."""
+        """Whether consent and limits must be checked again before the message is sent.
+
+        They must if the last check is too old, or if any claim has had to wait for Redis after that check.
+        """
         return self._checked_at < max(monotonic() - FRESH_SECONDS, self._arbiter.ledger.waited_at)
 
     async def recheck(self) -> Outcome | None:
@@ -231,7 +234,7 @@ class SendClaim:
         return structs.replace(response, detail=detail, attempt=self._attempt, apart=self._outbound.apart)
 
     def changes_for(self, record: ProviderAccepted) -> list[EntryChange]:
-        """The ledger updates that record an accepted message, and its copies that are still to be sent."""
+        """The ledger updates that record an accepted message, and its cc or bcc copies still to be sent."""
         changes = [EntryChange(self.entry_key, record)]
         due = [key for key in record.apart if not isinstance(self._outbound.copies[key], Failed)]
         if due:

@@ -65,7 +65,7 @@ class LocalEntries:
         return response
 
     def end_claim(self, entry_key: EntryKey, entry: Entry) -> None:
-        """Replace a claim in memory with the entry that remains after it."""
+        """Note in memory that a send is no longer in progress, and keep `entry` as its ledger entry."""
         self.sending.discard(entry_key)
         self.remember_entry(entry_key, entry)
 
@@ -83,7 +83,10 @@ class LocalEntries:
         ]
 
     def _can_restore(self, entry_key: EntryKey) -> bool:
-        """Whether memory has the current entry. While a claim is pending, it only has the previous one."""
+        """Whether an entry in memory is up to date, so that it may be written to Redis after a data loss.
+
+        While a claim is pending, memory only has the previous entry.
+        """
         return entry_key in self.entries and (
             entry_key not in self.sending or isinstance(self.entries[entry_key], str)
         )

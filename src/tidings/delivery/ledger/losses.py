@@ -86,9 +86,10 @@ class LedgerLossDetector:
         self._next_check_at = _NEVER
 
     async def check_for_losses(self) -> datetime | None:
-        """Check each Redis primary. Returns when one last may have lost a claim that no worker remembers.
+        """Check whether a Redis primary may have lost ledger entries.
 
-        Returns None while other workers may still be writing their entries again.
+        Returns the latest time of a possible loss that no worker can restore from its memory, or None while
+        other workers may still be restoring their entries.
         """
         primaries = await primaries_by_presence_key(self._redis)
         servers = {key: await _read_server_info(server) for key, server in primaries.items()}
@@ -105,7 +106,7 @@ class LedgerLossDetector:
         return max(lost_at, absent_since) if absent_since + RECONNECT_TIME < now() else None
 
     async def deregister_worker(self) -> None:
-        """Note that this worker stops, and that Redis has all its entries."""
+        """Remove this worker's registration from Redis when it stops and has no entries to restore."""
         for presence_key in await primaries_by_presence_key(self._redis):
             await self._redis.hdel(losses_key(presence_key), self._field)
 

@@ -14,10 +14,10 @@ TIME_TO_RESTORE = timedelta(seconds=2)
 
 
 async def announce_presence(redis: Redis, losses: LedgerLossDetector, node_keys: Sequence[str]) -> None:
-    """Write the keys that tell gateways that workers use this Redis, so that it can decide cancels.
+    """Write marker keys that show gateways that the workers keep their ledger in this Redis.
 
-    `node_keys` has a key for each primary of a cluster. A missing key is only written again after its loss is
-    recorded.
+    Gateways can then let this Redis decide whether a cancellation came before the send. `node_keys` has a key
+    for each primary of a cluster. A missing key is only written again after its loss is recorded.
     """
     values = {**dict.fromkeys(node_keys, "1"), WORKERS_HERE: " ".join(node_keys) or "1"}
     missing = [key for key, value in values.items() if not await redis.set(key, value, xx=True)]

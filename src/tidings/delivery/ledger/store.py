@@ -116,7 +116,7 @@ class Ledger:
         return {field.decode(): entry for field, entry in reply.items()}
 
     async def last_lost_at(self) -> datetime:
-        """When Redis last may have lost a claim that no worker remembers."""
+        """The latest time at which Redis may have lost a claim that no worker can restore from memory."""
         lost_at = await self._call_redis(self.losses.check_for_losses)
         if lost_at is None:
             raise LedgerUnavailable("Redis has restarted, and some workers have not found it yet")

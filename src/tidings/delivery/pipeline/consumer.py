@@ -79,7 +79,7 @@ class DeliveryConsumer:
         }
 
     def _slot_wait_seconds(self, limit: int, wanted: int, free: int) -> float:
-        """Seconds that a list of messages waits for more free slots, before a part of it starts.
+        """Seconds that a batch of messages waits for `wanted` slots, before it starts with the `free` ones.
 
         The sends to a quick provider end before the next list is prepared, which would delay their records. A
         slow provider gets further messages while it works on half of them. Smaller parts cost more CPU time.
@@ -116,7 +116,7 @@ class DeliveryConsumer:
             raise bugs[0]
 
     async def _admit_jobs(self, jobs: list[DeliveryJob], tasks: asyncio.TaskGroup, finish: FinishJob) -> None:
-        """Start jobs of one priority, as soon as they have slots and a provider can be tried."""
+        """Start delivering messages of one priority, once slots are free and a provider is available."""
         gives_up_at = now() + timedelta(seconds=BACKPRESSURE_TIMEOUT)
         lane = jobs[0].message.priority
         gate = self.backpressure
@@ -149,9 +149,9 @@ class DeliveryConsumer:
     def _expire_or_park_jobs(
         self, jobs: list[DeliveryJob], finish: FinishJob, at: datetime, *, gives_up: bool
     ) -> list[DeliveryJob]:
-        """End the jobs that expired while no provider was available. Returns those that still wait.
+        """End the deliveries that expired while no provider was available. Returns those that still wait.
 
-        With `gives_up`, all jobs are parked in the broker instead.
+        With `gives_up`, all messages return to the broker with a delay instead.
         """
         routes = self.routes.by_lane[jobs[0].message.priority].values()
         waiting = []
@@ -172,7 +172,7 @@ class DeliveryConsumer:
         finish: FinishJob,
         leave: Callable[[], None],
     ) -> None:
-        """Look up the contacts, and start a task for each job. A job calls `leave` to release its slot."""
+        """Look up the recipients, and start a delivery task for each message. `leave` releases its slot."""
         for job in jobs:
             job.leave = leave
             job.trace.read_at = monotonic()
@@ -204,7 +204,7 @@ class DeliveryConsumer:
         finish(job, attempt)
 
     async def _report_finished_jobs(self, finished: FinishedJobs, settle: Settle) -> list[Exception]:
-        """Report the jobs of a list as they finish. Returns the errors of reports that failed."""
+        """Publish status events and settle messages as their deliveries finish. Returns any errors."""
         bugs = []
         while results := await finished.next_batch():
             try:

@@ -33,7 +33,9 @@ def remaining_copies(
 def stop_remaining_sends(
     message: DeliveryMessage, sent: Mapping[str, Sent], tried: Container[str], why: Outcome
 ) -> Attempt:
-    """The result for a partly `sent` message that cannot continue now. Its unsent copies wait or fail.
+    """Build the attempt's result if some sends of a message succeeded, and `why` stops the others.
+
+    Its unsent copies (cc, bcc) are retried later or fail.
 
     `tried` contains the keys of all sends in the ledger, also those with an unknown outcome.
     """

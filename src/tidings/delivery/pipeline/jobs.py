@@ -99,7 +99,7 @@ FinishJob = Callable[[DeliveryJob, Attempt | None], None]
 
 
 class FinishedJobs:
-    """Collects the results of `count` delivery jobs, so that those that finish together share a report."""
+    """Collects the results of `count` deliveries, so that their status events are published in batches."""
 
     def __init__(self, count: int) -> None:
         self._open = count
@@ -133,7 +133,11 @@ class FinishedJobs:
 def _recipient_to_report(
     message: DeliveryMessage, outcome: Outcome, trace: Trace
 ) -> RecordedRecipient | None:
-    """The recipient to report. If another worker made the send, the user's address may have changed since."""
+    """The recipient's details for a status event.
+
+    If an earlier delivery made the send, the user's address may have changed after it. So only the address in
+    the message itself is reported then.
+    """
     if isinstance(outcome, Sent) and outcome.repeated:
         return msgspec.structs.replace(trace.recipient or RecordedRecipient(), address=message.address)
     return trace.recipient

@@ -137,7 +137,10 @@ class Pipeline(Generic[Content, Target]):
         return _merge_with_history(message, history, result) if history else result
 
     async def send_again(self, message: DeliveryMessage, key: str, *, after: str) -> Outcome:
-        """Send to one device again, because the send with the provider's id `after` did not arrive."""
+        """Send to the device `key` again, because its provider reports that an earlier send did not arrive.
+
+        `after` is the provider's id for that earlier send.
+        """
         prepared = await self.preparation.prepare(message, Trace(), at=now(), is_begun=True)
         if not isinstance(prepared, PreparedSends):
             return prepared

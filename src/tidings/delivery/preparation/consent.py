@@ -23,11 +23,15 @@ _SKIPPED_IF_REQUIRED = [
 
 
 class PlaceholderCategory(Category, frozen=True, kw_only=True):
-    """The defaults for a category that does not exist. Its name may be a required one, misspelt."""
+    """Stands in, with default settings, for a notification category that does not exist.
+
+    If an opt-out stops the message, the detail then says that the category is unknown. The caller may have
+    misspelt the name of a category that recipients cannot turn off.
+    """
 
 
 def sender_of(message: DeliveryMessage, category: Category | None) -> SenderChoice:
-    """The sender of a message of this category on any channel, and whether its API key can use it."""
+    """Choose the sender identity for a message, and say whether the request's API key may use it."""
     options = message.email or _NO_OPTIONS
     return choose_sender(options.sender, category.sender if category else None, options.key_senders)
 

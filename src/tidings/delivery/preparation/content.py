@@ -28,7 +28,10 @@ from tidings.rendering import RenderError, UnfitResult, pick_locale
 
 
 class AddedVariables(msgspec.Struct, frozen=True):
-    """The template variables that Tidings adds: `links` and the time zone for all, `variables` for some."""
+    """The template variables that Tidings adds to those of the request.
+
+    Every template gets `links`, which include the time zone. Only some get `variables`, such as the sender.
+    """
 
     links: Mapping[str, str]
     variables: Variables

@@ -53,19 +53,19 @@ def check_events(
 
 
 def replacement_outcome(why: str) -> Suppressed:
-    """The outcome that makes a gateway replace a digest."""
+    """The outcome that suppresses an outdated digest, so that a gateway builds a new one from its events."""
     return Suppressed(Reason.DIGESTED, why)
 
 
 def drop_oldest_events(added: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The variables that a worker has added to a digest, without the oldest quarter of the events."""
+    """Shorten a digest: return its template variables without the oldest quarter of the events."""
     events = added["events"][max(1, len(added["events"]) // 4) :]
     named = [one["actor"] for one in events]
     return {**added, "events": events, "actors": [one for one in added["actors"] if one in named]}
 
 
 def has_outdated_address(message: DeliveryMessage, contact: Contact) -> bool:
-    """Whether a digest goes to a former address of the user, which only some of its events asked for."""
+    """Whether events of a digest that named no address would go to a former address of the user."""
     kind = CHANNELS[message.channel].single_kind
     if not (kind and message.address and message.of_events and message.of_events.some_name_no_address):
         return False
@@ -73,7 +73,10 @@ def has_outdated_address(message: DeliveryMessage, contact: Contact) -> bool:
 
 
 def _drop_muted_events(message: DeliveryMessage, muted: list[dict[str, Any]]) -> DeliveryMessage:
-    """The digest without its muted events. It has no `of_events`, so that no later step has it replaced."""
+    """Return the digest without the events whose topics the user has muted.
+
+    `of_events` is cleared, so that no later step asks the gateway to rebuild the digest.
+    """
     kept = [one for one in message.listed_events if one not in muted]
     gone = {str(one["actor_id"]) for one in muted if one.get("actor_id")}
     gone -= {str(one.get("actor_id")) for one in kept}

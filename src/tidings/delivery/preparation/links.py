@@ -27,7 +27,7 @@ class RecipientLinks:
         *,
         named: Collection[str],
     ) -> dict[str, str]:
-        """The value of `unsubscribe_url` for a message of this `sender` to `address`, and the `named` links.
+        """Build a message's signed `unsubscribe_url`, and the preferences and mute links if `named`.
 
         If recipients cannot turn off the category, `unsubscribe_url` leads to the preferences, and there is
         no `mute_url`.

@@ -330,7 +330,10 @@ def _trace_outcome(trace: Trace, step: Step, outcome: StopOutcome) -> StopOutcom
 
 
 def _narrow_to_target(contact: Contact, key: str) -> Contact:
-    """A contact without its other devices and destinations, which the same message may have removed."""
+    """Copy a contact with only the device or chat destination `key`, to detect changes that affect it.
+
+    The others are left out, because sends of the same message may have removed them.
+    """
     # The key of a repeated push continues after the id.
     tokens = [one for one in contact.tokens if key.startswith(str(one.id))]
     destinations = [one for one in contact.destinations if key.startswith(str(one.id))]

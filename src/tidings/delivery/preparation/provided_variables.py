@@ -45,7 +45,10 @@ class ProvidedVariables:
     async def look_up(
         self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, sender_id: str
     ) -> dict[str, Any] | Retry:
-        """The people and the sender that the template uses, unless the request has such a variable."""
+        """Look up the variables about the recipient, the actors and the sender that the template uses.
+
+        If the request has a variable with the same name, that one is not looked up.
+        """
         wanted = {name for name in template.provided if name not in message.variables}
         if message.is_digest:
             wanted |= {"actors", "events"}

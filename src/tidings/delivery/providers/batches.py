@@ -33,7 +33,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class _BatchMember:
-    """A send, and the JSON that its own request would contain."""
+    """One message of a batch request: its send, and its JSON body."""
 
     send: Send[Any, Any]
     body: bytes
@@ -55,7 +55,7 @@ class BatchProvider(HttpProvider[Content, Target]):
 
     @abstractmethod
     def _split_reply(self, reply: ApiReply) -> Sequence[ApiReply]:
-        """The response that each message would have got alone, in their order. Empty if it cannot be read."""
+        """Split a batch's response into one for each message, in order. Empty if it cannot be read."""
 
     def batch_size(self, outbound: OutboundMessage[Content, Target], /) -> int:
         return MAX_MESSAGES if self._batches and outbound.message.priority is Priority.BULK else 1
@@ -79,7 +79,7 @@ class BatchProvider(HttpProvider[Content, Target]):
                 raise error
 
     async def _build_body(self, outbound: OutboundMessage[Content, Target]) -> bytes | None:
-        """The body of the message's own request; None if it cannot be written."""
+        """Build the JSON body that would send this message alone; None if it cannot be built."""
         try:
             request = await self._build_request(outbound)
         except Exception:  # noqa: BLE001 - it is raised again when the message goes alone, and stops no other
@@ -89,7 +89,11 @@ class BatchProvider(HttpProvider[Content, Target]):
     async def _send_batch(
         self, batch: Sequence[_BatchMember], record_and_claim: RecordAndClaim, *, has_slot: bool
     ) -> None:
-        """Send one batch. The pipeline has reserved a slot in the budget only for the first of a list."""
+        """Claim the messages of a batch, send them in one request, and record the responses.
+
+        Without `has_slot`, wait for the rate limit first. The pipeline only reserves a slot for the first
+        batch of a list.
+        """
         first = batch[0].send
         if not has_slot:
             await first.pace()
@@ -112,7 +116,10 @@ class BatchProvider(HttpProvider[Content, Target]):
     async def _repeat_batch(
         self, request: ApiRequest, sends: Sequence[Send[Content, Target]], lost: Refused
     ) -> list[ProviderResponse] | Refused:
-        """Repeat a batch with its key. Only a result for each message shows the outcome of the `lost` one."""
+        """Retry a batch request whose response was `lost`, with the same idempotency key and a backoff.
+
+        The outcome stays unknown unless a response contains a result for each message.
+        """
         ends_at = monotonic() + min(REPEAT_SECONDS, *(send.retry_window for send in sends))
         unknown = lost
         delay = 0.0
@@ -134,9 +141,9 @@ class BatchProvider(HttpProvider[Content, Target]):
     async def _post_batch(
         self, request: ApiRequest, sends: Sequence[Send[Content, Target]]
     ) -> list[ProviderResponse] | Refused:
-        """The response for each send, or the error of the whole request.
+        """Post a batch request. Returns a response for each send, or the error of the whole request.
 
-        If an error may be caused by the batch, its message is sent alone.
+        Errors that the batching may have caused are marked, so that their messages are sent again alone.
         """
         reply = await self._try_request(request)
         if isinstance(reply, Refused):
@@ -167,13 +174,16 @@ class BatchProvider(HttpProvider[Content, Target]):
         return replace(response, of_batch=of_one)
 
     def _refusal_from_reply(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
-        """The error in a response. After a server error, a message must keep its key, and join no batch."""
+        """Convert an HTTP error to `Refused`. With a 5xx, an idempotent provider may have the message.
+
+        The retry must then keep its idempotency key, and so join no batch.
+        """
         in_doubt = self.idempotent and reply.status >= HTTPStatus.INTERNAL_SERVER_ERROR
         return replace(super()._refusal_from_reply(reply, verdict), may_have_arrived=in_doubt)
 
 
 def _refusal_for_each(error: Refused, sends: Sequence[Send[Any, Any]]) -> list[Refused]:
-    """The error of a request for each of its messages, without the secrets and addresses of any of them."""
+    """Copy the error of a batch request for each of its messages, with all secrets and addresses hidden."""
     detail = error.detail
     for send in sends:
         detail = without_secrets(detail, send.outbound.message)

@@ -63,7 +63,7 @@ class ApiReply:
 
     @property
     def text(self) -> str:
-        """The body, for people."""
+        """The response body as text, for error messages."""
         return self.body.decode(errors="replace").strip() or "no further details"
 
     @property

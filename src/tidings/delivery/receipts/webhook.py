@@ -37,7 +37,10 @@ class WebhookRequest:
 
 @dataclass(frozen=True, slots=True)
 class Unrecognised:
-    """A part of a verified request that is neither a report nor a reply. `expected` names their fields."""
+    """A webhook event that is neither a delivery report nor a recipient's reply.
+
+    `expected` names the fields that those would have.
+    """
 
     expected: str
 

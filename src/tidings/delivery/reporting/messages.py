@@ -31,12 +31,12 @@ def read_message(delivery: Delivery, kind: type[T]) -> T | Reject:
 
 
 def new_message(report: msgspec.Struct) -> Message:
-    """A report for the broker, with a new id and the current trace."""
+    """Encode `report` as a broker message, with a new id and the current trace headers."""
     return Message(str(new_id()), msgspec.json.encode(report), trace_headers())
 
 
 class DeliveryKind(Enum):
-    """Classifies a delivery by what may have happened to its message before."""
+    """Classifies a broker delivery by what may have happened to its message before, such as a retry."""
 
     FIRST = auto()
     """Nothing. Each notification has at most one message of this kind."""
@@ -45,7 +45,10 @@ class DeliveryKind(Enum):
     RETRY = auto()
     """An earlier attempt has ended, and was reported."""
     REDELIVERY = auto()
-    """A worker has had it before, and may have stopped at any point."""
+    """A worker has had it before, and may have stopped at any point.
+
+    This also covers the retry of a notification that may have been published twice.
+    """
     REPEAT = auto()
     """The notification was sent, but its provider has reported that one device did not get it."""
 
@@ -61,5 +64,5 @@ class DeliveryKind(Enum):
 
     @property
     def is_first(self) -> bool:
-        """Whether no worker can have sent this message."""
+        """Whether this is the message's first delivery. Its notification may have been published twice."""
         return self is DeliveryKind.FIRST or self is DeliveryKind.REPUBLISHED

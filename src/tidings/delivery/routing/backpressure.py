@@ -46,7 +46,10 @@ class Backpressure:
         return self._routes.capacity(lane) == inf
 
     async def enter(self, lane: Priority, limit: float, messages: int = 1) -> GateResult:
-        """Wait for at most `limit` seconds until a provider can be tried. `messages` is for the gauge."""
+        """Wait for at most `limit` seconds until a provider can be tried.
+
+        Meanwhile, `messages` is added to the gauge of waiting messages.
+        """
         result = self._try_enter(lane)
         if result is not None:
             return result
@@ -57,7 +60,10 @@ class Backpressure:
             self._waiting.dec(messages)
 
     def leave(self) -> None:
-        """Release the slot of a message that has passed with `PROBING`."""
+        """Report that a trial message to a recovering provider has finished, so that another may pass.
+
+        Call this once for each time that `enter` has returned `PROBING`.
+        """
         self._probing -= 1
         self._routes.wake()
 

@@ -83,10 +83,10 @@ log = structlog.get_logger(__name__)
 
 
 class _SlotRequest(NamedTuple):
-    """A request for one slot of the budget: the arguments of `reserve` in the Redis script.
+    """A request to a provider's rate limiter for one send: the arguments of `reserve` in the Redis script.
 
-    `share` is the daily limit, unless it is 0. `counts` uses the daily budget, and `paced` the one per
-    second.
+    `share` is the daily limit, unless it is 0. With `counts`, the send uses the daily budget; with `paced`,
+    the budget per second.
     """
 
     lane: int
@@ -97,7 +97,7 @@ class _SlotRequest(NamedTuple):
 
 
 class _Reservation(NamedTuple):
-    """The Redis script's response: a slot after `seconds`, or the limit that is used up.
+    """The rate limiter's response: a send is reserved in `seconds`, or `verdict` names the used-up limit.
 
     If the daily budget is used up, `taken` is today's count. Otherwise it is the script's counter `ahead`.
     """
@@ -180,9 +180,10 @@ class Budget:
         return True
 
     async def pace(self, priority: Priority) -> None:
-        """Wait until the rate limit allows a further request for messages that are counted already.
+        """Wait until the limit per second allows an extra request, which uses none of the daily budget.
 
-        After `MAX_BUDGET_WAIT`, the request is sent without a slot, because it may prevent duplicates.
+        If the wait would be longer than `MAX_BUDGET_WAIT`, this returns immediately. The request is then sent
+        without a slot, because it may prevent duplicates.
         """
         if self._per_second is not None:
             await self.acquire_slot(MAX_BUDGET_WAIT, priority, is_counted=True)

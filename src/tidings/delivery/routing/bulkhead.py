@@ -142,6 +142,6 @@ class ProviderBulkhead:
 
 
 def create_bulkheads(providers: Collection[str], slots: int) -> dict[str, ProviderBulkhead]:
-    """Create a bulkhead for each provider of a lane that has so many `slots`."""
+    """Create a concurrency limit for each provider. `slots` is the total that the providers share."""
     limit = slots if len(providers) == 1 else max(1, slots * 3 // 4)
     return {provider: ProviderBulkhead(limit) for provider in providers}

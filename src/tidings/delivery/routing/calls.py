@@ -21,7 +21,7 @@ DETAIL_CHARS = 500
 
 @dataclass(slots=True)
 class _TimeSlice:
-    """The calls, failures and latencies of `_SLICE_SECONDS`."""
+    """One time bucket of a provider's statistics: the calls, failures and latencies in `_SLICE_SECONDS`."""
 
     number: int
     calls: int = 0

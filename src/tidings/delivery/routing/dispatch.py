@@ -17,7 +17,7 @@ from tidings.kit.telemetry.logs import current_span, set_log_ids
 
 @dataclass(slots=True, eq=False)
 class _ProviderCall:
-    """One call of `Provider.send_all`."""
+    """A group of sends that go to a provider in one call of `send_all`, and the task that makes the call."""
 
     sends: list[InFlightSend] = field(default_factory=list)
     task: asyncio.Task[None] | None = None

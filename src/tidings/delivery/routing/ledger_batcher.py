@@ -221,7 +221,10 @@ class LedgerBatcher:
 
 
 async def _recheck_send(send: InFlightSend, claim: SendClaim) -> None:
-    """End a send that has waited, if a change or a limit stops it now. A repeated request continues."""
+    """Check recipient, limits and expiry again after a wait, and end the send if they now forbid it.
+
+    A send that is claimed already, such as a repeated request, is not checked.
+    """
     if send.is_claimed or send.result.done():
         return
     stopped = await claim.recheck()

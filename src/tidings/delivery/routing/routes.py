@@ -54,11 +54,11 @@ class Route(Generic[Content, Target]):
     lane: Priority = Priority.CRITICAL
 
     def for_lane(self, lane: Priority) -> "Route[Content, Target]":
-        """The same provider for the messages of another lane."""
+        """A copy of this route for another priority. Both share the provider, breaker and budget."""
         return Route(self.provider, self.breaker, self.budget, self.senders, self.calls, lane=lane)
 
     def first_waiting_lane(self) -> "Route[Content, Target]":
-        """The route of the highest priority that has to wait for this provider; otherwise this route."""
+        """This provider's route for the highest priority that cannot send now; `self` if all can."""
         return next(
             (route for route in map(self.for_lane, self.budget.lanes) if route.seconds_until_ready()), self
         )
@@ -171,7 +171,7 @@ class SenderRoute(Route[Content, Target]):
 
     @property
     def _is_rejected(self) -> bool:
-        """Whether the sender's own pause, and not the provider's, is what delays its messages."""
+        """Whether the provider's rejection of this sender, and not a longer pause, delays its messages."""
         paused = self.senders.is_paused(self._sender)
         return paused and self.senders.seconds_until_ready(self._sender) >= super().seconds_until_ready()
 
@@ -255,7 +255,10 @@ def _lanes_of(name: str, file: Providers) -> set[Priority]:
 
 
 def _register_gauges(channel: Channel, route: Route[Any, Any]) -> None:
-    """Set the gauges from the breaker, because a pause also ends without an event."""
+    """Register the Prometheus gauges for a provider's circuit breaker and rejected credentials.
+
+    They read the breaker at each scrape, because a pause also ends without an event.
+    """
     name = route.provider.name
     breaker = route.breaker
     senders = route.senders

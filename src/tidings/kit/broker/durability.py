@@ -11,7 +11,7 @@ RETRY_SECONDS: Final = 1.0
 
 
 def confirm_acknowledgements(handler: Handler, barrier: CommitBarrier) -> Handler:
-    """Wrap a handler, so that its acknowledgements wait until the standby has all earlier commits.
+    """Wrap a handler, so that it acknowledges messages only once PostgreSQL's standby has earlier commits.
 
     `handler` may only have found its work done, by a commit that a failover would lose.
     """

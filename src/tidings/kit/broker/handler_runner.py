@@ -39,7 +39,10 @@ _Key = tuple[str, int, int]
 
 @dataclass(slots=True, eq=False)
 class _PendingMessage:
-    """An unsettled message. If the broker delivers it again meanwhile, that copy joins this run."""
+    """A message that was received and is not settled yet.
+
+    If the broker redelivers it meanwhile, it is not handled twice: all `copies` get the same settlement.
+    """
 
     key: _Key
     delivery: Delivery
@@ -51,7 +54,8 @@ class HandlerRunner:
     """Gives one queue's messages to its handler, in lists of at most `longest`, and settles them.
 
     If the connection to the broker is lost, handlers continue. The broker then delivers the messages again,
-    and the same run settles these copies. So a restart of the broker causes no second run in this process.
+    and these copies get the settlements of the originals. So a restart of the broker does not make this
+    process handle a message twice.
 
     Handlers have at most `slots` unsettled messages. More than that only arrive after a lost connection.
     """
@@ -204,7 +208,7 @@ class HandlerRunner:
     def _send_settlement(
         self, pending: _PendingMessage, settlement: Settlement
     ) -> asyncio.Future[bool] | None:
-        """Settle every delivered copy of a message. A later redelivery no longer joins this run."""
+        """Send the settlement to the broker for every delivered copy of a message, and stop tracking it."""
         if self._pending.get(pending.key) is pending:
             del self._pending[pending.key]
         for send in pending.copies:

@@ -59,7 +59,7 @@ class TracedBroker(Broker):
         self._routes = routes
 
     async def publish(self, queue: str, messages: Sequence[Message], *, bundled: bool = False) -> None:
-        """Publish the messages with the ids of the new spans instead of their previous ones."""
+        """Publish the messages, each with a new tracing span whose id replaces that in its headers."""
         with ExitStack() as spans:
             sent = [self._start_send_span(queue, message, spans) for message in messages]
             await self._broker.publish(queue, sent, bundled=bundled)
@@ -67,9 +67,9 @@ class TracedBroker(Broker):
     async def consume_lists(
         self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = MAX_LIST_SIZE
     ) -> Consumer:
-        """Give each message a span in its own trace, also if it is repeated hours later.
+        """Consume a queue, and record a span for each message in its own trace, even hours later.
 
-        All spans of a list are under way in its handler, so that shared calls are linked to each.
+        All spans of a list are active in its handler, so that shared calls are linked to each.
         """
         route = self._routes.get(queue, queue)
         source = route if route.endswith(queue) else f"{route}:{queue}"

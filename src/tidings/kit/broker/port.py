@@ -65,7 +65,7 @@ class Delay:
 
     @property
     def next_returns(self) -> int:
-        """The number of unsettled deliveries that the message keeps, for its delivery limit."""
+        """The redelivery count that the message has after the delay. It counts towards the delivery limit."""
         return max(self.returns, int(self.redelivered))
 
 

@@ -57,7 +57,10 @@ class Quarantine:
         sent.add_done_callback(self._deferrals.discard)
 
     async def wait_for_start(self, *, is_suspect: bool) -> None:
-        """Wait until a crash would count against as few other messages as possible."""
+        """Delay a handler's start, to keep suspected poison messages apart from other messages.
+
+        A crash then counts against the delivery limit of as few other messages as possible.
+        """
         if is_suspect:
             await asyncio.sleep(ARRIVAL_SECONDS)
             if self._deferrals:

@@ -73,7 +73,7 @@ class Batcher(Generic[I, O]):
         return queue is not None and (queue._running is not None or monotonic() < queue._isolated_until)  # noqa: SLF001 - the same class
 
     async def wait_for_items(self, count: int, seconds: float) -> None:
-        """At the end of `flush`, wait until so many more items have been added, at most `seconds`."""
+        """Wait for at most `seconds` until `count` more items are added. Call this at the end of `flush`."""
         self._missing = count
         self._has_enough_items.clear()
         await is_set_within(self._has_enough_items, seconds)

@@ -21,7 +21,7 @@ class DeadlineTimer:
         self._timer_due = inf
 
     def set(self, seconds: float) -> None:
-        """Move the deadline to so many seconds from now."""
+        """Set the deadline to `seconds` from now, in place of any previous deadline."""
         due = monotonic() + seconds
         self._due = due
         if due < self._timer_due:

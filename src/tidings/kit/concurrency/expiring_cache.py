@@ -24,7 +24,7 @@ class ExpiringCache(dict[Key, Value]):
         self._has_timer = False
 
     def __missing__(self, key: Key) -> Value:
-        """Compute a result, and keep it if its key fits."""
+        """Compute the value for a missing key, and cache it. If the cache is full, empty it instead."""
         value = self._compute(key)
         self._used += len(key)
         if self._used > self._size:

@@ -17,7 +17,7 @@ TIME_SLICE = 0.002
 URGENT = -1
 """The rank of the highest priority."""
 AGING_INTERVAL = 8
-"""One in so many picks ignores the ranks. So no class starves, nor does urgent work that waits for it."""
+"""One in this many picks ignores the ranks. So no class starves, nor does urgent work that waits for it."""
 TRAFFIC_CLASS_HEADER = "Tidings-Flow"
 
 T = TypeVar("T")

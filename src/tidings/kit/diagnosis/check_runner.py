@@ -40,7 +40,7 @@ def known_finding(finding: Finding) -> DiagnosticCheck:
 
 
 class CheckRunner:
-    """All checks of one service, and its calls that keep failing. Each call runs the checks again."""
+    """Runs a service's diagnostic checks, and also reports its calls that keep failing. It caches nothing."""
 
     def __init__(self, service: str, checks: Sequence[DiagnosticCheck]) -> None:
         self._service = service

@@ -13,7 +13,7 @@ HARMFUL = 10.0
 
 
 def clock_in(headers: Mapping[str, str]) -> datetime | None:
-    """The sender's time in these headers (RFC 9110, section 6.6.1), to the second."""
+    """Parse the HTTP `Date` header (RFC 9110, section 6.6.1); None if it is missing or invalid."""
     header = next((value for name, value in headers.items() if name.lower() == "date"), "")
     try:
         moment = parsedate_to_datetime(header)

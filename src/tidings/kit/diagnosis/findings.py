@@ -114,7 +114,7 @@ def worst(findings: Iterable[Finding]) -> Severity:
 
 
 def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
-    """Each finding once, with all services that have it: by area, and the worst first.
+    """Merge equal findings of several services into one, and sort them by area, the worst first.
 
     A service only knows its own settings, so its finding that they are fine is left out if another service
     found a problem. If a finding comes from the process that responded for its service, it names no

@@ -107,7 +107,10 @@ def broker_pooler_check(broker_url: str) -> DiagnosticCheck:
 
 
 async def _check_synchronous_commit(database: Database) -> Finding:
-    """Try a commit, because a replica that has gone silent is still listed for a while."""
+    """Check that a synchronous replica confirms commits.
+
+    This tries a commit, because a replica that is not responding is still listed for a while.
+    """
     try:
         await database.ping()
     except Unavailable:

@@ -20,7 +20,7 @@ def check_processes(
     responders: Mapping[str, str | None],
     many_databases: Collection[str] = (),
 ) -> Iterable[Finding]:
-    """Findings about all processes together.
+    """Compare the status reports of all processes, to find mixed releases, differing settings and problems.
 
     `responders` names the process of each service that was asked over HTTP, whose findings are known.
     Processes of the services in `many_databases` may each have another database.

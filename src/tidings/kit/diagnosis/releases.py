@@ -15,7 +15,7 @@ from tidings.kit.redis.servers import UNREACHABLE
 
 POLL_SECONDS: Final = 2.0
 OUTAGE_POLLS: Final = 3
-"""So many failed polls in a row are an outage. After fewer, the gate stays as it is."""
+"""This many failed polls in a row are an outage. After fewer, the gate stays as it is."""
 
 log = structlog.get_logger(__name__)
 

@@ -67,14 +67,14 @@ class ProcessReport(msgspec.Struct, frozen=True, kw_only=True):
         return self.failed_start is None and self.data_format < DATA_FORMAT
 
     def problems(self) -> Iterable[Finding]:
-        """The problems that this release can read."""
+        """Decode the findings in the report. Those that this release cannot decode are skipped."""
         for one in self.findings:
             with suppress(msgspec.DecodeError):
                 yield msgspec.json.decode(one, type=Finding)
 
 
 class _WorkerReport(msgspec.Struct, frozen=True):
-    """The part of a worker's report about its providers that shows its format."""
+    """The fields of a worker's provider health report by which an outdated release is recognised."""
 
     worker: str
     providers: list[dict[str, object]]

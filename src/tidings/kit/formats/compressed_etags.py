@@ -7,5 +7,5 @@ _CHANGED = re.compile(r'(?:W/)?"([^"]*?)(?:--?(?:gzip|br|zstd|deflate))?"')
 
 
 def uncompressed_tag(tag: str) -> str:
-    """The original tag of the service. The content is the same, whatever a proxy did."""
+    """Restore the original ETag from one that a proxy changed when it compressed the response."""
     return _CHANGED.sub(r'"\1"', tag)

@@ -97,7 +97,7 @@ def bare_phone(text: str) -> str:
 
 
 def _canonical_mobile_number(number: PhoneNumber) -> PhoneNumber:
-    """The mobile number that another spelling means, or the same number."""
+    """Convert a country's alternative form of a mobile number to the standard one. Others do not change."""
     pattern, replacement = _MOBILE_VARIANTS.get(number.country_code or 0, (None, ""))
     found = pattern and pattern.fullmatch(phonenumbers.national_significant_number(number))
     if not found or phonenumbers.number_type(number) == PhoneNumberType.MOBILE:
@@ -123,7 +123,7 @@ def is_phone(text: str) -> bool:
 
 
 def unknown_country(codes: Iterable[str]) -> str | None:
-    """The problem if one of these is not the code of a country (ISO 3166-1 alpha-2, in upper case)."""
+    """An error message for the first invalid country code (ISO 3166-1 alpha-2, in upper case), or None."""
     unknown = next((code for code in codes if code not in phonenumbers.SUPPORTED_REGIONS), None)
     if unknown is None:
         return None

@@ -78,7 +78,7 @@ async def _stream_csv(
 
 
 async def take_rows(rows: AsyncIterator[T], most: int) -> AsyncGenerator[T, None]:
-    """The next rows, at most this many."""
+    """Yield the next rows of an iterator, up to the number `most`."""
     for _ in range(most):
         try:
             yield await anext(rows)

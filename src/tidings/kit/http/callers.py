@@ -13,7 +13,7 @@ connection_end: ContextVar[asyncio.Future[None] | None] = ContextVar("connection
 
 
 def check_caller() -> None:
-    """Raise `TooSlow` if the caller has gone, so that metrics count no error of ours."""
+    """Raise `TooSlow` if the HTTP client has disconnected, so that metrics do not count a server error."""
     if (end := connection_end.get()) and end.done():
         raise TooSlow("The caller has closed the connection")
 

@@ -17,7 +17,9 @@ _STEP = re.compile(r"\w+|\[(?:\d+|\.\.\.)\]")
 
 
 def add_validation_hint(message: str, kind: object, path: str) -> str:
-    """Msgspec's message about the value at `path` of a `kind`, such as `also[0]`, with a hint.
+    """Rewrite a validation error of msgspec with a hint, such as the allowed values.
+
+    `path`, such as `also[0]`, leads to the invalid value within the type `kind`.
 
     Messages for which there is no hint are returned unchanged.
     """

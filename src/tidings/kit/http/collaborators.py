@@ -61,7 +61,7 @@ def resolve_dependencies_sequentially(app: Litestar) -> None:
 
 
 def check_collaborators(required: Mapping[type, str], provided: Mapping[type, object]) -> None:
-    """Refuse to start without a collaborator that a handler needs."""
+    """Raise at start-up if a route handler needs an injected object whose type is not `provided`."""
     for kind, user in required.items():
         if kind not in provided:
             raise ImproperlyConfiguredException(f"No {kind.__name__} is provided for {user}")

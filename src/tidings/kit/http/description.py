@@ -38,7 +38,7 @@ def openapi_config(
     path: str,
     document: Callable[[], dict[str, Any]],
 ) -> OpenAPIConfig:
-    """The configuration of the page at `path` and its JSON, which show the result of `document`."""
+    """Configure Litestar to serve the OpenAPI `document` at `path`, as an HTML page and as JSON."""
     schemes = {
         BEARER: "An API key, an access token, a session token or a service token",
         SESSION: "The token of a session",
@@ -76,7 +76,7 @@ def openapi_config(
 
 
 class _RenderedOnce(OpenAPIRenderPlugin):
-    """Serves the result of `content`, which is only called for the first request."""
+    """Serves the OpenAPI page or its JSON. `content` renders it for the first request, and is then cached."""
 
     def __init__(
         self, path: str, media_type: MediaType | OpenAPIMediaType, content: Callable[[], bytes]

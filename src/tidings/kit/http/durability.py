@@ -29,7 +29,7 @@ _DONE_ALREADY: Final = frozenset(
 
 
 def skip_barrier(request: Request[Any, Any, Any]) -> None:
-    """Respond to this request without waiting for the standby, unlike other requests to its route."""
+    """Exempt this request from the wait for PostgreSQL's standby that precedes the response to a write."""
     request.scope["state"][NO_BARRIER] = True
 
 
@@ -63,7 +63,10 @@ def confirm_writes(app: ASGIApp, barrier: CommitBarrier) -> ASGIApp:
 
 
 def _needs_barrier(scope: HTTPScope, status: int) -> bool:
-    """Whether a response implies a successful write, and so has to wait for the standby."""
+    """Whether a response has to wait until PostgreSQL's standby has all earlier commits.
+
+    It has to if its status means that this request, or an earlier attempt of it, may have written.
+    """
     has_route = "route_handler" in scope
     if not has_route or NO_BARRIER in scope["route_handler"].opt or NO_BARRIER in scope["state"]:
         return False
@@ -73,7 +76,7 @@ def _needs_barrier(scope: HTTPScope, status: int) -> bool:
 
 
 def _render_error(scope: HTTPScope, error: Exception) -> ASGIApp:
-    """The route's own response to an error, such as a page for recipients."""
+    """Build an error response with the route's own exception handler, which may render an HTML page."""
     request: Request[Any, Any, Any] = Request(scope)
     handlers = scope["route_handler"].resolve_exception_handlers()
     render = next(handlers[kind] for kind in type(error).__mro__ if kind in handlers)

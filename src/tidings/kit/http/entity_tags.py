@@ -42,7 +42,7 @@ def tag_of(value: object, *, prefix: str = "") -> str:
 
 
 def tags_in(header: str) -> Sequence[str]:
-    """The tags of a condition, as they were before a proxy compressed the response."""
+    """Parse the ETags in `If-Match` or `If-None-Match`, and undo the changes of a compressing proxy."""
     return [uncompressed_tag(tag) for tag in _TAG.findall(header)]
 
 

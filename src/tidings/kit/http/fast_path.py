@@ -33,7 +33,7 @@ log = structlog.get_logger(__name__)
 
 
 class FastPathResponse(NamedTuple):
-    """A complete response."""
+    """The status, headers and body of an HTTP response that is written without the web framework."""
 
     status: int
     headers: Sequence[tuple[bytes, bytes]]
@@ -41,7 +41,7 @@ class FastPathResponse(NamedTuple):
 
 
 class FastPathRequest:
-    """A complete request. It gets one response: from the fast path, or from the application."""
+    """An HTTP request that may bypass the web framework. Either the fast path or the application responds."""
 
     def __init__(
         self, connection: "FastPathConnection", cycle: RequestResponseCycle, app: Application
@@ -98,7 +98,7 @@ class FastPath(Protocol):
     """Handles simple, frequent requests directly on their connection, bypassing the web framework."""
 
     def accepts(self, scope: HTTPScope) -> bool:
-        """Whether it may respond to a request with this head."""
+        """Whether the fast path may handle a request, judging by its method, URL and headers."""
 
     def respond(self, requests: Sequence[FastPathRequest]) -> None:
         """Respond to each request now or later, or leave it to the application.
@@ -133,7 +133,7 @@ class FastPathBatcher:
         self._waiting: set[asyncio.Task[None]] = set()
 
     def add(self, request: FastPathRequest) -> None:
-        """Respond to a request whose head has arrived."""
+        """Queue a request whose headers have arrived for the fast path's next batch."""
         self._batcher.add(request)
 
     async def _dispatch_batch(self, requests: list[FastPathRequest]) -> Sequence[None]:

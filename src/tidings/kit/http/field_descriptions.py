@@ -8,7 +8,10 @@ from typing import Any
 
 @cache
 def load_field_descriptions() -> dict[tuple[str, str, str], str]:
-    """Each text by its kind (`fields` or `parameters`), its type or operation or `shared`, and its name."""
+    """Load the OpenAPI descriptions of fields and parameters from their TOML files.
+
+    A key consists of `fields` or `parameters`, the type or operation or `shared`, and the name.
+    """
     return {
         ("parameters" if file.stem == "parameters" else "fields", owner, name): text
         for file in (Path(__file__).parents[2] / "contracts" / "descriptions").glob("*.toml")

@@ -62,7 +62,7 @@ def _decode_with_float_limit(body: bytes) -> Any:  # noqa: ANN401 - any JSON
 
 
 def _has_too_many_values(body: bytes) -> bool:
-    """Values are counted by the commas between them, before anything is decoded."""
+    """Whether a JSON body exceeds `MAX_VALUES`. This counts commas, so that nothing has to be decoded."""
     if len(body) < MAX_VALUES or _chunks_with_commas(body).count(b",") < MAX_VALUES:
         return False
     most_quotes = 4 * MAX_VALUES  # two for each value, and two for its name
@@ -71,7 +71,7 @@ def _has_too_many_values(body: bytes) -> bool:
 
 
 def _chunks_with_commas(body: bytes) -> bytes:
-    """The body without long pieces that lack a comma, as in attachments. Each has one value at most."""
+    """Drop the chunks of a JSON body that have no comma, as in attachments, to count its commas faster."""
     pieces = (body[start : start + _PIECE] for start in range(0, len(body), _PIECE))
     return b"".join(piece for piece in pieces if b"," in piece)
 
@@ -139,7 +139,7 @@ def _body_type(parameters: type[msgspec.Struct]) -> object:
 
 
 class _BoundedFloatParser:
-    """Reads the numbers of one body that have a fraction or an exponent."""
+    """Parses the floats of one JSON body, and rejects infinite ones and more than `MAX_FRACTIONS`."""
 
     def __init__(self) -> None:
         self._left = MAX_FRACTIONS

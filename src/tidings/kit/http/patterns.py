@@ -75,5 +75,5 @@ WORDS = {
 
 
 def in_words(message: str) -> str:
-    """A validation message of msgspec, in which the pattern is replaced by words, if there are any."""
+    """Replace a known regular expression in a validation error of msgspec with a description in words."""
     return _NAMED.sub(lambda quoted: WORDS.get(literal_eval(quoted[1]), quoted[0]), message)

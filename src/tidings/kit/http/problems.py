@@ -95,7 +95,7 @@ def error_responses(specific: Mapping[int, str | None]) -> dict[int, ResponseSpe
 def merge_error_responses(
     own: Mapping[int, ResponseSpec] | None, more: Mapping[int, ResponseSpec]
 ) -> dict[int, ResponseSpec]:
-    """The responses that an operation describes, and `more` of them. Both can describe the same status."""
+    """Merge two sets of OpenAPI error responses by status. Those with the same status are combined."""
     known = dict(own or {})
     return {
         **known,
@@ -173,7 +173,10 @@ def _parse_field_error(item: Any, request: Request[Any, Any, Any]) -> FieldFault
 
 
 def field_fault(field: str, message: str, kind: object, path: str) -> FieldFault:
-    """Msgspec's message about `field` as an error for callers. The value is at `path` in a `kind`."""
+    """Convert a validation error of msgspec to a readable `FieldFault` for the API's response.
+
+    `path` leads to the invalid value within the type `kind`.
+    """
     field = field.removeprefix("key` in `")  # msgspec's place for the name of a field
     named = _NAMED_FIELD.match(message)
     explained = add_validation_hint(in_words(message), kind, path)

@@ -90,7 +90,7 @@ class SharedServer:
         self._server: uvicorn.Server | None = None
 
     def attach(self, server: uvicorn.Server) -> None:
-        """Make `stop` end this server."""
+        """Register the service's HTTP server, so that `stop` can shut it down."""
         self._server = server
 
     def stop(self) -> bool:
@@ -212,10 +212,9 @@ async def serve(
 
 
 class _Server(uvicorn.Server):
-    """A server that ends without a signal, and does not wait for slow clients.
+    """A uvicorn server that does not re-raise its stop signal, and does not wait for slow clients.
 
-    After it has stopped, uvicorn raises the signal again. That would end the process before its consumers
-    have handed back their work.
+    Raising the signal again would end the process before its consumers have handed back their work.
     """
 
     def __init__(

@@ -14,7 +14,10 @@ from tidings.kit.errors import FieldFault, Unprocessable
 
 
 async def refuse_unknown_parameters(request: Request[Any, Any, Any]) -> None:
-    """Name each unknown parameter, and the known ones. Operations that are not described accept all."""
+    """Reject a request with unknown query parameters, with an error that also lists the valid ones.
+
+    Operations that are not in the OpenAPI description accept all parameters.
+    """
     handler = request.route_handler
     if not request.scope["query_string"] or not has_known_parameters(handler):
         return
@@ -44,5 +47,5 @@ def _known_parameters(handler: BaseRouteHandler) -> frozenset[str]:
 
 
 def has_known_parameters(handler: BaseRouteHandler) -> bool:
-    """Whether an operation belongs to our own API: it is described, and needs a credential."""
+    """Whether a route rejects unknown query parameters, as those in OpenAPI that need a credential do."""
     return bool(handler.guards) and getattr(handler, "include_in_schema", True) is not False

@@ -65,7 +65,7 @@ class StructSchemas(OpenAPISchemaPlugin):
 
 
 def _require_one_of(names: Sequence[str], fields: Mapping[str, Any]) -> Schema:
-    """The condition that one of these fields is there and not null."""
+    """Build a JSON Schema that requires at least one of the fields `names` to be present and not null."""
 
     def require_field(name: str) -> Schema:
         kinds = [one for one in fields[name].one_of if getattr(one, "type", None) != OpenAPIType.NULL]
@@ -100,7 +100,7 @@ def client_name(schema: str) -> str:
 
 
 def fix_for_generators(node: Any) -> Any:  # noqa: ANN401 - any JSON
-    """A part of a description, with schemas that client generators understand correctly."""
+    """Rewrite the schemas in an OpenAPI document, recursively, to forms that client generators understand."""
     if isinstance(node, list):
         return [fix_for_generators(item) for item in node]
     if not isinstance(node, dict):

@@ -44,7 +44,7 @@ log = structlog.get_logger(__name__)
 
 
 class BuiltRoutes(NamedTuple):
-    """An application without state, and the types of the collaborators that its handlers require."""
+    """A Litestar application without state, and the types of the objects to inject into its handlers."""
 
     app: Litestar
     required: Mapping[type, str]
@@ -71,7 +71,10 @@ class HttpApi:
 
     @cached_property
     def built(self) -> BuiltRoutes:
-        """Built when first read. If a process reads it before it forks, its forks share the result."""
+        """The Litestar application with these routes, which is built on first use and then cached.
+
+        If a process reads it before it forks, its forks share the result.
+        """
         router = _RootRouter("/", route_handlers=[*self.routes, *monitoring.routes])
         routes = [route for route in router.routes if isinstance(route, HTTPRoute)]
         _replace_options_handlers(routes)
@@ -156,9 +159,9 @@ def build_app(
 
 
 def production_checks(settings: HttpSettings, **more: Check) -> dict[str, Check]:
-    """An optional check for each concern about the settings, which always warns, and `more` checks.
+    """Build a health check that warns for each setting that is unfit for production, and add `more`.
 
-    In development, there are no concerns.
+    In development, the result is empty.
     """
     if settings.environment == "development":
         return {}
@@ -174,7 +177,7 @@ async def _raise_settings_warning(concern: str) -> None:
 
 
 class _RootRouter(Router):
-    """A router of a single application, which therefore need not copy it with all its handlers."""
+    """A router that skips Litestar's deep copy of all its handlers, because only one application uses it."""
 
     def __deepcopy__(self, _: dict[int, object]) -> Self:
         return self

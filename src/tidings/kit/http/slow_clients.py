@@ -58,7 +58,7 @@ def limit_bodies(app: ASGIApp, seconds: float) -> ASGIApp:
 
 
 class _TimedBodyReader:
-    """The rest of a request's body, with its remaining time."""
+    """Reads a request's body, and raises `TooSlow` if the client uses up the time allowed for sending it."""
 
     def __init__(self, receive: Receive, seconds: float) -> None:
         self._receive = receive

@@ -37,7 +37,7 @@ class DescribedWebhook:
 
 
 def described_webhooks(webhooks: Mapping[str, DescribedWebhook]) -> dict[str, PathItem | Reference]:
-    """Each webhook as a request to the caller's own URL."""
+    """Build the `webhooks` section of OpenAPI, in which each webhook is a POST to the caller's own URL."""
     return {name: PathItem(post=_webhook_operation(name, webhook)) for name, webhook in webhooks.items()}
 
 

@@ -120,7 +120,10 @@ class NamedAddress:
         return f'"{escaped}" <{self.address}>'
 
     def used_by(self, name: str, *, via: bool) -> "NamedAddress":
-        """The address with another display name. With `via`, "via" and its own name or domain follow."""
+        """Return this address with the display name `name`.
+
+        With `via`, the original name or else the domain follows, as in "Ada via Shop".
+        """
         # Blanks, characters that reverse the text, and a long name could hide what follows the name.
         name = " ".join(on_one_line(_BLANK.sub(" ", _INVISIBLE.sub("", name))).split())
         own = self.name or self.address.rpartition("@")[2]

@@ -22,7 +22,7 @@ class SmtpConnections:
 
 
 class BoundedSmtp(SMTP):
-    """One connection. Beyond the server's limit, it is rejected with 421."""
+    """One connection to an SMTP server. If the server has too many, it is rejected with 421."""
 
     def __init__(self, handler: object, connections: SmtpConnections, **options: Any) -> None:  # noqa: ANN401 - aiosmtpd's
         super().__init__(handler, enable_SMTPUTF8=True, loop=asyncio.get_running_loop(), **options)
@@ -77,7 +77,7 @@ class BoundedSmtp(SMTP):
         self.close()
 
     def _getaddr(self, arg: str) -> tuple[str | None, str | None]:
-        """The address and its parameters. Both are empty if the syntax is invalid."""
+        """Parse an SMTP command's address and parameters. Both are empty if the syntax is invalid."""
         try:
             return super()._getaddr(arg)
         except (IndexError, AttributeError, ValueError, RecursionError):  # Python's parser, as for `<`

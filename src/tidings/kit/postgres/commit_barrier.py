@@ -41,7 +41,10 @@ class CommitBarrier:
 
     @property
     def has_commits_in_doubt(self) -> bool:
-        """Whether a statement of this pool was interrupted after the last barrier began."""
+        """Whether the standby may lack a commit, because a statement of this pool was interrupted.
+
+        This holds until the standby confirms an empty commit that began after the interruption.
+        """
         return self._interrupted_at > self._confirmed_until
 
     def note_use(self, primary_id: str) -> None:
@@ -53,7 +56,7 @@ class CommitBarrier:
         self._interrupted_at = monotonic()
 
     async def confirm_reads(self, *, since: float) -> None:
-        """Wait until all data that was read since this `monotonic` time would survive a failover.
+        """Wait until the data read after `since`, a `monotonic` time, would survive a failover.
 
         Raises:
             Unavailable: the standby does not confirm it, or it may have been read from a former primary.

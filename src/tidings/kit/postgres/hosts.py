@@ -54,7 +54,7 @@ def _join_url(address: SplitResult, query: Mapping[str, str]) -> str:
 async def connect_to_any(
     hosts: Sequence[DatabaseHost], connect: Callable[[str], Awaitable[Connection]], seconds: float
 ) -> tuple[DatabaseHost, Connection]:
-    """The first connection that succeeds within `seconds`. Otherwise, the error names that of each host.
+    """Connect to the first database host that responds within `seconds`, or raise the errors of all hosts.
 
     A machine that is switched off never responds, and a busy one needs all the time. So after a head start,
     the next host is tried while the earlier attempts continue.

@@ -99,7 +99,7 @@ class Migrator(NamedTuple):
     min_timeout: float = CONNECT_TIMEOUT
 
     async def run(self, work: Callable[[str], Awaitable[T]]) -> T:
-        """Call `work` with the URL that leads directly to PostgreSQL."""
+        """Call `work` with the database URL that bypasses any pooler, and retry while PostgreSQL is down."""
         url, setting = (self.direct_url, DIRECT_URL_SETTING) if self.direct_url else (self.url, URL_SETTING)
         return await retry_until_available(partial(work, url), url, self.schema, setting)
 

@@ -45,17 +45,17 @@ class PoolerConnection(Connection):
             return await super().fetch(query, *args, **options)
 
     async def fetchrow(self, query: str, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - the same
-        """The first row."""
+        """Run one statement, and return its first row."""
         async with self._pin_session():
             return await super().fetchrow(query, *args, **options)
 
     async def fetchval(self, query: str, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - the same
-        """The first column of the first row."""
+        """Run one statement, and return the first column of its first row."""
         async with self._pin_session():
             return await super().fetchval(query, *args, **options)
 
     async def execute(self, query: str, *args: Any, **options: Any) -> str:  # noqa: ANN401 - the same
-        """The server's status message."""
+        """Run one statement, and return the server's status message."""
         if query.startswith("BEGIN"):
             return await super().execute(f"{query};{self.limits}", **options)
         if not args and not self.is_in_transaction():

@@ -37,7 +37,9 @@ end $$
 
 
 def pool_limits_sql(min_timeout: float, *, local: bool = False) -> str:
-    """Limits for a service's pool. `local` ones end with the transaction, as a pooler needs it.
+    """SQL that sets the timeouts for a service's pooled connections.
+
+    With `local`, they end with the transaction, which a pooler requires.
 
     Requests and long jobs share these sessions, so this is the limit of the longest job. `Database` cancels
     each statement at its own limit, which costs no round trip before.
@@ -47,22 +49,25 @@ def pool_limits_sql(min_timeout: float, *, local: bool = False) -> str:
 
 
 def broker_limits_sql(seconds: float) -> str:
-    """Limits for a session of the broker, whose client waits for so many seconds."""
+    """SQL that sets the timeouts for a session of the broker. `seconds` is how long its client waits."""
     return _limits_sql(statement=seconds, idle=seconds, local=False)
 
 
 def migration_limits_sql(*, local: bool) -> str:
-    """Limits for migrations and index builds, which may take any time. See also `lock_timeout_sql`."""
+    """SQL that sets the timeouts for migrations and index builds, whose statements may take any time.
+
+    See also `lock_timeout_sql`.
+    """
     return _limits_sql(statement=0, idle=60, local=local)
 
 
 def application_limits_sql(seconds: float) -> str:
-    """Limits for one transaction in an application's database. The application's `lock_timeout` stays."""
+    """SQL that sets one transaction's timeouts in an application's database, except its `lock_timeout`."""
     return _timeouts_sql(statement=seconds - 1, idle=seconds, scope="local")
 
 
 def lock_timeout_sql(seconds: float = TABLE_WAIT) -> str:
-    """The limit for each lock in the rest of a transaction. 0 seconds mean no limit."""
+    """SQL that limits each wait for a lock to `seconds`, for the rest of a transaction. 0 means no limit."""
     return f"set local lock_timeout = '{seconds:g}s'"
 
 

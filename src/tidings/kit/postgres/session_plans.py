@@ -32,7 +32,10 @@ class SessionPlans:
         self._seconds = FIRST_SECONDS
 
     async def choose(self, execute: Callable[[str], Awaitable[object]], *, by_key: bool) -> None:
-        """Allow only plans that find rows by their keys, or all plans. Only a change costs a round trip."""
+        """Restrict the query planner to index look-ups if `by_key`, and otherwise allow all plans.
+
+        Only a change, or discarding old plans, costs a round trip.
+        """
         if by_key is not self._by_key:
             self._by_key = None  # unknown if the statement is interrupted
             await execute(_KEYS_ONLY if by_key else _ANY_PLAN)

@@ -110,7 +110,7 @@ class Cache:
 
 @asynccontextmanager
 async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = None) -> AsyncIterator[Redis]:
-    """A client with short time limits: a call fails after so many `seconds`.
+    """Open a Redis client with short time limits. `seconds` is the timeout of a call.
 
     The URL names one server, the Sentinels (`redis+sentinel://`), or nodes of a cluster (`redis+cluster://`).
     It can set other limits, in seconds: `timeout` to wait for a free connection, `socket_connect_timeout`

@@ -231,7 +231,7 @@ class Cluster(Redis):
 
 
 class _Pipeline(Pipeline):
-    """Commands that keep their order for each key. They are never a transaction."""
+    """A Redis pipeline for a cluster. Commands keep their order for each key, but are never a transaction."""
 
     def __init__(self, cluster: Cluster, transaction: bool, shard_hint: str | None) -> None:  # noqa: FBT001 - as above
         super().__init__(cluster.connection_pool, cluster.response_callbacks, transaction, shard_hint)

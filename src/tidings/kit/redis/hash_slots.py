@@ -12,7 +12,10 @@ _WHOLE = slice(None)
 
 
 def with_hash_tag(redis: Redis, key: str, tag: slice = _WHOLE) -> str:
-    """The name of a key in `redis`. In a cluster, keys share a slot if their part `tag` is the same."""
+    """In a Redis cluster, put braces around the part `tag` of a key. Otherwise return the key unchanged.
+
+    Keys with the same tag share a hash slot.
+    """
     if type(redis) is not Cluster:  # `isinstance` is slow for these classes, and this runs for each key
         return key
     start, stop, _ = tag.indices(len(key))
@@ -20,7 +23,7 @@ def with_hash_tag(redis: Redis, key: str, tag: slice = _WHOLE) -> str:
 
 
 class PerKeyScript:
-    """A script that treats each of its keys alone, and is safe to repeat.
+    """A Redis Lua script that handles each of its keys independently, and is safe to repeat.
 
     It replies for each key, or not at all. A single server runs it once, and a cluster once for each slot.
     """
@@ -37,7 +40,7 @@ class PerKeyScript:
         own: Sequence[Any] = (),
         into: list[Any] | None = None,
     ) -> list[Any]:
-        """Run the script. It gets the `shared` arguments, and then equally many `own` ones for each key."""
+        """Run the script for `keys`. Its arguments are `shared`, then an equal part of `own` for each key."""
         if type(self._redis) is not Cluster:
             try:  # the library's own way costs each call several microseconds more
                 replies = await self._execute("EVALSHA", self._script.sha, len(keys), *keys, *shared, *own)

@@ -92,7 +92,10 @@ def count_rejection(error: ResponseError) -> None:
 
 
 def on_new_server(act: Callable[[Connection], Awaitable[None]]) -> Callable[[Connection], Awaitable[None]]:
-    """A pool's `redis_connect_func` that calls `act` at first, and after each restart or failover."""
+    """Create a Redis connect hook that calls `act` at the first connection and after a restart or failover.
+
+    Use it as a pool's `redis_connect_func`.
+    """
     last_server: list[bytes] = []
 
     async def connect(connection: Connection) -> None:

@@ -93,7 +93,7 @@ class AccessTokens:
         self._audience = audience
 
     async def check(self, token: str) -> Principal:
-        """The API key that a token replaces, with the token's scopes.
+        """Verify an access token, and return the caller that it stands for, with the token's scopes.
 
         Raises:
             Unauthenticated: as for `claims`.

@@ -56,7 +56,7 @@ class OpenIdSettings(HttpSettings, frozen=True, kw_only=True):
 
 
 def check_openid(issuer: str | None, client_id: str | None) -> None:
-    """Require both settings, or none.
+    """Check that the OpenID issuer and client id are either both set or both missing.
 
     Raises:
         SettingsError: one of them is not set.
@@ -168,7 +168,10 @@ class OpenIdProvider:
 
 
 def nonce_of(secret: str) -> str:
-    """The nonce for a secret. ID tokens contain it, and others may read them (Core 1.0, section 15.5.2)."""
+    """Derive the OpenID nonce from a secret by hashing it.
+
+    ID tokens contain the nonce, and others may read them (Core 1.0, section 15.5.2).
+    """
     return as_text(sha256(secret.encode()).digest())
 
 

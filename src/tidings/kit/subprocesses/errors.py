@@ -11,7 +11,7 @@ class CallFailed(Exception):
 
 
 def pickled_failure(error: BaseException) -> bytes:
-    """The response of a failed call. The caller can read it, whatever the error contains."""
+    """Pickle a call's error for the parent process. An error that pickle cannot pass becomes `CallFailed`."""
     return _try_pickle_error(error) or _pickle_response((False, _as_call_failed(error)))
 
 

@@ -74,7 +74,7 @@ def configure_logging(service: str, level: str = "info", layout: Literal["json",
 
 @ttl_cache(maxsize=1_000, ttl=3600)
 def log_request_warning(code: str, message: str) -> None:
-    """Log a warning of the API that no caller would read, once an hour."""
+    """Log a warning about an accepted request whose response no caller reads. Each is logged once an hour."""
     structlog.get_logger(__name__).warning("accepted_with_warning", code=code, detail=message)
 
 

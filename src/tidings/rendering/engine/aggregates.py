@@ -20,7 +20,7 @@ AGGREGATES: Final = frozenset({"sum", "min", "max", "sort", "dictsort", "groupby
 
 
 class _Group(list[object]):
-    """An item of `groupby`: a pair whose parts also have names."""
+    """One group in the result of the `groupby` filter: a pair with the names `grouper` and `list`."""
 
     def __init__(self, grouper: object, items: list[object]) -> None:
         super().__init__((grouper, items))

@@ -68,7 +68,10 @@ class OperatorError(ValueError):
 
 
 class WrappedValuesNeeded(Exception):
-    """An operator must return a `Cell`, so the template must be rewritten to handle cells, and run again."""
+    """Raised to have a template compiled again with support for `Cell` values, and rendered again.
+
+    An operator raises it if its result has to be a `Cell`: a text that also has a value, such as a number.
+    """
 
 
 class _Joined(Cell):
@@ -78,9 +81,9 @@ class _Joined(Cell):
 
 
 class _Concatenated(Cell):
-    """The result of `+` for numeric strings, in a template version that was published before 1.0.
+    """The result of `"20" + "5"` in a template version that was published before 1.0: the text "205".
 
-    It is both texts. It only counts as their sum where a text cannot be used, such as beside a number.
+    It only counts as the sum, 25, where a text cannot be used, such as beside a number.
     """
 
     __slots__ = ()
@@ -169,7 +172,10 @@ def is_null(value: object) -> bool:
 
 
 def _default(value: object = None, other: object = "", lax: bool = False) -> object:  # noqa: FBT001, FBT002 - as the engine calls `default`
-    """The `default` filter, which here also replaces null. For `lax`, a cell is its text, as `0.00` is."""
+    """The `default` filter: return `other` if the value is missing or null, or with `lax` if it is false.
+
+    For `lax`, an imported spreadsheet cell counts as its text, so `0.00` is not replaced.
+    """
     if is_null(value) or (lax and not unwrap_for_filter(value, "text")):
         return NO_DEFAULT if other is None else other
     return value
@@ -184,7 +190,10 @@ def _coerce_for_condition(value: object) -> object:
 
 
 def _count_for_pluralize(value: object = None) -> object:
-    """A value for `pluralize`, which would count the characters of a text, and rejects decimals."""
+    """Convert the input of the `pluralize` filter: a number or numeric string becomes 1 if it is 1, else 0.
+
+    The filter itself would count the characters of a string, and rejects decimals.
+    """
     number = exact_number(value)
     return unwrap_for_filter(value, "length") if number is None else int(number == 1)
 
@@ -214,7 +223,11 @@ def _add_variables_before_1_0(left: object, right: object, location: str, *, car
 
 
 def _slice_wrapped(wrapped: Cell | Null, text: str, items: list[str]) -> object:
-    """Combine the slices of a cell's `text` and `items`. The template's later use decides which counts."""
+    """The result of `value[a:b]` for an imported spreadsheet cell or a null marker.
+
+    A cell with tags keeps both its sliced `text` and its sliced `items`, because the template may later print
+    it or loop over it.
+    """
     if isinstance(wrapped, Null):
         return Cell(str(wrapped), {"tags": []})
     return Cell(text, {"tags": items}) if "tags" in wrapped.reading else "".join(items)
@@ -271,7 +284,10 @@ def _is_concatenated_beside_text(*values: object) -> bool:
 
 
 def _unwrap_operand(value: object, sign: str, other: object, *, quoted: bool) -> object:
-    """Convert a `Cell` or `Null` to a plain operand. A cell is a text if it is joined or equated with one."""
+    """Convert an imported spreadsheet cell or a null marker to a plain operand for the operator `sign`.
+
+    A cell becomes its text if it is joined or equated with a text.
+    """
     if isinstance(value, Null) and sign not in _EQUALITY:
         raise NullError(value)
     if not isinstance(value, Cell):

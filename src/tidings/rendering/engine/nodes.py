@@ -43,7 +43,10 @@ class Node(NamedTuple):
         return f" ({self.code})" if self.needs_brackets else self.code
 
     def as_operand(self) -> str:
-        """The code as input for a coercion filter. An undefined value becomes its name, for the error."""
+        """The expression's code as an operand of a filter that converts types.
+
+        An undefined variable evaluates to a marker with its name, so that the error can name it.
+        """
         if self.coerced:
             return self.coerced
         name = self.code.strip() if PATH.fullmatch(self.code) else "(...)"
@@ -58,7 +61,10 @@ def has_side_effect(code: str) -> bool:
 def guarded_coercion(
     plain: str, coerced: str, guards: Sequence[str], kind: Kind, *, once: bool = False
 ) -> Node:
-    """Build the expression `coerced if any guard else plain`. With `once`, it is only `coerced`."""
+    """Build a template expression that runs the `coerced` code if a guard is true, and otherwise `plain`.
+
+    With `once`, only the `coerced` code is written, which is shorter but slower.
+    """
     unique = tuple(dict.fromkeys(guards))
     if not unique:
         return Node(plain, kind, needs_brackets=True)
@@ -80,7 +86,10 @@ def coerce_if_string(node: Node, name: str) -> Node:
 
 
 def require_all_items(items: str, line: int) -> str:
-    """The code for a list in which a missing item is an error. `join` would print only its separator."""
+    """Extend the template code of a list, so that an undefined item causes an error.
+
+    Otherwise, `join` would print only the separator for that item.
+    """
     name = _LIST.match(items[:80])
     field = _FIELD.search(items[-200:])
     marked = f"{MISSING}{name[1] if name else 'list'}[…]{f'.{field[1]}' if field else ''}"

@@ -285,7 +285,7 @@ class TagRewriter:
         return self._guarded_coercion(plain, coerced, guards, "unknown" if is_unknown else "number")
 
     def _parse_value(self) -> Node:
-        """A value with its fields, indexes and calls."""
+        """Parse a literal, variable or bracketed expression, with the fields, indexes and calls after it."""
         first = self._peek()
         if first == "-":
             return Node(self._take() + self._as_number(self._parse_value()), "number")
@@ -434,7 +434,10 @@ class TagRewriter:
         return nodes
 
     def _coerce_number_arguments(self, nodes: list[Node], conversions: Sequence[str]) -> list[Node]:
-        """Rewrite each argument to be a number, unless its letter in `conversions` is the `s` of `%s`."""
+        """Rewrite a filter's arguments so that numeric strings become numbers.
+
+        `conversions` has a printf letter for each argument. Those with the `s` of `%s` stay strings.
+        """
         changed = list(nodes)
         for at, letter in zip(range(1, len(nodes) - 1, 2), conversions, strict=False):
             if letter != "s" and nodes[at].kind == "unknown" and nodes[at + 1].code.strip() != "=":
@@ -456,7 +459,7 @@ class TagRewriter:
         return nodes
 
     def _choose_test(self, test: str, plain: str, coerced: str, other: Node) -> str:
-        """Choose the code that compares with `other`: minijinja's test, or the one that coerces.
+        """Choose the code for a comparison: minijinja's own test (`plain`), or ours that converts types.
 
         Only minijinja's test distinguishes a missing value from null.
         """
@@ -477,7 +480,7 @@ def add_coercion(source: str, needs: CoercionNeeds) -> str:
 
 
 def lines_without_coercion(source: str) -> list[int]:
-    """The line numbers of tags that get no type coercion, because their rewritten code would be too long."""
+    """The lines of tags that may get no type coercion, because their rewritten code can be too long."""
     # Short tags rarely reach the limit. Reading them all would take too long for a long source.
     return _rewrite_tags(source, CoercionNeeds(zeros=True, cells=True), shortest=16)[1]
 

@@ -194,7 +194,7 @@ class _OutputBudget:
 
 
 def _qualify_partial_name(name: str, parent: str) -> str:
-    """Prefix a partial's name with the serial number of the template that loads it."""
+    """Prefix an included template's name with its parent's serial number, so that names cannot collide."""
     # All sources share the environment. The number separates the partials of different templates.
     return f"{_template_serial(parent)}/{name}.{parent.rpartition('.')[2]}"
 
@@ -227,6 +227,6 @@ def _to_engine_error(error: TemplateError) -> EngineError:
 
 
 def _unqualified_partial_name(name: str | None) -> str | None:
-    """A partial's name without serial number and extension; None if the name is not a partial's."""
+    """The name of an included template as its author wrote it; None if `name` is a main template's."""
     _, slash, rest = (name or "").partition("/")
     return rest.rpartition(".")[0] if slash else None

@@ -85,7 +85,7 @@ class NullTracker:
         return bool(self._marked)
 
     def marked_variables(self, watched: ReadVariables) -> dict[str, Any]:
-        """The variables in which the template can read a null, with markers instead of their nulls."""
+        """Return the `watched` variables that contain nulls, with a `Null` marker in place of each null."""
         return {
             name: marked
             for name, marked in self._marked.items()
@@ -121,7 +121,11 @@ class NullTracker:
 
 
 def has_truncated_marker(marked: str, text: str) -> bool:
-    """Whether filters have cut a null's marker, as `upper|first` does. `text` then has a part of "None"."""
+    """Whether a template prints a part of a null, as `x|upper|first` prints the "N" of "None".
+
+    `text` is the normal output. `marked` was rendered with markers for nulls, and then contains a piece of a
+    marker.
+    """
     return any(sign in marked and sign not in text for sign in (_BEGIN, _END))
 
 

@@ -36,7 +36,7 @@ class ValuePath:
         return found if self.counts or len(self.steps) > self.sure else f"{found}|{filter_}"
 
     def required(self) -> str:
-        """The expression for a value that must exist."""
+        """The path as a template expression without a default, for a value that must exist."""
         return "".join(self._format_steps())
 
     def or_default(self, default: str = "default") -> str:

@@ -54,7 +54,11 @@ def translate(source: str, dialect: Dialect, *, html: bool) -> tuple[str, list[C
 
 @dataclass(slots=True)
 class _Block:
-    """An open block: how it ends in both languages, the scope outside, and the names that it adds."""
+    """A Handlebars block, such as `{{#each}}`, whose closing tag has not been read yet.
+
+    `end` is the translation of that tag, `outside` the scope around the block, and `names` are the variables
+    that it adds.
+    """
 
     name: str
     line: int
@@ -226,7 +230,7 @@ class _Translator:
         return f"{{% for {head} %}}"
 
     def _reserve_variable_name(self, *wanted: str) -> str:
-        """One of the names, or a numbered one, that the source does not use."""
+        """Reserve an unused variable name: the first free one of `wanted`, or the last with a number."""
         free = (name for name in wanted if name.isidentifier() and name not in self.names)
         numbered = (f"{wanted[-1]}_{number}" for number in count(2))
         name = next(free, None) or next(name for name in numbered if name not in self.names)

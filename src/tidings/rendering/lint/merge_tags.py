@@ -87,7 +87,10 @@ def translate_merge_tags(source: str, *, html: bool, owner: str | None = None) -
 
 
 def format_link(address: str, source: str, at: int, label: str | None = None, *, html: bool) -> str:
-    """An unsubscribe or preferences link for position `at`; in a tag or in plain text, only its address."""
+    """Format an unsubscribe or preferences link as an `<a>` element, to insert into `source` at `at`.
+
+    Inside an HTML tag, or in plain text, only the address is returned.
+    """
     if not html or source.rfind("<", 0, at) > source.rfind(">", 0, at):
         return address
     return f'<a href="{address}">{label or ("Preferences" if address == PREFERENCES else "Unsubscribe")}</a>'

@@ -23,7 +23,7 @@ _KEY: Final = "example"
 def build_sample(
     uses: Iterable[VariableUse], lacking: Iterable[str], given: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """The `given` values, with examples for the other variables in use, and for the `lacking` ones."""
+    """Build sample variables for a template: the `given` values, and examples for `uses` and `lacking`."""
     examples: dict[Path, Any] = {(name,): None for name in lacking}
     for use in uses:
         known = examples.get(use.path, True)
@@ -49,7 +49,7 @@ def _nest_examples(examples: Mapping[Path, Any]) -> Any:  # noqa: ANN401 - any J
 
 
 def _choose_example(path: Path, known: object) -> object:
-    """An example from the use of the value, otherwise from its name."""
+    """Choose a variable's sample value: the one `known` from its use in the template, or one for its name."""
     by_name = _example_by_name(path)
     is_better = known is None or (known == NUMBER and isinstance(by_name, int | float))
     return by_name if is_better else known
@@ -65,7 +65,7 @@ def _example_by_name(path: Path) -> object:
 
 
 def _merge_with_given(generated: Any, given: Any) -> Any:  # noqa: ANN401 - any JSON
-    """The given value, completed with generated values."""
+    """Merge generated sample variables with those that the caller has given. The given values win."""
     if isinstance(generated, dict) and isinstance(given, dict):
         return {
             **generated,

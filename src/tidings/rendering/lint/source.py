@@ -141,7 +141,7 @@ class TemplateReader:
         return {use.path[0] for each in (*asked, *partials) for use in self._variable_uses(each)}
 
     def without_unsubscribe_link(self, form: Form) -> list[str]:
-        """The fields of a form that need a link to unsubscribe or to the preferences, but have none."""
+        """The body fields that need a link to unsubscribe or to the preferences, but have none."""
         fields = form.fields().items() if form.unsubscribes_by_link else ()
         return [
             name
@@ -228,7 +228,10 @@ class TemplateReader:
 
 
 def check_partial(source: str) -> list[Fault]:
-    """Errors in a single partial. The partials that it includes may be stored later."""
+    """Find errors in a partial: a shared template that others include.
+
+    The partials that it includes itself need not exist, because they may be stored later.
+    """
     message = _NUL if "\0" in source else None
     try:
         Engine(undefined="chainable").compile(source, html=True)
@@ -263,7 +266,7 @@ def field_path(locale: str, channel: Channel, field: str) -> str:
 
 
 def uses_partials(source: str) -> bool:
-    """Whether a source loads partials while it is rendered."""
+    """Whether a template source loads other templates (partials) while it is rendered."""
     return _USES_PARTIAL.search(source) is not None
 
 

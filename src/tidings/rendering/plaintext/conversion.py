@@ -80,7 +80,10 @@ def text_from_rendered_html(html: str) -> str:
 
 @dataclass(slots=True)
 class _Table:
-    """An open HTML table: its columns with a heading, the `last` of them, and `marks` for empty cells."""
+    """Tracks the columns of an HTML table while it is converted to plain text.
+
+    `headed` are the columns with a heading, and `last` is the last of them. `marks` stand for empty cells.
+    """
 
     headed: set[int] = field(default_factory=set)
     last: int = 0

@@ -12,9 +12,10 @@ _DIGITS = re.compile(r"[\d}][\d{]")
 
 @dataclass(slots=True)
 class _Block:
-    """An open `if` or `for`, with the number of `texts` before it, and the elements that are open around it.
+    """Tracks the white space around an open `if` or `for` of a template while plain text is written.
 
-    The gaps are those before it, after its branches, and that its first word needs.
+    `texts` counts the texts before it, and `elements` are the HTML elements that are open around it. The gaps
+    are the white space before it, after its branches, and that which its first word needs.
     """
 
     texts: int
@@ -119,7 +120,10 @@ class TextWriter:
             self._require_written_gap(Gap.SPACE)
 
     def _require_written_gap(self, gap: Gap) -> None:
-        """Mark the text as not `exact`, unless every branch has already written this much white space."""
+        """Check that every branch of the template has written at least the white space `gap` by now.
+
+        If not, `exact` becomes false: for some values, the plain text would not match the HTML.
+        """
         self.exact &= gap <= self._gap
         for block in self._blocks:
             if block.texts == self._texts:

@@ -43,7 +43,10 @@ class ProviderReport(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class WorkerReport(HeldMessages, frozen=True, kw_only=True):
-    """All providers of a channel, in the order of the worker's providers file."""
+    """One worker's health report on its providers, which it shares with others through Redis.
+
+    `providers` are in the order of its providers file. The inherited fields say which messages it holds.
+    """
 
     worker: str
     providers: list[ProviderReport]

@@ -57,7 +57,7 @@ class ChannelProviders:
         self._consuming_since = monotonic()
 
     async def read(self) -> ChannelStates:
-        """The state from all workers; without Redis, from this one only."""
+        """Read the providers' health, merged over all workers; without Redis, from this worker only."""
         own = build_worker_report(self._worker, self._routes, self._file)
         try:
             others = [one for one in await self._exchange.read() if one.worker != self._worker]

@@ -89,7 +89,9 @@ class PostgresConsumer:
                 return
 
     async def _claim_messages(self, session: ConsumerSession) -> float:
-        """Claim messages for the free slots, in full batches only, even if slots are freed singly.
+        """Claim messages and start their handlers, once there are free slots for a whole list of `longest`.
+
+        This keeps the lists long, even if slots are freed one by one.
 
         Returns the seconds until the next poll.
         """
@@ -117,7 +119,7 @@ class PostgresConsumer:
 
 
 async def _wait_for_work(session: ConsumerSession, seconds: float) -> bool:
-    """Wait for a notification, or for this time and then for work. False if the queue stays idle."""
+    """Wait for a wake-up, or for `seconds` and then poll for messages. False if the queue stays idle."""
     idle_at = monotonic() + _KEEP_SESSION
     while True:
         with suppress(TimeoutError):

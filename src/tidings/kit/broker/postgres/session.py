@@ -145,7 +145,7 @@ class ConsumerSession:
             self.wake.set()
 
     def _queue_settlement(self, seq: int, delivery: Delivery, settlement: Settlement) -> asyncio.Future[bool]:
-        """Settle with the next batch. The result is False if the session ends before that."""
+        """Queue a settlement for the next batched write. The result is False if the session ends first."""
         if not self._written.done():
             self._due.append((seq, delivery, settlement))
             self.wake.set()
@@ -210,15 +210,16 @@ async def open_connection(url: str, name: str) -> AsyncIterator[Connection]:
 
 
 async def prepare_connection(connection: Connection, *, seconds: float) -> None:
-    """Set up a new connection, whose statements may take so many seconds."""
+    """Create the broker's tables if they are missing, and set the connection's timeouts to `seconds`."""
     await ensure_schema(connection)
     await connection.execute(broker_limits_sql(seconds))
 
 
 async def check_publishing(connection: Connection, *, always_writes: bool = False) -> None:
-    """Raise unless a message can be committed. No consumer sees it.
+    """Check that publishing works, by inserting and deleting a test message that no consumer sees.
 
-    To spare the disk of an idle server, it is only written by default if a standby has to confirm it.
+    To spare the disk of an idle server, the row is only written with `always_writes`, or if a standby has to
+    confirm it.
     """
     await connection.execute(
         f"""

@@ -74,7 +74,9 @@ async def count_consumers(connection: Connection, queue: str) -> int:
 
 
 async def plan_once(connection: Connection) -> None:
-    """Have each statement planned only once, for a table that may be empty now and huge in a second.
+    """Make this session reuse generic query plans with index scans.
+
+    The message table may be empty when a statement is planned, and huge a second later.
 
     Plain index scans also mark the entries of deleted rows, and then skip them until the next vacuum.
     """
@@ -164,9 +166,10 @@ async def requeue(connection: Connection, owner: int, seqs: Sequence[int]) -> No
 
 
 async def delay(connection: Connection, owner: int, waits: Sequence[tuple[int, float, int, int]]) -> None:
-    """Hide messages for a while.
+    """Return messages to their queue, to be delivered after a delay.
 
-    Each is a seq, the seconds, the number of its next attempt, and the returns that it keeps.
+    Each of the `waits` has the row's `seq`, the delay in seconds, the number of the next attempt, and the
+    redelivery count.
     """
     seqs, seconds, attempts, returns = zip(*waits, strict=True)
     await connection.execute(
@@ -189,7 +192,7 @@ async def delay(connection: Connection, owner: int, waits: Sequence[tuple[int, f
 async def dead_letter(
     connection: Connection, owner: int, failed_queue: str, letters: Sequence[tuple[int, dict[str, str]]]
 ) -> None:
-    """Move messages to the failed queue. Each is a seq and its new headers."""
+    """Move messages to the failed queue. Each is given as its row's `seq` and its new headers."""
     await connection.execute(
         """
         WITH moved AS (

@@ -58,7 +58,7 @@ class RabbitBroker(Broker):
         return consumer
 
     async def delayed(self, queue: str) -> int:
-        """The messages in the waiting queues of this topology's delays."""
+        """Count the messages that wait in delay queues before they return to `queue`."""
         self._layout.route(queue)
         tiers = [
             await self._publisher.inspect(waiting_queue(queue, one)) for one in self._layout.tiers[queue]

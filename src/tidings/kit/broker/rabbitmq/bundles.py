@@ -73,7 +73,11 @@ def _encode_bundle(members: Sequence[Message]) -> Message:
 
 @dataclass(slots=True, eq=False)
 class _PendingBundle:
-    """A bundle whose messages are being handled. `original` changes if the broker redelivers the bundle."""
+    """A bundle (one RabbitMQ message that contains several of ours) that is not acknowledged yet.
+
+    `settled` collects the handlers' decisions until there are as many as `members`. `original` changes if the
+    broker redelivers the bundle.
+    """
 
     id: str
     original: ReceivedMessage
@@ -82,7 +86,7 @@ class _PendingBundle:
 
 
 class BundleTracker:
-    """Has the messages of bundles handled, and settles a bundle when all its messages are finished.
+    """Passes each message of a bundle to the handler, and settles the bundle when all are finished.
 
     So if this process dies, the broker delivers the whole bundle again.
     """
@@ -101,7 +105,11 @@ class BundleTracker:
     async def start_bundle(
         self, original: ReceivedMessage, bundle: Delivery, members: Sequence[Delivery], *, returns: int
     ) -> None:
-        """Start handlers for the messages of a bundle that has returned to its queue so many times."""
+        """Start handlers for the messages in a bundle, unless this consumer has started them before.
+
+        `returns` counts the bundle's redeliveries. After more than one, its messages are published separately
+        instead.
+        """
         known = self._pending.get(bundle.message.id)
         if known is not None:
             known.original = original
@@ -125,7 +133,11 @@ class BundleTracker:
         return asyncio.create_task(self._settle_if_complete(pending)) if is_complete else None
 
     async def _settle_if_complete(self, pending: _PendingBundle) -> bool:
-        """Settle a finished bundle. Always True: if the link is lost, the run keeps the settlements."""
+        """Acknowledge or requeue a bundle at RabbitMQ, if handlers have finished all the messages in it.
+
+        This always returns True, so that the caller need not keep the settlements. If the connection is lost,
+        they stay in `pending` until the bundle is redelivered.
+        """
         is_complete = len(pending.settled) == pending.members
         if is_complete and await self._settler.settle(pending.original, pending.settled):
             self._pending.pop(pending.id, None)
@@ -142,7 +154,7 @@ class BundleSizes:
         self._latest: deque[tuple[int, int]] = deque(maxlen=_REMEMBERED)
 
     def add(self, published: int, messages: int) -> None:
-        """Record that so many `messages` were packed into `published` RabbitMQ messages."""
+        """Record a publish: `messages` counts ours, and `published` the RabbitMQ messages that held them."""
         self._latest.append((published, messages))
 
     def estimate_counts(self, counts: QueueCounts) -> QueueCounts:

@@ -11,7 +11,7 @@ from tidings.kit.broker.port import BrokerUnavailable
 
 @asynccontextmanager
 async def errors_as_unavailable(operation: str, limit: float) -> AsyncIterator[None]:
-    """Turn every error of the broker or the connection into one, and also a timeout after `limit` seconds.
+    """Raise `BrokerUnavailable` for broker and connection errors in the block, or after `limit` seconds.
 
     Raises:
         BrokerUnavailable: its message contains the operation and the cause.

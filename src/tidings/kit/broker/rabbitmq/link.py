@@ -53,7 +53,7 @@ class _SettledTags:
         self._later: set[int] = set()
 
     def merge_acknowledgements(self, settled: Sequence[Acknowledgement]) -> list[Acknowledgement]:
-        """The same settlements in fewer frames."""
+        """Combine consecutive acknowledgements into one AMQP frame. The others stay separate."""
         self._later.update(one.delivery_tag or 0 for one in settled)
         while self._all_until + 1 in self._later:
             self._all_until += 1

@@ -73,9 +73,9 @@ class Publisher:
         )
 
     async def _get_or_open_link(self, operation: str) -> Link:
-        """The link, after waiting for it within the limit.
+        """Return the open connection to RabbitMQ, or connect within the publisher's time limit.
 
-        After that, connecting continues for the next call.
+        After a timeout, connecting continues in the background for the next call.
         """
         if self._link is not None and not self._link.lost.is_set():
             return self._link
@@ -107,7 +107,10 @@ class Publisher:
 
 
 async def _publish(channel: Channel, route: Destination, message: WireMessage) -> None:
-    """Return when the message is confirmed. That makes it needless to `wait` until it is written."""
+    """Publish one message, and wait for the broker's confirmation.
+
+    The confirmation makes it needless to `wait` until the message is written to the socket.
+    """
     await channel.basic_publish(
         message.body,
         exchange=route.exchange,

@@ -81,7 +81,7 @@ class MessageSettler:
             return False
 
     async def continue_delay(self, original: ReceivedMessage, delivery: Delivery, not_before: float) -> bool:
-        """Send a message that left a waiting queue too early to the next one."""
+        """Move a message that has left a delay queue, but is not due yet, to the next delay queue."""
         return await self._publish_copies_and_acknowledge(
             original, [self._delayed_copy(delivery, not_before)]
         )
@@ -112,7 +112,7 @@ class MessageSettler:
                 return None
 
     def _delayed_copy(self, following: Delivery, not_before: float) -> _Copy:
-        """A copy that waits, and comes back as the `following` delivery."""
+        """Build the route and the message to publish, so that `following` is delivered at `not_before`."""
         seconds = not_before - time.time()
         if seconds > 0:
             route = self._layout.waiting_route(following.queue, seconds)
@@ -151,7 +151,7 @@ class MessageSettler:
 
 
 async def _acknowledge(original: ReceivedMessage, *, requeue: bool = False) -> bool:
-    """Acknowledge the original, or return it to the queue."""
+    """Acknowledge a received RabbitMQ message, or return it to its queue."""
     link = original.link
     incoming = original.incoming
     if link.lost.is_set():

@@ -32,7 +32,7 @@ class Destination:
 
 
 class Layout:
-    """The names of a topology on RabbitMQ."""
+    """The names of the exchanges, queues and routing keys that a topology has on RabbitMQ."""
 
     def __init__(self, topology: BrokerTopology) -> None:
         self.direct = f"{topology.namespace}.direct"
@@ -69,7 +69,7 @@ class Layout:
         return _FAILED_LENGTH if queue == self.failed_queue else _WORK_LENGTH
 
     def waiting_route(self, queue: str, seconds: float) -> Destination:
-        """The route for waiting `seconds`, or the longest part of it that one waiting queue covers.
+        """The route into the delay queue with the longest delay that does not exceed `seconds`.
 
         If the wait is shorter than every delay, this is the shortest one.
         """

@@ -33,7 +33,7 @@ class Field:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sample:
-    """An example. It has a title if there are several."""
+    """An example body on the API reference page. It has a title if there are several."""
 
     title: str
     text: str
@@ -151,7 +151,7 @@ def _parse_operation(
 
 
 def _bodies_to_send(bodies: Sequence[BodyShape]) -> list[tuple[str, tuple[str, str] | None]]:
-    """The examples of a body with their titles. Of those without a title, only the first is shown."""
+    """The example request bodies to show, with their titles. Only the first may lack a title."""
     samples = next(((body.media_type, body.samples) for body in bodies if body.samples), None)
     if samples is None:
         return [("", None)]

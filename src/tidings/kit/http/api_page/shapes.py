@@ -15,7 +15,7 @@ LONGEST_ENUM = 8
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """A part of a type's name. `anchor` is the type's place on the page."""
+    """A piece of a type's name on the API reference page. With an `anchor`, it links to a definition."""
 
     text: str
     anchor: str | None = None
@@ -54,7 +54,7 @@ def _describe_simple_type(schema: Schema) -> str:
 
 
 def without_null(schema: Schema) -> Schema:
-    """The same schema for places where null is impossible, such as a query."""
+    """Remove null from a JSON Schema's alternatives, for places where it is impossible, such as a query."""
     match schema:
         case {"oneOf": [*options], **rest}:
             return {**rest, "oneOf": [option for option in options if option != {"type": "null"}]}
@@ -62,7 +62,7 @@ def without_null(schema: Schema) -> Schema:
 
 
 def limits_of(schema: Schema) -> list[str]:
-    """The other conditions for a value, one phrase each."""
+    """Describe a JSON Schema's length, range, pattern and default in words, with one phrase for each."""
     phrases = [
         _describe_range(schema.get("minLength"), schema.get("maxLength"), "character"),
         _describe_range(schema.get("minItems"), schema.get("maxItems"), "item"),

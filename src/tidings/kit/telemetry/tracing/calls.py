@@ -13,7 +13,7 @@ from tidings.kit.telemetry.tracing.spans import SpanKind, span, tracing
 
 
 def client_trace_configs() -> list[aiohttp.TraceConfig]:
-    """The trace configs for a session; none if tracing is off."""
+    """The aiohttp hooks that record a span for each outgoing HTTP request; none if tracing is off."""
     if tracing.begin is None:
         return []
     config = aiohttp.TraceConfig()

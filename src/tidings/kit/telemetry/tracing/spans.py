@@ -23,7 +23,7 @@ class SpanKind(Enum):
 
 
 class TraceSpan:
-    """A piece of work, for as long as the block runs. This class records nothing."""
+    """A tracing span that lasts as long as its `with` block. This base class records nothing."""
 
     __slots__ = ()
 
