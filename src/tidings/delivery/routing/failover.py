@@ -134,7 +134,7 @@ class FailoverRouter(Generic[Content, Target]):
         first, and alone unless the policy is `FAIL_OVER`.
 
         Raises:
-            Stopped: the `claim` does not allow the send.
+            SendStopped: the `claim` does not allow the send.
         """
         routed = _RoutedMessage(outbound, claim, trace, when_ambiguous)
         if self._is_sandboxed(outbound):
