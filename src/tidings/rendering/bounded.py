@@ -33,10 +33,11 @@ _encode = msgspec.json.Encoder().encode
 
 @dataclass(frozen=True, slots=True)
 class _RenderProfile:
-    """Decides where a template is rendered, and whether recipients can share the result.
+    """The facts that decide whether a template needs a subprocess, and whether its output can be reused.
 
     With variables of up to `max_light_bytes`, it is cheap enough for this process. It `is_personal` if it
-    mentions `PROVIDED` names. Otherwise, recipients with the same variables get the same message.
+    uses variables that Tidings adds for each recipient, such as `unsubscribe_url`. Otherwise, recipients with
+    the same variables get the same message.
     """
 
     max_light_bytes: int

@@ -58,7 +58,10 @@ def max_light_bytes(source: str) -> int:
 
 
 def _is_cheap_tag(code: str, statement: str | None) -> bool:
-    """Whether a tag certainly needs little time and memory. `statement`: its first word, if it is one."""
+    """Whether the `code` in a template's `{{ }}` or `{% %}` certainly needs little time and memory.
+
+    `statement` is the keyword of a `{% %}`, such as `for`, and otherwise None.
+    """
     if statement is not None and statement not in _STATEMENTS:
         return False
     # A value that is stored under a name can grow each time it is stored again.
@@ -70,7 +73,10 @@ def _is_cheap_tag(code: str, statement: str | None) -> bool:
 
 
 def _mask_string(found: re.Match[str]) -> str:
-    """Replace a string literal with a placeholder that only shows whether it is long."""
+    """Replace a string literal in template code, so that the cost estimate does not read it as code.
+
+    The placeholder still shows whether the string is long, because a `join` with a long one is expensive.
+    """
     return "''" if len(found[0]) < SHORT_STRING else "'long'"
 
 

@@ -46,17 +46,19 @@ class SendClaimRequest(ClaimRequest, frozen=True, kw_only=True):
 
     @property
     def may_go_without_redis(self) -> bool:
-        """Whether the message may be sent while Redis is down: only on its first delivery.
+        """Whether the message may be sent while Redis is down, and so cannot rule out a duplicate.
 
-        With `at_most_once` (the policy `give_up`), it must also have been published only once.
+        That is only safe on its first delivery by the broker. If a duplicate is worse than a loss
+        (`at_most_once`), the gateway must also have published it only once.
         """
         return self.kind is DeliveryKind.FIRST if self.at_most_once else self.kind.is_first
 
     @property
     def may_have_begun(self) -> bool:
-        """Whether an earlier delivery of the message may already have sent it to this address or device.
+        """Whether an earlier attempt may already have sent the message to this address or device.
 
-        A retry only counts if there can be several recipients, because another one may have caused it.
+        That is true after a redelivery by the broker. For a retry, it is only true if the message can have
+        several recipients: this one may have succeeded while another caused the retry.
         """
         if self.kind is DeliveryKind.RETRY:
             _, target = self.entry_key

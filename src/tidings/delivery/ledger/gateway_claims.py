@@ -72,7 +72,10 @@ class GatewayClaims:
         return {target: entry.encode() for target, entry in found.items()} if isinstance(found, dict) else {}
 
     def queue_ended_claims(self, changes: Sequence[EntryChange]) -> bool:
-        """Queue the changes that end claims in PostgreSQL for the next request. Returns whether any does."""
+        """Queue the outcomes of sends that were claimed in PostgreSQL, to report them to the gateway.
+
+        Other `changes` are ignored. Returns whether anything was queued.
+        """
         if not self._open:
             return False
         has_ended = False

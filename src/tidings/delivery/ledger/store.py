@@ -76,11 +76,11 @@ class LedgerUnavailable(ConnectionError):
 
 
 class Ledger:
-    """A worker's record of sends in Redis, which prevents duplicates. Concurrent writes share a call.
+    """A worker's record of sends in Redis, which prevents duplicates.
 
-    Writes keep their order. After a timeout, Redis is not called again until the lease could be renewed. With
-    Sentinel or a cluster, that also applies if a server is down, and claims then wait for the failover in
-    both cases.
+    Concurrent writes share a round trip, and keep their order. After a timeout, calls fail immediately until
+    a background heartbeat reaches Redis again. With Sentinel or a cluster, a lost connection has the same
+    effect, and requests to claim a send are retried while a replica takes over.
     """
 
     def __init__(
@@ -107,7 +107,10 @@ class Ledger:
     async def history(
         self, notification_id: UUID
     ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
-        """A notification's sends by address or device, or the outcome if it was cancelled or replaced."""
+        """Read a notification's earlier sends from Redis, by address or device.
+
+        If it was cancelled, or is a digest that was replaced by a new one, this returns that outcome instead.
+        """
         return parse_history(await self.entries(notification_id))
 
     async def entries(self, notification_id: UUID) -> dict[str, bytes]:
@@ -116,14 +119,19 @@ class Ledger:
         return {field.decode(): entry for field, entry in reply.items()}
 
     async def last_lost_at(self) -> datetime:
-        """The latest time at which Redis may have lost a claim that no worker can restore from memory."""
+        """The last time at which Redis may have lost records of sends permanently, such as in a crash.
+
+        Losses that workers can repair from their memory do not count.
+        """
         lost_at = await self._call_redis(self.losses.check_for_losses)
         if lost_at is None:
             raise LedgerUnavailable("Redis has restarted, and some workers have not found it yet")
         return lost_at
 
     async def mark_replaced(self, digest_id: UUID) -> bool:
-        """Block all sends of a digest that is to be rebuilt. Returns False if a send or a cancel was first.
+        """Mark an outdated digest in Redis so that it is never sent, because a new one will replace it.
+
+        Returns False if it is too late: sending has begun, or the digest was cancelled.
 
         Raises:
             LedgerUnavailable: Redis is not responding.
@@ -199,15 +207,19 @@ class Ledger:
     async def release(
         self, notification_id: UUID, target: str, unconfirmed: UnconfirmedSend | None = None
     ) -> None:
-        """Release a claim without a confirmed send. `unconfirmed` is a send that may have arrived."""
+        """Give up this worker's exclusive right to a send that no provider has confirmed.
+
+        If the message may have arrived anyway, pass `unconfirmed`, which is stored for the next attempt.
+        """
         await self.record_and_claim([EntryChange(entry_key_of(notification_id, target), unconfirmed)])
 
     async def _submit_steps(
         self, changes: Sequence[LedgerStep], claims: Sequence[LedgerStep]
     ) -> Sequence[bytes]:
-        """Send changes and claims to Redis, and return its replies to the claims.
+        """Send outcomes of sends (`changes`) and new `claims` to Redis; returns the replies to the claims.
 
-        During a short outage, only the claims are retried.
+        During a short outage, the claims are retried. The changes need no retry, because they are restored
+        from this worker's memory when Redis is back.
         """
         while True:
             try:
@@ -232,7 +244,10 @@ class Ledger:
         return known if isinstance(known, UnconfirmedSend) else Claim.GRANTED
 
     def abandon(self, entry_key: EntryKey, unconfirmed: UnconfirmedSend) -> None:
-        """Leave a claim as a dead process would: the send was interrupted, and the body may have arrived."""
+        """Give up the claim of an interrupted send, and note that the message may have arrived.
+
+        This only changes the worker's memory. Redis is updated with the next call to it.
+        """
         self._local.end_claim(entry_key, unconfirmed)
         # Redis still has the claim, which would make other workers wait.
         self._needs_restore = True
@@ -263,7 +278,11 @@ class Ledger:
         return [list(islice(replies, len(steps))) for steps in changes]
 
     async def _run_script(self, steps: Sequence[LedgerStep]) -> list[bytes]:
-        """Run the ledger's Lua script, and detect from its call counter whether Redis has lost writes."""
+        """Apply ledger operations in Redis with one Lua script, and return their replies.
+
+        Redis counts this worker's calls. If the count has not risen, Redis has lost writes, and the worker's
+        entries are marked to be written again.
+        """
         try:
             replies, calls = await self._script(steps)
         except CONNECTION_ERRORS:
@@ -279,9 +298,10 @@ class Ledger:
         return replies
 
     async def _restore_entries(self) -> None:
-        """Write the entries of this process again, the newest first, because Redis may lack them.
+        """Rewrite this worker's claims and sends from memory to Redis, which may have lost them.
 
-        This happens during a call, so no other step of this process can change an entry before it is written.
+        The newest go first. This runs inside a batch of writes, so no other write of this worker can change
+        an entry before it is restored.
         """
         self._needs_restore = False
         self._announced_at = -inf
@@ -300,7 +320,7 @@ class Ledger:
         await check_writes(self._redis)
 
     async def renew_lease(self) -> None:
-        """Renew the lease of this process, and write entries again that Redis lacks."""
+        """Renew the Redis key that shows that this worker is alive, and restore entries that Redis lost."""
         with suppress(*UNREACHABLE):
             node_keys = None
             with suppress(ResponseError):  # a full Redis responds, so nothing waits for it
@@ -313,9 +333,10 @@ class Ledger:
                 self._announced_at = monotonic()
 
     async def _check_primaries(self, cluster: Cluster) -> list[str]:
-        """Detect data loss on each primary of a cluster, by renewing a key that should still exist there.
+        """Detect data loss on each primary of a Redis cluster, and restore this worker's entries after it.
 
-        The lease only shows the losses of one primary. Returns the presence key of each.
+        The worker keeps a canary key on every primary, because its lease is stored on only one. Returns, for
+        each primary, the key under which workers announce that they are alive.
         """
         node_keys = list(await primaries_by_presence_key(cluster))
         canaries = [f"{key}:{self._owner}" for key in node_keys]
@@ -329,7 +350,7 @@ class Ledger:
         return node_keys
 
     async def keep_lease(self) -> None:
-        """Renew the lease until this is cancelled."""
+        """Keep renewing the Redis key that shows that this worker is alive, until the task is cancelled."""
         while True:
             is_at_risk = self._needs_restore or monotonic() - self._changed_at < AT_RISK_SECONDS
             is_urgent = is_at_risk or self._outage.is_unresponsive
@@ -343,7 +364,10 @@ class Ledger:
             await self.renew_lease()
 
     def _seconds_until_renewal(self) -> float:
-        """Seconds until the lease has to be renewed. Recent writes postpone that, because they renew it."""
+        """Seconds until this worker must renew its lease, the Redis key that shows that it is alive.
+
+        Recent writes postpone that, because each write renews the lease too.
+        """
         return min(self._changed_at + FAST_RENEW_SECONDS, self._announced_at + RENEW_SECONDS) - monotonic()
 
     async def end_lease(self) -> None:
@@ -357,7 +381,7 @@ class Ledger:
 
 @asynccontextmanager
 async def open_ledger(redis: Redis, *, outage_timeout: float | None = None) -> AsyncIterator[Ledger]:
-    """A ledger whose lease is renewed for as long as the block runs.
+    """Open a worker's record of sends in Redis, and keep its claims alive while the `with` block runs.
 
     If Redis cannot be reached, a send waits for at most `outage_timeout` seconds; by default, as long as a
     restart or a failover takes.

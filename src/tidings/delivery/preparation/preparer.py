@@ -74,11 +74,11 @@ class MessagePreparer(Generic[Content, Target]):
         looked_up: Contact | Failed | Retry | None = None,
         is_begun: bool = False,
     ) -> PreparedSends[Content, Target] | Outcome:
-        """Compose the messages, or return the reason why nothing may be sent `at` that time.
+        """Check a notification and render its messages, or return why it may not be sent `at` that time.
 
-        Frequency caps count the message, unless `counts` is false. `contact` replaces the stored one.
-        `looked_up` is the result of the look-up, if that was just made. `is_begun`: an earlier attempt may
-        have arrived.
+        It counts towards the user's frequency caps, unless `counts` is false. `contact` is used instead of
+        the user's stored details. `looked_up` saves fetching those details if the caller just did. `is_begun`
+        means that an earlier attempt may have arrived, so a digest must not be replaced by a new one.
         """
         if message.expires_at is not None and message.expires_at <= at:
             trace.note(Step.EXPIRY, Verdict.STOPPED, f"at {format_time(message.expires_at)}")
@@ -330,9 +330,10 @@ def _trace_outcome(trace: Trace, step: Step, outcome: StopOutcome) -> StopOutcom
 
 
 def _narrow_to_target(contact: Contact, key: str) -> Contact:
-    """Copy a contact with only the device or chat destination `key`, to detect changes that affect it.
+    """Copy a contact, keeping only the device or chat destination that the send `key` goes to.
 
-    The others are left out, because sends of the same message may have removed them.
+    Comparing such copies shows whether the user has changed while the send waited. Other devices must not
+    count, because other sends of the same message may have removed them.
     """
     # The key of a repeated push continues after the id.
     tokens = [one for one in contact.tokens if key.startswith(str(one.id))]

@@ -16,10 +16,10 @@ _LOST: Final = "Their delivery reports and opt-outs are lost"
 
 
 class RejectedWebhooks:
-    """The webhooks that this process has rejected within a day.
+    """Counts the provider webhooks that this process has rejected within a day, for `tidings doctor`.
 
-    An accepted webhook does not end a finding: a provider can have one address for reports, and another one
-    for replies.
+    A later valid webhook does not clear the count: a provider may post delivery reports and replies to
+    different URLs, of which only one works.
     """
 
     def __init__(self) -> None:
@@ -33,11 +33,11 @@ class RejectedWebhooks:
         self._invalid.note(provider, mask_address(reason[:DETAIL_CHARS]))
 
     def count_unrecognised(self, provider: str, expected: str) -> None:
-        """Count a verified webhook that is neither a report nor a reply."""
+        """Count a provider's authentic webhook that contains neither a delivery report nor a user's reply."""
         self._unrecognised.note(provider, expected)
 
     def count_unknown(self, name: str) -> None:
-        """Count a request for a name that has no webhook."""
+        """Count a webhook request whose URL names a provider for which no webhook is configured."""
         if _NAME.fullmatch(name):
             self._unknown.note(name)
 

@@ -30,7 +30,9 @@ class Reporter:
         self._timer = DeadlineTimer(self._release_held_events)
 
     async def report(self, *events: StatusEvent, can_wait: bool = False) -> None:
-        """Report events. If they `can_wait`, they are held until the report is nearly full.
+        """Publish status events for the gateway, and return once the broker has stored them.
+
+        With `can_wait`, they wait briefly for other events, so that more share one broker message.
 
         Raises:
             BrokerUnavailable: the events are not durable, so their messages must not be settled.

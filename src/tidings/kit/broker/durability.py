@@ -13,7 +13,8 @@ RETRY_SECONDS: Final = 1.0
 def confirm_acknowledgements(handler: Handler, barrier: CommitBarrier) -> Handler:
     """Wrap a handler, so that it acknowledges messages only once PostgreSQL's standby has earlier commits.
 
-    `handler` may only have found its work done, by a commit that a failover would lose.
+    A handler may skip a message because another commit has already done its work. If a failover lost that
+    commit after the acknowledgement, the work would never be repeated.
     """
 
     async def handle(delivery: Delivery) -> Settlement:

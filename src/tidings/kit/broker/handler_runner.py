@@ -124,7 +124,10 @@ class HandlerRunner:
             sent.cancel()
 
     def _start_or_defer_suspect(self, suspect: _PendingMessage) -> None:
-        """Start a message that may have crashed consumers, or delay it if the quarantine is full."""
+        """Handle a suspected poison message in a task of its own, or return it to the broker with a delay.
+
+        It is delayed if no handler is free, or if too many other suspects are being handled.
+        """
         returns = suspect.delivery.returns
         if self._active < self._slots and QUARANTINE.admit(suspect, returns):
             self._pending.setdefault(suspect.key, suspect)
@@ -178,7 +181,11 @@ class HandlerRunner:
     def _retry_after_handler_error(
         self, left: Sequence[_PendingMessage], bug: BaseException, *, alone: bool
     ) -> None:
-        """Retry a single message later. Try each message of a list alone, so that only the cause waits."""
+        """Retry the unsettled messages of a handler that raised an exception.
+
+        A message that was handled `alone` is delayed, or rejected after too many attempts. Messages of a
+        batch are handled again separately, so that only the one that caused the error is delayed.
+        """
         if alone and left:
             delivery = left[0].delivery
             known = {"message_id": delivery.message.id, "attempt": delivery.attempt}

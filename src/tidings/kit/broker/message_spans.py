@@ -47,10 +47,10 @@ class _ProcessingSpan:
 
 
 class TracedBroker(Broker):
-    """A broker whose messages are recorded as spans.
+    """Wraps a broker to record a tracing span for each message that is published or handled.
 
-    `system` is its name in the conventions. `routes` contains the routes into its queues (`exchange:key`) if
-    they differ from the queues' names.
+    `system` is the broker's name in OpenTelemetry, such as `rabbitmq`. `routes` maps a queue to the
+    destination that spans show (`exchange:key`), if that differs from the queue's name.
     """
 
     def __init__(self, broker: Broker, system: str, routes: Mapping[str, str]) -> None:
@@ -67,9 +67,10 @@ class TracedBroker(Broker):
     async def consume_lists(
         self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = MAX_LIST_SIZE
     ) -> Consumer:
-        """Consume a queue, and record a span for each message in its own trace, even hours later.
+        """Consume a queue in batches, and record a span for each message in its publisher's trace.
 
-        All spans of a list are active in its handler, so that shared calls are linked to each.
+        That also applies to a message that has waited for hours. The spans of a batch are all active in the
+        handler, so that a call made for the whole batch is linked to each.
         """
         route = self._routes.get(queue, queue)
         source = route if route.endswith(queue) else f"{route}:{queue}"

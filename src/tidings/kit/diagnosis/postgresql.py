@@ -71,7 +71,10 @@ def database_checks(
 
 
 def dead_messages_check(broker_url: str) -> DiagnosticCheck:
-    """A check for a transaction that keeps deleted messages in the table of the PostgreSQL broker."""
+    """Build a check that warns if an old transaction slows down the PostgreSQL broker.
+
+    Such a transaction keeps vacuum from removing the rows of deleted messages.
+    """
     subject = Subject(Area.BROKER, "deleted messages")
 
     async def examine() -> Iterable[Finding]:
@@ -123,7 +126,11 @@ async def _check_synchronous_commit(database: Database) -> Finding:
 
 
 def _check_replicas(row: asyncpg.Record) -> Iterable[Finding]:
-    """Warn about asynchronous replicas. Without `pg_read_all_stats`, roles only see that one exists."""
+    """Warn that PostgreSQL's replicas are asynchronous, so that a failover would lose the last commits.
+
+    A database role without `pg_read_all_stats` cannot tell a replica from a running backup. The warning then
+    says so.
+    """
     count = row["replicas"]
     if not count:
         return

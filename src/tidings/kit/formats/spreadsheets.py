@@ -40,7 +40,10 @@ def cell(value: object) -> str:
 
 
 def with_digits_kept(value: object) -> object:
-    """The value, marked as text if a spreadsheet would change its digits. Programs do not expect the mark."""
+    """Prefix a text such as `007` with `'`, so that a spreadsheet does not read it as another number.
+
+    Only use this in files for people, because a program would read the `'` as part of the value.
+    """
     return f"'{value}" if isinstance(value, str) and _CHANGED_NUMBER.fullmatch(value) else value
 
 

@@ -65,7 +65,8 @@ def confirm_writes(app: ASGIApp, barrier: CommitBarrier) -> ASGIApp:
 def _needs_barrier(scope: HTTPScope, status: int) -> bool:
     """Whether a response has to wait until PostgreSQL's standby has all earlier commits.
 
-    It has to if its status means that this request, or an earlier attempt of it, may have written.
+    It has to if its status implies that this request or an earlier attempt succeeded, such as a 200, or a 404
+    for a repeated DELETE. Otherwise a failover could undo a change that the caller relies on.
     """
     has_route = "route_handler" in scope
     if not has_route or NO_BARRIER in scope["route_handler"].opt or NO_BARRIER in scope["state"]:

@@ -98,13 +98,16 @@ def _invalid_request_error(error: msgspec.ValidationError, kind: object, subject
 
 
 def is_read_quickly(body: bytes) -> bool:
-    """Whether `msgspec` reads all numbers in a time that grows only with the length."""
+    """Whether `msgspec` can decode a JSON body quickly: it is slow with many numbers such as `1e300`."""
     # Text can look the same. Its numbers are then read more slowly.
     return len(body) <= _SHORT or _chunks_with_commas(body).translate(_FORM, b"+").count(b"0e000") < _MANY
 
 
 class JsonRequest(Request[Any, Any, State]):
-    """A request whose JSON is read by `decode_json`. Other spellings of a value are converted."""
+    """An HTTP request that decodes its JSON body within limits, and normalises it for the route.
+
+    Values that clients may write in several ways are converted to the form that the route's type expects.
+    """
 
     def __init__(self, scope: Scope, receive: Receive = empty_receive, send: Send = empty_send) -> None:
         restore_slashes(scope)

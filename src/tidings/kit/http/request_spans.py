@@ -17,7 +17,10 @@ UNTRACED = ("/health", "/metrics")
 
 
 def trace_requests(app: ASGIApp) -> ASGIApp:
-    """Middleware for a service that records spans. It must surround all middleware that uses the trace."""
+    """Middleware that records a tracing span for each HTTP request.
+
+    It must run before any middleware that uses the trace.
+    """
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != ScopeType.HTTP or scope["path"].startswith(UNTRACED):

@@ -23,7 +23,10 @@ def codec_for(charset: str) -> str | None:
 
 
 def decode(data: bytes, codec: str, errors: str) -> str:
-    """Like `bytes.decode`, but half a surrogate pair is an error in UTF-7 too."""
+    """Decode bytes of an email, and treat a lone surrogate in UTF-7 as a decoding error.
+
+    `bytes.decode` would let it through, and the text could then not be encoded as UTF-8.
+    """
     text = data.decode(codec, errors)
     if codec == "utf_7":
         return text.encode("utf-16-le", "surrogatepass").decode("utf-16-le", errors)

@@ -140,7 +140,7 @@ def check_headers(headers: Mapping[str, str]) -> dict[str, str]:
 
 
 def check_filename(filename: str) -> None:
-    """Check a file name. Every script is permitted.
+    """Check the length of an attachment's name, and reject control characters. Any alphabet is allowed.
 
     Raises:
         ValueError: the message is for the caller.

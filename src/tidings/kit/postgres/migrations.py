@@ -83,7 +83,10 @@ log = structlog.get_logger(__name__)
 
 
 class MissingMigrations(NamedTuple):
-    """The names of the migrations that a schema lacks. Its indexes are only listed once it has them all."""
+    """The names of the migrations and indexes that a database schema lacks.
+
+    Indexes are built after the migrations, so `indexes` is empty while any migration is missing.
+    """
 
     migrations: list[str]
     indexes: list[str]

@@ -37,12 +37,11 @@ end $$
 
 
 def pool_limits_sql(min_timeout: float, *, local: bool = False) -> str:
-    """SQL that sets the timeouts for a service's pooled connections.
+    """SQL that sets the server's statement and idle timeouts for a service's pooled connections.
 
-    With `local`, they end with the transaction, which a pooler requires.
-
-    Requests and long jobs share these sessions, so this is the limit of the longest job. `Database` cancels
-    each statement at its own limit, which costs no round trip before.
+    Requests and background jobs share these connections, so the timeouts fit the longest job. The client
+    enforces shorter limits by cancelling a statement, which saves a round trip to set them. With `local`, the
+    timeouts only last for the transaction, as a pooler such as PgBouncer requires.
     """
     seconds = max(LONGEST_USE, min_timeout)
     return _limits_sql(statement=seconds, idle=seconds, local=local)
@@ -62,7 +61,10 @@ def migration_limits_sql(*, local: bool) -> str:
 
 
 def application_limits_sql(seconds: float) -> str:
-    """SQL that sets one transaction's timeouts in an application's database, except its `lock_timeout`."""
+    """SQL that sets statement and idle timeouts for one transaction of the outbox relay.
+
+    The relay works in an application's own database, whose `lock_timeout` stays unchanged.
+    """
     return _timeouts_sql(statement=seconds - 1, idle=seconds, scope="local")
 
 

@@ -26,7 +26,11 @@ class CallKind:
     remedy: str
 
     def failed(self, reason: str, *, outage: bool = False) -> None:
-        """Count a failure. An `outage` counts once a minute, so that a restart causes no finding."""
+        """Count a failed call, so that `tidings doctor` can report repeated failures.
+
+        With `outage` (the dependency is down), at most one failure a minute counts, so that a short restart
+        is not reported.
+        """
         if (failures := current_failures.get()) is not None:
             times, _ = failures.get(self, (deque[float](maxlen=FAILURES_NEEDED), ""))
             if not (outage and times and monotonic() - times[-1] < OUTAGE_SECONDS):

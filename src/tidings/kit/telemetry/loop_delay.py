@@ -29,7 +29,7 @@ log = structlog.get_logger(__name__)
 
 @contextmanager
 def watching_loop() -> Iterator[None]:
-    """Measure the running loop of the main thread, for as long as the block runs."""
+    """Measure delays of the main thread's event loop and log their causes, while the `with` block runs."""
     monitor = _LoopDelayMonitor(asyncio.get_running_loop())
     before = signal.signal(signal.SIGALRM, monitor.record_blocking_stack)
     timer = signal.getitimer(signal.ITIMER_REAL)

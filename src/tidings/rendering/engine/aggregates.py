@@ -79,7 +79,10 @@ def _is_misread(name: str, items: object = None, *given: object, **named: object
 
 
 def _sort_keys(column: list[object], *, case_sensitive: bool, exact: bool) -> list[tuple[object, ...]]:
-    """Keys that order nulls before numbers, and those before texts. With `exact`, 1.1 and 1.10 differ."""
+    """Build a sort key for each value: nulls come first, then numbers, then texts.
+
+    With `exact`, equal numbers that are written differently, such as 1.1 and 1.10, get different keys.
+    """
     has_only_numbers = _has_only_numbers(column)
 
     def key(value: object) -> tuple[object, ...]:

@@ -129,11 +129,11 @@ class Engine:
             self._environment.remove_template(partial)
 
     def render(self, name: str, variables: Mapping[str, Any], locale: str = "en") -> str:
-        """Render a compiled source. Filters write values for `locale`, and None becomes an empty text.
+        """Render a compiled template. Numbers and dates are formatted for `locale`; None prints nothing.
 
         Raises:
             EngineError: a value is missing or invalid, or a limit is exceeded.
-            WrappedValuesNeeded: the source must be rewritten to handle `Cell` values.
+            WrappedValuesNeeded: the template must be compiled again with support for spreadsheet cells.
         """
         self._budget.left = MAX_OUTPUT
         self._filters.set_locale(locale)

@@ -165,9 +165,9 @@ class _Translator:
         return f"{{% if {test} %}}"
 
     def _open_section(self, token: Token, call: Call, path: object) -> str:
-        """Translate `{{#with user}}`, and Postmark's `{{#user}}` and `{{^user}}`.
+        """Translate `{{#with user}}`, or Postmark's `{{#user}}` or negated `{{^user}}`, to an `{% if %}`.
 
-        Inside, names belong to the value.
+        Inside the block, a variable such as `name` then means `user.name`.
         """
         if not isinstance(path, str) or not path:
             raise self._reject_block(token, call, f"{token.as_written} is not translated")
@@ -179,9 +179,9 @@ class _Translator:
         return f"{{% if {'not ' if inverted else ''}{value_path.or_default()} %}}"
 
     def _scope_inside(self, value_path: ValuePath, path: str, nothing: str | None = None) -> NameScope:
-        """The name scope inside a block that makes a value its context, such as `{{#with user}}`.
+        """Build the scope that resolves variable names inside a block such as `{{#with user.address}}`.
 
-        For Postmark, `../` leaves one step of the path, otherwise the whole block.
+        In Postmark's dialect, `../` then means `user`. In the others, it means the scope around the block.
         """
         outside = self.scope
         steps = len([step for step in path.split(".") if step not in {"", "this"}]) if ".." not in path else 1
@@ -306,7 +306,10 @@ def _guess_singular(plural: str) -> tuple[str, ...]:
 
 
 def _escape_delimiters(text: str) -> str:
-    """Escape `{{`, `{%` and `{#` in literal text. Before an id in a style sheet, a space does that."""
+    """Escape `{{`, `{%` and `{#` in literal text, so that they are not read as template syntax.
+
+    In CSS such as `{#header`, a space is inserted after the brace instead.
+    """
     escaped = _ID.sub("{ #", text)
     for begin in ("{{", "{%", "{#"):
         escaped = escaped.replace(begin, f'{{{{ "{begin}" }}}}')

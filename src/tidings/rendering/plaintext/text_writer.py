@@ -12,10 +12,11 @@ _DIGITS = re.compile(r"[\d}][\d{]")
 
 @dataclass(slots=True)
 class _Block:
-    """Tracks the white space around an open `if` or `for` of a template while plain text is written.
+    """The state of an open `if` or `for`, to check white space when an HTML template becomes plain text.
 
-    `texts` counts the texts before it, and `elements` are the HTML elements that are open around it. The gaps
-    are the white space before it, after its branches, and that which its first word needs.
+    `texts` counts the pieces of text written before the block, and `elements` are the HTML elements open
+    around it. `gap_before` is the white space before the block, `gap_after` the least that any branch ends
+    with, and `gap_needed` what must precede its first word.
     """
 
     texts: int
@@ -27,11 +28,12 @@ class _Block:
 
 
 class TextWriter:
-    """Writes text. White space is only written once text or a statement follows it.
+    """Writes the plain text version of an HTML template, keeping statements such as `{% for %}`.
 
-    Line breaks before a statement are not repeated after it. So the break between list items ends up inside
-    the loop that creates them, and the blank line before the list stays outside. The text is not `exact` if
-    that joins words or lines on some way through the statements.
+    White space is only written once text or a statement follows it, and line breaks before a statement are
+    not repeated after it. So the break between list items ends up inside their loop, and the blank line
+    before the list stays outside. `exact` becomes false if, for some variables, words or lines that the HTML
+    separates would be joined.
     """
 
     def __init__(self) -> None:
@@ -93,9 +95,10 @@ class TextWriter:
         self.parts.append(tag)
 
     def track_branch(self, word: str, elements: object) -> None:
-        """Track white space across a statement such as `if`, `else` or `endfor`.
+        """Track white space across a template statement such as `if`, `else` or `endfor`.
 
-        The text is only `exact` if each branch leaves the same HTML `elements` open.
+        `elements` are the HTML elements that are open now. If a branch has changed them, the plain text may
+        not match the HTML for all values, so `exact` becomes false.
         """
         if word in {"if", "for"}:
             self._blocks.append(_Block(self._texts, elements, self._gap))
@@ -111,7 +114,12 @@ class TextWriter:
                 self._gap = block.gap_after if block.has_else else min(block.gap_after, block.gap_before)
 
     def _widen_gap(self, neighbours: str) -> None:
-        """Turn a narrow gap into a space, if the two characters beside it need one."""
+        """Decide whether a small visual gap between HTML elements becomes a space in the plain text.
+
+        `neighbours` are the characters on both sides. A CSS margin becomes a space, except next to
+        punctuation. A mere element boundary only does between digits, which would otherwise read as one
+        number.
+        """
         if self._narrow is Gap.MARGIN:
             self._space = not _PUNCTUATION.match(neighbours)
         elif neighbours.isdecimal():
@@ -120,9 +128,10 @@ class TextWriter:
             self._require_written_gap(Gap.SPACE)
 
     def _require_written_gap(self, gap: Gap) -> None:
-        """Check that every branch of the template has written at least the white space `gap` by now.
+        """Check that at least the white space `gap` precedes this point, whichever template branch is taken.
 
-        If not, `exact` becomes false: for some values, the plain text would not match the HTML.
+        If not, the writer's `exact` flag becomes false: for some values, the plain text would not match the
+        HTML.
         """
         self.exact &= gap <= self._gap
         for block in self._blocks:

@@ -29,7 +29,7 @@ class SchemaCost:
 
 
 def estimate_cost(schema: Mapping[str, Any]) -> SchemaCost:
-    """Calculate the cost of a schema for each value.
+    """Estimate how many checks a JSON Schema can make on one value, and whether it is recursive.
 
     Raises:
         RecursionError: it contains a chain of many hundreds of references.

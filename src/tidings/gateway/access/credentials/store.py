@@ -96,7 +96,10 @@ class KeyStore(SqlStore):
         return [row["name"] for row in rows]
 
     async def is_bootstrap_key_in_use(self) -> bool:
-        """Whether a live key from the environment is over a week old and was used within a day."""
+        """Whether the initial API key from the environment is over a week old and was used within a day.
+
+        Test keys do not count.
+        """
         return bool(await self._database.fetchval(_BOOTSTRAP_IN_USE))
 
     async def page(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[ApiKey]:

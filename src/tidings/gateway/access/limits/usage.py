@@ -34,7 +34,7 @@ class CallerLimits:
 
     @property
     def checks(self) -> dict[str, Check]:
-        """The dependencies that `/health/ready` checks."""
+        """The readiness checks that rate limits add to `/health/ready`: a ping of Redis, if it is used."""
         return {} if self.counters is None else {"redis": self.counters.ping}
 
 
@@ -134,7 +134,10 @@ class RateLimitUsage:
     async def count_per_user(
         self, user_ids: Sequence[str], channels: Sequence[Channel], amount: int
     ) -> dict[str, LimitVerdict]:
-        """Charge the limits of each user separately. Other requests can run between the round trips."""
+        """Charge `amount` notifications per channel to each user's rate limits; returns verdicts by user.
+
+        Users go to Redis in batches, so that a long list does not block other requests.
+        """
         verdicts: dict[str, LimitVerdict] = {}
         for start in range(0, len(user_ids), COUNT_BATCH_SIZE):
             counts = {

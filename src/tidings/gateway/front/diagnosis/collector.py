@@ -167,7 +167,10 @@ async def _fetch_findings(service: ServiceHttp) -> list[Finding]:
 
 
 def _unresponsive_finding(subject: Subject, variable: str, reports: Iterable[ProcessReport]) -> Finding:
-    """The reason why a service may not be responding, from the reports of its processes."""
+    """Build the `tidings doctor` error for a service that is not responding, with the likely cause.
+
+    The `reports` of its processes show whether it runs but is unreachable, or could not start.
+    """
     running = [one for one in reports if one.service == subject.name and one.failed_start is None]
     if running:
         message = f"It is not responding to the gateway, but {running[0].name} is running"

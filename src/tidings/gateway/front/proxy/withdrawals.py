@@ -49,10 +49,11 @@ async def cancel_for_removed(
 async def cancel_fallback(
     path: str, status: int, caller: Principal, search_store: SearchStore, canceller: Canceller
 ) -> None:
-    """Cancel the fallback notification of an inbox message that the caller has deleted.
+    """Cancel the fallback (a later try on another channel) of an inbox message that the caller deleted.
 
-    `status` is the inbox service's response to the DELETE of `path`. A 404 also counts if the message had
-    arrived, because the caller may be repeating a request that failed here.
+    `status` is the inbox service's response to the DELETE of `path`. After a 404, the fallback is cancelled
+    too if the message had reached the inbox: an earlier request may have deleted the message, and then failed
+    to cancel.
 
     Raises:
         Unavailable: PostgreSQL or Redis is not responding, so the fallback may still be sent.

@@ -27,7 +27,7 @@ class Position(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class PositionedEvent:
-    """An event and its position."""
+    """An event of a notification's timeline, with its position in the commit order of all events."""
 
     position: Position
     step: NotificationStep
@@ -46,7 +46,7 @@ class EventPage:
 
 @dataclass(frozen=True, slots=True)
 class TimelineSlice:
-    """A notification, with its events after a given number."""
+    """A notification's status and the later part of its timeline, from where a reader has left off."""
 
     status: Status
     accepted: NotificationStep

@@ -97,7 +97,7 @@ def outage_of(states: ChannelStates | None, priority: Priority) -> Outage | None
 
 
 def _providers_for_priority(providers: Iterable[ProviderState], priority: Priority) -> list[ProviderState]:
-    """The providers of a priority's lane. Without lanes, all providers serve every priority."""
+    """The providers that are configured to send this priority, or all providers if none is."""
     every = list(providers)
     return [one for one in every if any(entry.lane == priority for entry in one.lanes)] or every
 

@@ -35,7 +35,10 @@ log = structlog.get_logger(__name__)
 
 
 class QueuedStatusWriter:
-    """Sets published notifications to `queued`, in delayed batches."""
+    """Sets the status of notifications to `queued` after the broker has confirmed them.
+
+    Updates wait briefly and are written in batches, because a worker's report often makes them unnecessary.
+    """
 
     def __init__(self, store: DispatchStore) -> None:
         self._store = store
@@ -52,12 +55,12 @@ class QueuedStatusWriter:
         self.wakeup.wake_in(POLL_SECONDS)
 
     def drop(self, marked: Iterable[UUID]) -> None:
-        """Discard the pending updates of notifications, for example because a worker has reported them."""
+        """Discard the pending `queued` updates of notifications, for example after a worker's own report."""
         for notification_id in marked:
             self._waiting.pop(notification_id, None)
 
     async def write_due(self) -> None:
-        """Write the updates that have waited long enough. A locked notification delays only its own."""
+        """Write the `queued` statuses that have waited long enough. Locked rows wait for the next call."""
         wait = LONG_WAIT_SECONDS if len(self._waiting) > MANY else WAIT_SECONDS
         for locked, at in (await self._write_until(monotonic() - wait, waits=False)).items():
             self._make_due(locked, at)

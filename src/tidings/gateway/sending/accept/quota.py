@@ -14,9 +14,9 @@ WAIT_FOR_OTHERS_SECONDS: Final = 15  # the outbox and the intake give up after 2
 
 
 class FanOutQuota:
-    """Limits the number and the size of the notifications that one request or batch has in memory.
+    """Limits the number and total size of the notifications that one HTTP request creates in memory.
 
-    A large request holds `semaphore` until the end of its `with` block. All requests share its one slot.
+    Large requests also run one at a time: each holds the shared `semaphore` until its `with` block ends.
     """
 
     def __init__(self, semaphore: FairSemaphore) -> None:

@@ -68,9 +68,10 @@ async def channel_warnings(
     *,
     by_template: bool,
 ) -> list[RequestWarning]:
-    """The warnings about channels that cannot work. `by_template`: the template has chosen them.
+    """Warn if a recipient has no address for a requested channel, or if a fallback would always be sent.
 
-    A contact is only read if the request itself gives a reason for doubt.
+    `by_template` means that the template chose the channels, so the warning points to `template_id`. To save
+    look-ups, a user's stored details are only read if the request suggests one of these problems.
     """
     channels = request.channels
     fallback = request.fallback

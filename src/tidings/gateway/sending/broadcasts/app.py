@@ -36,10 +36,10 @@ from tidings.kit.postgres.database import Database
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BroadcastParts(Parts):
-    """The collaborators and jobs of broadcasts, with two that changes of audiences and senders use.
+    """The jobs and route dependencies of broadcasts, plus two objects that other packages use.
 
-    `needs` rejects the deletion of an audience or sender that a broadcast needs. `receivers` copies the lists
-    of users who got a broadcast to the user service, for the filters of audiences.
+    `needs` rejects the deletion of an audience or sender that a broadcast needs. `receivers` tells the user
+    service who got a broadcast, so that audiences can filter by that.
     """
 
     needs: DeletionGuard
@@ -56,7 +56,10 @@ def build_broadcasts(
     users: UsersClient,
     providers: ProviderReader,
 ) -> BroadcastParts:
-    """Build the collaborators and jobs of broadcasts. Any gateway can do the work that is due."""
+    """Build the background jobs that send and manage broadcasts, and the objects that their routes use.
+
+    Every gateway runs these jobs, so any of them can continue a broadcast.
+    """
     states = BroadcastStates(database, recorder)
     planner = BroadcastPlanner(resolver, users)
     counter = AudienceCounter(users, resolver.templates, providers)

@@ -36,7 +36,10 @@ class StoredClaim:
 
     @property
     def known_entry(self) -> str | None:
-        """This claim as a ledger entry, for other workers. An unfinished send shows as an unknown outcome."""
+        """The state of this send as other workers see it, in the text format of the ledger in Redis.
+
+        A send that is still in progress is shown as one that may have arrived.
+        """
         return f"unsure 0 {self.provider}{IN_BATCH}" if self.provider and not self.is_sent else self.entry
 
     def is_newer_than(self, request: ClaimsRequest) -> bool:
@@ -71,7 +74,11 @@ class NotificationSends:
     """The targets whose claims have to be stored."""
 
     def end_claim(self, ended: EndedClaim, request: ClaimsRequest) -> None:
-        """Record an outcome. If another worker has taken the claim over, only an accepted send counts."""
+        """Store the outcome of a send, and release the worker's exclusive right to it.
+
+        If another worker has taken that right over, the outcome is ignored unless a provider accepted the
+        message.
+        """
         stored = self.claims.get(ended.target) or StoredClaim(request.owner, request.call)
         new = StoredClaim(request.owner, request.call, entry=ended.entry or stored.entry)
         is_own = stored.owner == request.owner and not stored.is_newer_than(request)
@@ -79,7 +86,10 @@ class NotificationSends:
             self._set_claim(ended.target, new)
 
     def claim(self, wanted: NewClaim, request: ClaimsRequest) -> str:
-        """Claim a send if nothing forbids it. Returns the same responses as the script in Redis."""
+        """Give a worker the exclusive right to make a send, unless it is done, forbidden or held by another.
+
+        Returns the grant or the refusal as a text, in the format of claims that Redis decides.
+        """
         stored = self.claims.get(wanted.target) or StoredClaim(request.owner, request.call)
         steps = self._steps_of(wanted.target)
         sent = stored.entry if stored.is_sent else self._sent_entry(steps)
@@ -131,7 +141,10 @@ class NotificationSends:
         return [step for step in self.steps if step.target == named]
 
     def _sent_entry(self, steps: Sequence[ReportedStep]) -> str | None:
-        """The ledger entry of a send that the timeline shows, with the copies of an email that still wait."""
+        """Rebuild the ledger's `sent` record from a notification's timeline; None if it shows no send.
+
+        The record also lists the Cc and Bcc recipients of an email whose copies are not finished yet.
+        """
         sent = next((step for step in steps if step.status == Status.SENT and step.provider), None)
         if sent is None:
             return None

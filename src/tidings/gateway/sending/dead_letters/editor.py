@@ -70,9 +70,10 @@ def edited_message_of(letter: StoredDeadLetter) -> DeliveryMessage:
 
 
 def edited_part(letter: StoredDeadLetter) -> Edited | None:
-    """Classify a dead letter's edits: "person" if they change that template variable, otherwise "text".
+    """Tell a replay which part of a dead letter was edited.
 
-    None if there are no edits, or only a new expiry.
+    Returns "person" if the recipient's details in the template variable `person` changed, and "text" for any
+    other edit. None if there are no edits, or only a new expiry.
     """
     if msgspec.structs.replace(letter.edits or NO_EDITS, expires_at=UNSET) == NO_EDITS:
         return None
@@ -150,7 +151,10 @@ def _apply_patch(letter: StoredDeadLetter, patch: DeadLetterPatch) -> DeadLetter
 
 
 def _content_change(message: DeliveryMessage, patch: DeadLetterPatch) -> dict[str, Any]:
-    """The change of `content`. Only a message without a template can have one."""
+    """Validate the new `content` in an edit of a dead letter, and return it as the fields to replace.
+
+    This is rejected if the message uses a template, because it then has no content of its own.
+    """
     if message.content is None:
         if patch.content is UNSET:
             return {}

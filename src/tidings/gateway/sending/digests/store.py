@@ -42,9 +42,10 @@ _WITHOUT_ADDRESS: Final = [channel for channel in Channel if CHANNELS[channel].a
 
 
 class HeldNotification(msgspec.Struct, frozen=True, gc=False):
-    """A notification that waits for a digest, or is in one.
+    """A notification that waits to be combined with others into a digest, or is already in one.
 
-    Only a fallback that has been held since it was accepted has an `earliest` time.
+    It must not be sent before `earliest`. That is only set for a fallback (a later try on another channel)
+    that has waited for a digest since it was accepted.
     """
 
     id: UUID
@@ -62,9 +63,10 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def has_fixed_time(self) -> bool:
-        """Whether this notification keeps its send time, because it is the fallback of one in a digest.
+        """Whether this notification keeps its send time, instead of following the user's digest schedule.
 
-        It is only combined with others that are due with it.
+        That applies to the fallback (a later try on another channel) of a notification that went into a
+        digest. It is only combined with others that are due at the same time.
         """
         return self.fallback_of is not None and self.earliest is None
 
@@ -75,10 +77,10 @@ def covers_sql(name: str, topic: str) -> str:
 
 
 def is_event_of_sql(digest: str) -> str:
-    """SQL for whether the notification `e` is an event of the row `digest`.
+    """An SQL condition: the notification with the alias `e` is included in the digest row `digest`.
 
-    The events of a repeat keep the id of the digest that was sent, so only its list leads to them. That list
-    can be edited in a dead letter.
+    If a digest is sent again, its notifications still point to the original, so the ids listed in its message
+    count too. The user must also match, because that list can be edited in a dead letter.
     """
     return f"""e.digest_id is not null and e.user_id = {digest}.user_id and e.id = any(array(
         select id from notifications where digest_id = {digest}.id
@@ -119,7 +121,11 @@ async def lock(connection: Connection, rows: Sequence[asyncpg.Record]) -> list[H
 
 
 async def find_seen_events(connection: Connection, events: Sequence[HeldNotification]) -> set[UUID]:
-    """The events that their user has seen on a channel without an address, such as the inbox."""
+    """Find the notifications in a digest whose content the user has already seen elsewhere.
+
+    That is the case if the same request also went to a channel that needs no address, such as the in-app
+    inbox, and was displayed or clicked there.
+    """
     wanted = [
         (one.id, one.user_id, one.fallback_of, one.group_id, first_id_at(time_of(one.group_id), shift_ms=1))
         for one in events
@@ -136,9 +142,10 @@ async def find_seen_events(connection: Connection, events: Sequence[HeldNotifica
 
 
 async def release_singly(connection: Connection, events: Sequence[HeldNotification]) -> list[Dispatch]:
-    """Release locked events to be sent without a digest; returns those to publish after the commit.
+    """Release locked notifications from their digest, so that each is sent alone.
 
-    A fallback whose own time has not come waits for that time.
+    Returns those to publish after the commit. A fallback (a second try on another channel) is not sent early:
+    if it is not due yet, it is only rescheduled.
     """
     moment = now()
     early = {one.id: at for one in events if (at := one.earliest) and min(at, one.send_at) > moment}
@@ -160,7 +167,11 @@ async def reschedule(connection: Connection, times: Mapping[HeldNotification, da
 async def hold_fallbacks(
     connection: Connection, events: Iterable[HeldNotification], policies: Mapping[str, DigestPolicy | None]
 ) -> None:
-    """Let the fallbacks of locked events wait for a digest, if possible. `policies` are by category."""
+    """Group the fallbacks (later tries on another channel) of a digest's notifications into digests too.
+
+    `policies` maps each category to the rules for what its digests may include. Other fallbacks are sent
+    alone. The caller must have locked `events`, the digest's notifications.
+    """
     wanted = {one.fallback_id: policies[category_of(one.key)] for one in events if one.fallback_id}
     keys = {}
     for row in await connection.fetch(_FALLBACKS, *span_of(wanted), BRAND) if wanted else ():
@@ -182,7 +193,10 @@ async def keys_of(connection: Connection, user_ids: Sequence[str]) -> list[bytes
 async def page_of(
     connection: Connection, prefix: bytes, after: asyncpg.Record | None, limit: int
 ) -> list[asyncpg.Record]:
-    """The next held notifications whose keys begin with `prefix`, without a lock."""
+    """Read a page of the notifications that wait for digests whose keys begin with `prefix`.
+
+    `after` is the last row of the previous page. The rows are not locked.
+    """
     await connection.execute(ONLY_BY_INDEX)
     cursor = (after["digest_key"], after["send_at"], after["id"]) if after else (prefix, now(), UUID(int=0))
     return await connection.fetch(_PAGE, *cursor, prefix + b"\xff" * 16, limit)

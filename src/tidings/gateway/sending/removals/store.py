@@ -37,9 +37,10 @@ class RemovalStore(SqlStore):
         await self._database.execute(_ADD, *astuple(removal), removal.removed_at + FIRST_PAUSE)
 
     async def take_due(self) -> FollowerRemoval | None:
-        """Take the next removal of followers that is due for another search for notifications to cancel.
+        """Take the next due record of users removed from a topic, and schedule its next check.
 
-        The delay between its searches doubles.
+        The caller checks repeatedly for notifications to these users that still need cancelling. The interval
+        doubles each time, up to a minute.
         """
         row = await self._database.fetchrow(_TAKE, now(), FIRST_PAUSE, LONGEST_PAUSE)
         return FollowerRemoval(**row) if row else None
@@ -52,9 +53,9 @@ class RemovalStore(SqlStore):
         await self._database.execute("delete from removals where id = $1", removal.id)
 
     async def waiting(self, removal: FollowerRemoval, *, without: Collection[UUID]) -> list[UUID]:
-        """Find some waiting notifications about the topic of `removal` for its users, to cancel them.
+        """Find a batch of unsent notifications to cancel, because their users were removed from the topic.
 
-        The digests among them are marked as withdrawn, so that they are rebuilt.
+        Digests that include the topic are returned too, and are marked to be rebuilt without it.
         """
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             # A user's history or the backlog can be long, and a cached plan does not know which.

@@ -9,18 +9,20 @@ from tidings.kit.postgres.database import Connection
 
 
 async def caused_by(connection: Connection, user_id: UUID, *, limit: int) -> list[UUID]:
-    """Find up to `limit` notifications that name an erased user as their `actor`, plus their digests.
+    """Find up to `limit` notifications that an erased user caused, plus the digests that include them.
 
-    Those that a worker may have are left for later, because they may still become dead letters.
+    The caller removes the user's id from them. Notifications that a worker may be processing are left for
+    later, because the worker's copy could bring the id back in a dead letter.
     """
     rows = await connection.fetch(_CAUSED, str(user_id), SETTLED, limit)
     return await _with_digests(connection, [row["id"] for row in rows]) if rows else []
 
 
 async def forget_actor(connection: Connection, user_id: UUID, ids: Sequence[UUID]) -> None:
-    """Remove an erased user as the `actor` (who caused them) from locked notifications.
+    """Remove an erased user's id from the notifications that they caused, for example with a comment.
 
-    This includes their subjects, dead letters and callbacks.
+    The id is also removed from their dead letters and callbacks. Stored subject lines are deleted, because
+    they often contain the user's name. The caller must have locked the notifications `ids`.
     """
     if not ids:
         return

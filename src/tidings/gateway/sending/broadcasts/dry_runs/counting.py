@@ -44,9 +44,11 @@ _UNREACHABLE: Final = ("no_address", "suppressed", "opted_out", "topic_muted")
 
 
 class Tally(msgspec.Struct, frozen=True, kw_only=True):
-    """The numbers of a dry run so far. `query` asks for the next part of the audience.
+    """The progress of a broadcast's dry run: how many users would get it, and why others would not.
 
-    It can be stored: `request` and `message` have no content. `needs` comes from `find_person_fields`.
+    `query` fetches the next part of the audience. `needs` maps each user field that the template reads to
+    whether it is used without a default. `request` and `message` are stripped of their content, so that the
+    tally can be stored between parts.
     """
 
     request: NewBroadcast

@@ -90,7 +90,10 @@ class WorkerSpeed:
 
 
 class _Request(msgspec.Struct, frozen=True):
-    """The options of a stored `NewBroadcast` that sending needs. A newer release may have stored others."""
+    """The fields of a broadcast's stored request that are needed to send it, such as its rate.
+
+    Other fields are ignored, so that a request stored by a newer release can still be read.
+    """
 
     per_second: float | None = None
     warm_up: WarmUp | None = None
@@ -98,7 +101,10 @@ class _Request(msgspec.Struct, frozen=True):
 
 
 class _DueBroadcast(msgspec.Struct, frozen=True):
-    """A running broadcast. `message` contains the common parts of its notifications."""
+    """The stored row of a running broadcast that is due for its next batch of notifications.
+
+    `message` contains the fields that all its notifications share.
+    """
 
     id: UUID
     owner: str
