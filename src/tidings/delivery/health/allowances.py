@@ -29,7 +29,11 @@ class Forecasts:
         return Forecast(warnings=[*own, *await self._budget_warnings(wanted)])
 
     async def _budget_warnings(self, wanted: NewForecast) -> Sequence[RequestWarning]:
-        """Warn if a broadcast exceeds the daily budgets. Providers fail over, so those of a lane add up."""
+        """Warn if a broadcast has more recipients than the providers' daily sending budgets have room for.
+
+        The budgets of all providers for its priority are added up, because one takes over when another runs
+        out.
+        """
         names = list(dict.fromkeys(name for step in self._file.lanes[wanted.priority] for name, _ in step))
         is_today = wanted.at.astimezone(UTC).date() <= now().date()
         per_day = left = 0

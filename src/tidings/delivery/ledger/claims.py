@@ -67,10 +67,10 @@ log = structlog.get_logger(__name__)
 
 
 class SendClaim:
-    """Tracks the exclusive right to send to one address or device, from its request to the recorded result.
+    """Tracks a worker's exclusive right to send a message to one address or device, to prevent duplicates.
 
-    `before` is an earlier send with an unknown outcome, from the history of the message. `check` repeats the
-    checks of the message. `on_granted` is called before the body can be sent.
+    `before` is an earlier send of the message that may have arrived. `check` tests consent and limits again
+    after a wait. `on_granted` is called once the right is granted, before the message's body is sent.
     """
 
     def __init__(
@@ -109,9 +109,10 @@ class SendClaim:
 
     @property
     def may_join_batch(self) -> bool:
-        """Whether the message may share a request, where its own idempotency key does not protect it.
+        """Whether the message may be sent to the provider in one request together with other messages.
 
-        A message that may have arrived goes alone, also after a batch: each further batch could add a copy.
+        In such a batch, its own idempotency key does not prevent duplicates. So it goes alone if an earlier
+        send may have arrived, even one in a batch, or if its policy forbids a retry after an unknown outcome.
         """
         return self.policy is not WhenAmbiguous.GIVE_UP and (self._unconfirmed or self._before) is None
 
@@ -243,7 +244,11 @@ class SendClaim:
         return changes
 
     async def finish_unaccepted(self, response: Refused | Held) -> ProviderAccepted | Refused | Held:
-        """End the claim of a message that no provider has accepted. A receipt may prove that one has."""
+        """Release the right to send a message that no provider has accepted, and return the final response.
+
+        That is `response`, unless its outcome is unknown and a delivery receipt has since confirmed the send.
+        An acceptance is then returned instead.
+        """
         await self.release()
         if isinstance(response, Refused) and response.owner is ErrorOwner.AMBIGUOUS:
             return await self._find_confirmed_send() or response
@@ -256,7 +261,10 @@ class SendClaim:
             await self._arbiter.record_and_claim([EntryChange(self.entry_key, self._unconfirmed)])
 
     def abandon(self) -> None:
-        """Leave the claim as a dead process would: the send broke off, and the body may have arrived."""
+        """Give up the right to send after an interrupted send, and note that the message may have arrived.
+
+        Later attempts treat this like a send whose worker has crashed.
+        """
         if self._claimed and self._provider is not None:
             self._arbiter.abandon(self.entry_key, self._as_unconfirmed_send(self._provider))
 
@@ -292,7 +300,10 @@ class SendClaim:
 
 
 def unknown_outcome(policy: WhenAmbiguous, detail: str, provider: str | None) -> Outcome:
-    """The outcome of a send without a response, if the policy does not allow sending again immediately."""
+    """Decide the outcome of a send that got no response, and that `policy` forbids repeating immediately.
+
+    With `WAIT`, it is retried after a delivery receipt has had time to arrive. Otherwise, it fails.
+    """
     if policy is WhenAmbiguous.WAIT:
         return Retry(Reason.OUTCOME_UNKNOWN, detail, provider, after=RECEIPT_SECONDS)
     return Failed(Reason.OUTCOME_UNKNOWN, f"{detail}. Only a replay sends it again.", provider)

@@ -33,11 +33,10 @@ def remaining_copies(
 def stop_remaining_sends(
     message: DeliveryMessage, sent: Mapping[str, Sent], tried: Container[str], why: Outcome
 ) -> Attempt:
-    """Build the attempt's result if some sends of a message succeeded, and `why` stops the others.
+    """Build the result of an attempt that ended with `why`, when earlier ones sent part of the message.
 
-    Its unsent copies (cc, bcc) are retried later or fail.
-
-    `tried` contains the keys of all sends in the ledger, also those with an unknown outcome.
+    The message still counts as sent. Depending on `why`, its unsent cc and bcc copies are retried or fail.
+    `sent` has the confirmed sends by key, and `tried` also has the keys of those that may have arrived.
     """
     why = as_copy_outcome(why)
     original = sent.get(message.channel)
@@ -58,7 +57,7 @@ def stop_remaining_sends(
 
 
 def as_copy_outcome(outcome: Outcome) -> Outcome:
-    """Convert an outcome for a copy (cc, bcc): a suppressed or expired copy counts as failed."""
+    """Convert an outcome to one for an email's cc or bcc copy: `Suppressed` and `Expired` become `Failed`."""
     if isinstance(outcome, Suppressed):
         return Failed(outcome.reason, outcome.detail)
     if isinstance(outcome, Expired):

@@ -67,7 +67,11 @@ def as_parked_retry(held: Held) -> Retry:
 
 
 def combine_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
-    """Combine the outcomes of several devices. The best one wins; `Sent.again` is the retry of the others."""
+    """Combine the outcomes of a message's sends, such as to several devices, into one outcome.
+
+    The order of precedence is sent, cancelled, retry, suppressed, expired, failed. If one send succeeded and
+    others need a retry, the result is `Sent`, with that retry in its field `again`.
+    """
     best = min(outcomes, key=_rank_outcome)
     waits = [one for one in outcomes if isinstance(one, Retry)]
     if isinstance(best, Sent):
@@ -83,10 +87,10 @@ def _rank_outcome(outcome: Outcome) -> tuple[int, float]:
 
 
 def _combine_retries(waits: Sequence[Retry]) -> Retry:
-    """Combine the retries of several devices or copies into one retry of the whole message.
+    """Combine the retries of several devices or email copies (cc, bcc) into one retry of the message.
 
-    If each target has a reserved time, the earliest one counts, and the message is at the attempt of the
-    target that has used the fewest. Copies of an email are retried together, so their longest wait counts.
+    If each retry has a send time reserved for it, the result has the earliest time, so that none is missed,
+    and the lowest attempt number. Otherwise, it has the longest delay, because copies are retried together.
     """
     if all(wait.is_turn for wait in waits):
         earliest = min(waits, key=lambda wait: wait.after or 0)

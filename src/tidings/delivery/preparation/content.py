@@ -30,7 +30,8 @@ from tidings.rendering import RenderError, UnfitResult, pick_locale
 class AddedVariables(msgspec.Struct, frozen=True):
     """The template variables that Tidings adds to those of the request.
 
-    Every template gets `links`, which include the time zone. Only some get `variables`, such as the sender.
+    `links` go to every template: URLs such as the unsubscribe link, and also the time zone. `variables` are
+    values that only some templates get, such as the sender.
     """
 
     links: Mapping[str, str]
@@ -129,7 +130,11 @@ class ContentRenderer(Generic[Content, Target]):
     async def _render_with_variables(
         self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, added: AddedVariables
     ) -> Content | Failed | Retry | None:
-        """Render with the variables that Tidings adds. If that fails, retry with defaults for their nulls."""
+        """Render a message's template with its own variables and those that Tidings has `added`.
+
+        If that fails, nulls in the added variables are replaced with defaults, such as "Someone" for a name,
+        and rendering is retried. API callers cannot prevent these nulls, so they must not fail the message.
+        """
 
         async def compose(variables: Variables) -> "Content | Failed | Retry | None":
             """Render the template with these variables added to those of the message."""

@@ -21,12 +21,11 @@ from tidings.delivery.outcome import Suppressed
 def check_events(
     message: DeliveryMessage, contact: Contact, category: Category, trace: Trace, *, is_begun: bool
 ) -> DeliveryMessage | Suppressed:
-    """Check a digest for muted events and an outdated address. Returns the digest to send, or why not.
+    """Check a digest for muted events and an outdated address; returns the digest to send, or `Suppressed`.
 
-    `contact` has the user's own address.
-
-    `is_begun`: an earlier attempt may have arrived. Another notification would then repeat its events, so the
-    digest only leaves out the muted ones.
+    `contact` has the user's current address and muted topics. An outdated digest is normally suppressed, so
+    that a gateway builds a new one. With `is_begun`, an earlier attempt may have arrived, and a new digest
+    would repeat its events. Muted events are then only removed from this one.
     """
     events = message.listed_events
     muted = [
@@ -65,7 +64,10 @@ def drop_oldest_events(added: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def has_outdated_address(message: DeliveryMessage, contact: Contact) -> bool:
-    """Whether events of a digest that named no address would go to a former address of the user."""
+    """Whether a digest would send events to an address that is no longer the user's.
+
+    Only events that were meant for the user's stored address count, not those that specified their own.
+    """
     kind = CHANNELS[message.channel].single_kind
     if not (kind and message.address and message.of_events and message.of_events.some_name_no_address):
         return False
@@ -73,9 +75,9 @@ def has_outdated_address(message: DeliveryMessage, contact: Contact) -> bool:
 
 
 def _drop_muted_events(message: DeliveryMessage, muted: list[dict[str, Any]]) -> DeliveryMessage:
-    """Return the digest without the events whose topics the user has muted.
+    """Return a digest without the `muted` events, and with its counts of events and actors reduced.
 
-    `of_events` is cleared, so that no later step asks the gateway to rebuild the digest.
+    The result is final: clearing its field `of_events` keeps later steps from having the digest rebuilt.
     """
     kept = [one for one in message.listed_events if one not in muted]
     gone = {str(one["actor_id"]) for one in muted if one.get("actor_id")}
@@ -88,6 +90,9 @@ def _drop_muted_events(message: DeliveryMessage, muted: list[dict[str, Any]]) ->
 
 
 def _read_count(message: DeliveryMessage, name: str) -> int:
-    """Read a digest's number of events or actors from its variables. An edited dead letter may lack it."""
+    """Read a digest's number of events or actors from its template variable `name`.
+
+    An edited dead letter may lack the variable. The number of listed events is then returned.
+    """
     count = message.variables.get(name)
     return count if isinstance(count, int) else len(message.listed_events)

@@ -95,7 +95,10 @@ class ApiReply:
 
 @dataclass(frozen=True, slots=True)
 class AcceptedMessage:
-    """The provider accepted the message, and identifies it as `ref`. It has `rejected` these copies."""
+    """A provider's acceptance of a message. `ref` is the provider's id for the message.
+
+    `rejected` lists the cc and bcc copies that the provider did not accept with it.
+    """
 
     ref: str | None
     detail: str = ""
@@ -104,11 +107,11 @@ class AcceptedMessage:
 
 @dataclass(frozen=True, slots=True)
 class RejectedMessage:
-    """The provider rejected the message: the owner of the error, and the provider's text.
+    """A provider's rejection of a message, as read from its HTTP response.
 
-    `wait` is in seconds, and replaces the delay in the response's headers. `sender`: the provider rejects the
-    sender's address or domain, and would accept messages from another one. The other fields have
-    the same meaning as in `Refused`.
+    `owner` is the cause, such as the recipient or an outage, and `detail` is the provider's text. `wait` is
+    the retry delay in seconds, and overrides the response's headers. `sender` means that only the sender's
+    address or domain is rejected. The other fields are passed on to `Refused`, which describes them.
     """
 
     owner: ErrorOwner
@@ -151,7 +154,10 @@ class HttpProvider(Provider[Content, Target]):
     def _interpret_reply(
         self, reply: ApiReply, outbound: OutboundMessage[Content, Target]
     ) -> AcceptedMessage | RejectedMessage | None:
-        """Decide whether the provider accepted or rejected the message. With None, the status decides."""
+        """Read from a provider's HTTP response whether it accepted or rejected the message.
+
+        Subclasses return None to have the response judged by its HTTP status alone.
+        """
 
     @abstractmethod
     def _ping_request(self) -> ApiRequest:
@@ -165,7 +171,7 @@ class HttpProvider(Provider[Content, Target]):
         return HTTPStatus.OK <= reply.status < HTTPStatus.MULTIPLE_CHOICES
 
     def _ping_error_owner(self, reply: ApiReply) -> ErrorOwner:
-        """Classify a failed ping, for example as rejected credentials or as an outage."""
+        """Classify the error response to a provider's health check, such as bad credentials or an outage."""
         return owner_of_status(reply.status)
 
     async def send(
@@ -259,7 +265,11 @@ class HttpProvider(Provider[Content, Target]):
         )
 
     def _refusal_from_reply(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
-        """Convert an HTTP error to `Refused`. Without a `verdict`, the status decides its owner."""
+        """Convert a provider's HTTP error response to a `Refused` result, with secrets removed from its text.
+
+        `verdict` is the subclass's interpretation of the response. Without it, the HTTP status decides the
+        cause, such as bad credentials or an outage.
+        """
         verdict = verdict or RejectedMessage(owner_of_status(reply.status), reply.text)
         return Refused(
             self.name,

@@ -18,7 +18,8 @@ class IntakeGate:
     async def require(self, feature: str) -> None:
         """Raise `Unavailable` for a new `feature` while a service still runs an earlier release.
 
-        An SMTP intake that is down does not block the feature.
+        The SMTP intake, the service that accepts emails over SMTP, is asked directly, and ignored if it is
+        down.
         """
         self.gate.require(feature)
         with suppress(RemoteUnavailable, RemoteProblem):

@@ -116,15 +116,19 @@ class NotificationStore:
         return [earlier.get((one.owner, one.key)) or fresh_receipt(one) for one in requests]
 
     def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
-        """Look up the result of the request that used an idempotency key within `lifetime`, if any.
+        """Look up the result of the earlier request with an idempotency key; None if it is unused or expired.
 
-        The result is only durable after a wait for the commit `barrier`. `commit` needs no such wait: it
-        locks a used key, which is a write.
+        The standby database may not have that result yet, so wait for `Database.barrier` before you confirm
+        it to a client. The method `commit` needs no such wait: it locks the used key, and any write waits for
+        the standby.
         """
         return self._look_ups.add((owner, key))
 
     async def holders(self, request: ResolvedRequest) -> dict[str, DedupeHolder]:
-        """Map each duplicate recipient of a request to the earlier notification with its `dedupe_key`."""
+        """Find the recipients of a request who already have a notification with the same `dedupe_key`.
+
+        Returns those earlier notifications by user id.
+        """
         async with self._database.connection(limit=_commit_timeout(request)) as connection:
             return request.holders_in(await find_holders(connection, request.claims))
 
@@ -182,9 +186,10 @@ class NotificationStore:
     async def _claim_keys_and_insert(
         self, connection: Connection, ordered: Sequence[ResolvedRequest]
     ) -> dict[tuple[str, str], AcceptReceipt]:
-        """Claim idempotency keys and business keys, and insert the requests that are new.
+        """Reserve each request's idempotency key and `dedupe_key`, and insert the requests that are new.
 
-        It only returns the receipts of repeated requests, of duplicates, and of those with a stored response.
+        Returns results by owner and idempotency key, but only for requests that repeat an earlier one by
+        either key, and for those whose response is stored for later repeats.
         """
         claimed = await connection.fetch(_CLAIM_KEYS, *_key_columns(ordered, self.lifetime))
         fresh = {row["notification_id"] for row in claimed}
@@ -332,9 +337,9 @@ def _key_columns(requests: Sequence[ResolvedRequest], lifetime: timedelta) -> li
 
 
 def _stored_messages(rows: Sequence[NewRow]) -> Iterator[str]:
-    """The JSON to store for each row's message, with the order of its variables, which `jsonb` loses.
+    """Yield each row's message as JSON to store, adding the order of its variables, which `jsonb` loses.
 
-    The rows of an event share their variables, so the order is computed once.
+    For rows that share their variables, such as the recipients of one request, the order is computed once.
     """
     orders: dict[tuple[int, bool], str | None] = {}
     for row in rows:

@@ -24,7 +24,11 @@ class ExpiringCache(dict[Key, Value]):
         self._has_timer = False
 
     def __missing__(self, key: Key) -> Value:
-        """Compute the value for a missing key, and cache it. If the cache is full, empty it instead."""
+        """Compute, cache and return the value for a missing key.
+
+        If the cache is full, the value is only returned, and the cache is emptied to make room for later
+        ones.
+        """
         value = self._compute(key)
         self._used += len(key)
         if self._used > self._size:

@@ -30,7 +30,10 @@ class TrafficClass(NamedTuple):
     source: str = ""
 
     def headers(self) -> dict[str, str]:
-        """The header that passes this traffic class to another service. Release 0.1 ignores it."""
+        """The HTTP header that gives a call to another service the same priority and source for fair queuing.
+
+        Services that still run release 0.1 ignore it.
+        """
         return {TRAFFIC_CLASS_HEADER: f"{self.rank} {quote(self.source)}"} if self.source else {}
 
     @classmethod

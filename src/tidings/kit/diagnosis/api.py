@@ -13,6 +13,6 @@ PROCESS = "Tidings-Process"
 
 @get("/diagnosis", guards=[requires("metrics:read"), only_services], include_in_schema=False)
 async def diagnose(examination: NamedDependency[CheckRunner]) -> Response[list[Finding]]:
-    """For the gateway, which shows this at `GET /v1/diagnosis`."""
+    """Run this service's diagnostic checks and return the findings, for the gateway's `GET /v1/diagnosis`."""
     process = examination.process
     return Response(await examination.findings(), headers={PROCESS: process} if process else {})

@@ -31,7 +31,7 @@ class DiagnosticCheck:
 
 
 def known_finding(finding: Finding) -> DiagnosticCheck:
-    """A check whose result is known when the service starts."""
+    """Wrap a finding that is known at startup in a diagnostic check that always reports it."""
 
     async def examine() -> Iterable[Finding]:
         return [finding]

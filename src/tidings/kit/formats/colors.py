@@ -19,7 +19,7 @@ class Accents(NamedTuple):
 
 
 def accents_of(color: str) -> Accents:
-    """The colour of a brand, readable on the pages for recipients in both modes."""
+    """Derive two readable variants of a brand colour: one for light pages and one for dark pages."""
     return Accents(ensure_contrast(color, on=LIGHT_PAPER), ensure_contrast(color, on=DARK_PAPER))
 
 

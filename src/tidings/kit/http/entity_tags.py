@@ -60,12 +60,12 @@ def require_tag(if_match: str | None, current: str | None) -> None:
 
 
 def is_known(if_none_match: str | None, tag: str) -> bool:
-    """Whether an `If-None-Match` header contains `tag`."""
+    """Whether the client has the current version: its `If-None-Match` contains the ETag `tag`, or is `*`."""
     if if_none_match is None:
         return False
     return if_none_match.strip() == "*" or tag in tags_in(if_none_match)
 
 
 def not_modified(tag: str) -> Response[Any]:
-    """The response 304."""
+    """Build an empty `304 Not Modified` response with `tag` as its ETag."""
     return Response(None, status_code=HTTPStatus.NOT_MODIFIED, headers={"ETag": tag})

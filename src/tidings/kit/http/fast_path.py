@@ -78,7 +78,7 @@ class FastPathRequest:
         return perf_counter() - self._started
 
     def leave_to_application(self) -> None:
-        """Let the application respond, unless there was a response."""
+        """Pass the request from the fast path to the web framework, unless it has been handled already."""
         if self._is_open:
             self._is_open = False
             self._connection.start_application(self._cycle, self._app)
@@ -117,7 +117,7 @@ def respond_to(responses: Mapping[FastPathRequest, FastPathResponse]) -> None:
 
 
 def fall_back(requests: Collection[FastPathRequest], error: Exception) -> None:
-    """After a bug, let the application respond to the requests that have no response yet."""
+    """Log an unexpected `error` of the fast path, and pass its unanswered requests to the web framework."""
     log.error("shortcut_failed", requests=len(requests), exc_info=error)
     for one in requests:
         one.leave_to_application()
@@ -186,7 +186,7 @@ class FastPathConnection(BoundedConnection):
             self.start_application(cycle, app)
 
     def start_application(self, cycle: RequestResponseCycle, app: Application) -> None:
-        """Let the application respond to a request."""
+        """Start the ASGI task in which the web framework, instead of the fast path, handles a request."""
         connection_end.set(self._end)  # the task inherits it
         super()._start_asgi_task(cycle, app)
 
@@ -213,6 +213,9 @@ class FastPathConnection(BoundedConnection):
 
 
 def connection_factory(app: Litestar) -> Callable[..., BoundedConnection]:
-    """Creates the connections of a service, with its fast path unless traces are recorded."""
+    """Return the factory for a service's HTTP connections.
+
+    They use the service's fast path, which bypasses the web framework, only while tracing is off.
+    """
     fast_path = None if tracing.begin else app.state.get("fast_path")
     return partial(FastPathConnection, fast_path=fast_path and FastPathBatcher(fast_path))

@@ -10,7 +10,8 @@ from typing import Any
 def load_field_descriptions() -> dict[tuple[str, str, str], str]:
     """Load the OpenAPI descriptions of fields and parameters from their TOML files.
 
-    A key consists of `fields` or `parameters`, the type or operation or `shared`, and the name.
+    The keys are `("fields", type, name)` and `("parameters", operation, name)`. A description for all types
+    or operations has `"shared"` in the middle.
     """
     return {
         ("parameters" if file.stem == "parameters" else "fields", owner, name): text

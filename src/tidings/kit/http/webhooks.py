@@ -23,10 +23,10 @@ TYPES = "#/components/schemas/"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DescribedWebhook:
-    """The body of a webhook, with the type of `example`. `types` are the types of its fields.
+    """The OpenAPI documentation of one kind of webhook that Tidings sends.
 
-    `events` are the possible values of its `type`, which distinguish it from others. `taken` explains the
-    meaning of a successful response.
+    The body's schema comes from the class of `example`, and `types` are the classes of its fields. `events`
+    are the values of the body's field `type` that identify this webhook. `taken` describes the 2XX response.
     """
 
     summary: str

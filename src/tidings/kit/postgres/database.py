@@ -67,9 +67,10 @@ log = structlog.get_logger(__name__)
 
 
 class Database:
-    """A pool of connections. If the server is lost, callers get a 503 and never wait endlessly.
+    """A pool of PostgreSQL connections. If the server is lost, callers get a 503 and never wait endlessly.
 
-    Behind a pooler, no connection `keeps_plans`, and a setting would stay in the session of another client.
+    `keeps_plans` allows session settings for cached query plans. Turn it off behind a pooler such as
+    PgBouncer: no connection keeps its plans there, and a setting would leak to other clients.
     """
 
     def __init__(
@@ -85,14 +86,15 @@ class Database:
     async def connection(
         self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
     ) -> AsyncIterator[Connection]:
-        """A connection for at most `limit` seconds, or `min_timeout` if longer.
+        """Borrow a connection from the pool for the block. Each statement is committed separately.
 
-        `limit` is at most `LONGEST_USE`. Each statement is committed separately. `by_key` is for frequent
-        statements that find each row by a key (`kit/postgres/session_plans.py`).
+        The connection is cut after `limit` seconds (at most `LONGEST_USE`), or after the pool's `min_timeout`
+        if that is longer. Set `by_key` for frequent look-ups by key, so that their cached query plans stay
+        fast while the tables grow (`kit/postgres/session_plans.py`).
 
         Raises:
             Unavailable: PostgreSQL cannot be reached, hangs or cannot do it now (a deadlock, a full disk), or
-                the current traffic class gets no connection for four fifths of `min_timeout`.
+                no connection becomes free for this caller within four fifths of `min_timeout`.
         """
         seconds = max(limit, self._min_timeout)
         abandoning = list[asyncio.Task[None]]()
@@ -176,7 +178,10 @@ class Database:
         await self._run_empty_commit()
 
     async def _run_empty_commit(self) -> str:
-        """Commit without a change, which waits for the synchronous standby. Returns the primary's id."""
+        """Wait until the synchronous standby has all earlier commits, by committing an empty transaction.
+
+        Returns the id of the primary server, so that the caller can detect a failover.
+        """
         async with self.connection() as connection:
             primary_id: str = await connection.fetchval(EMPTY_COMMIT)
             if primary_id != connection.primary_id:  # type: ignore[attr-defined] # the proxy passes it on

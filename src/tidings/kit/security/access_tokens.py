@@ -86,7 +86,7 @@ class KeyRing(Generic[K]):
 
 
 class AccessTokens:
-    """Verifies access tokens for one audience with the keys of a ring."""
+    """Verifies access tokens (JWTs): they must be for `audience`, and signed by one of the keys in `ring`."""
 
     def __init__(self, ring: KeyRing[Ed25519PublicKey], audience: str = AUDIENCE) -> None:
         self._ring = ring

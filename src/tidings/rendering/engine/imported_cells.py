@@ -42,13 +42,17 @@ class Cell:
 
 
 def cell_value(cell: Cell) -> object:
-    """The number, boolean, date or tags that were parsed from an imported cell; None if there are none."""
+    """The parsed value of an imported spreadsheet cell: a number, boolean, date, list of strings or None."""
     reading: Mapping[str, object] = cell.reading
     return next((reading[key] for key in ("number", "boolean", "date", "tags") if key in reading), None)
 
 
 def cell_items(cell: Cell) -> Sequence[str]:
-    """The items for a loop over an imported cell: its tags, otherwise its characters; none if it is null."""
+    """The items that a template gets when it loops over or indexes an imported spreadsheet cell.
+
+    A cell that was parsed as a list gives its entries. Other cells give their characters, as any string does.
+    A cell without a parsed value gives nothing.
+    """
     return "" if cell_value(cell) is None else cell.reading.get("tags", str(cell))
 
 

@@ -22,12 +22,14 @@ Kind = Literal["number", "digits", "text", "other", "unknown"]
 
 
 class Node(NamedTuple):
-    """A parsed template expression: its rewritten `code`, and its type, as far as the source shows it.
+    """A parsed template expression, whose `code` is rewritten to convert types, such as `"7"` to `7`.
 
-    The kind `digits` is a number in quotation marks. `needs_brackets`: a filter cannot follow it directly.
-    `is_unwrapped`: its value is never a `Cell` or `Null`.
+    `kind` is its type, as far as the source shows it; `digits` means a quoted number. With `needs_brackets`,
+    it must be bracketed before a filter is appended. With `is_unwrapped`, its value is never one of our
+    wrappers for spreadsheet cells and nulls (`Cell`, `Null`).
 
-    A calculation runs its `coerced` code if one of its `guards` is true, and otherwise its `plain` code.
+    A calculation has two versions: `coerced` converts its operands, and runs if one of the conditions in
+    `guards` is true. Otherwise, the faster `plain` runs.
     """
 
     code: str
@@ -43,9 +45,9 @@ class Node(NamedTuple):
         return f" ({self.code})" if self.needs_brackets else self.code
 
     def as_operand(self) -> str:
-        """The expression's code as an operand of a filter that converts types.
+        """Return the expression's template code in a form to which a type-converting filter can be appended.
 
-        An undefined variable evaluates to a marker with its name, so that the error can name it.
+        In that code, an undefined variable becomes a marker with its name, so the filter's error can name it.
         """
         if self.coerced:
             return self.coerced
@@ -61,9 +63,10 @@ def has_side_effect(code: str) -> bool:
 def guarded_coercion(
     plain: str, coerced: str, guards: Sequence[str], kind: Kind, *, once: bool = False
 ) -> Node:
-    """Build a template expression that runs the `coerced` code if a guard is true, and otherwise `plain`.
+    """Build a template expression that converts the types of its operands only when necessary.
 
-    With `once`, only the `coerced` code is written, which is shorter but slower.
+    If one of the conditions in `guards` is true during rendering, it runs `coerced`, the code with
+    conversions, and otherwise `plain`. With `once`, it always runs `coerced`, which is shorter but slower.
     """
     unique = tuple(dict.fromkeys(guards))
     if not unique:
@@ -97,7 +100,10 @@ def require_all_items(items: str, line: int) -> str:
 
 
 def coercion_guards(node: Node, test: str) -> tuple[str, ...]:
-    """Template conditions, such as `x is string`, that tell during rendering that a value needs coercion."""
+    """Build the template conditions, such as `x is string`, under which an operand's type is converted.
+
+    They are evaluated during rendering. An operand that is known to be a number needs none.
+    """
     return node.guards or (() if node.kind == "number" else (f"{node.bracketed()} is {test}",))
 
 

@@ -30,9 +30,10 @@ def find_variable_uses(source: str) -> list[VariableUse]:
 
 @dataclass(slots=True)
 class _Block:
-    """An open template block, with the bindings of its names `before` it and `after` it.
+    """An open template block, such as `for` or `if`, for tracking the scope of the names defined in it.
 
-    An `if` defines a name for the following text only if all its branches do, and one of them is an `else`.
+    `before` has the outer bindings to restore when it ends. `after` has the names that every branch of an
+    `if` has defined so far. They stay defined after the block only if it has an `else`.
     """
 
     is_condition: bool = False

@@ -14,9 +14,9 @@ from tidings.rendering.engine.coercion import coerce_to_number
 def coerce_to_schema(
     schema: Mapping[str, Any], values: Mapping[str, Any], *, whole: bool = False
 ) -> Mapping[str, Any]:
-    """Convert `"7"` to `7`, or the reverse, if the schema allows only that type.
+    """Convert template variables from `"7"` to `7`, or the reverse, where their JSON Schema requires it.
 
-    With `whole`, only strings of integers are converted.
+    With `whole`, the only conversion is from a string that contains an integer to that integer.
     """
     try:
         coerced: Mapping[str, Any] = _SchemaNode(schema, [schema]).coerce(dict(values), whole=whole)
@@ -58,7 +58,7 @@ class _SchemaNode:
 
     @cached_property
     def _allowed_types(self) -> set[type]:
-        """A set with `str` if a subschema allows strings, and `int` if one allows numbers."""
+        """The types that the JSON Schema allows for this value, out of `str` and `int` (for any number)."""
         kinds = {"string": str, "integer": int, "number": int}
         values = [type(value) for one in self._schemas for value in one.get("enum", [one.get("const")])]
         named = [kind for one in self._schemas for name, kind in kinds.items() if name in one.get("type", ())]

@@ -28,7 +28,10 @@ class Limit:
 
     @cached_property
     def counter(self) -> str:
-        """The prefix of the limit's Redis keys. It contains the window, so a new one starts a new count."""
+        """The prefix of the Redis keys that count usage for this rate limit.
+
+        It contains the window's length, so counting restarts if that setting changes.
+        """
         return f"{self.name}:{self.window}:"
 
     @cached_property

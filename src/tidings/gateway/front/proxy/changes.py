@@ -103,9 +103,10 @@ class ForwardedChangeValidator:
             raise invalid_field("$.address", message, code="unknown_domain")
 
     async def _check_digest(self, body: bytes) -> None:
-        """Reject a category whose digest template cannot render a digest.
+        """Reject a request to save a category whose digest template needs variables that digests lack.
 
-        The template may be created later. If it cannot be read now, the doctor checks it.
+        A missing template passes, because it may be created later. So does one that cannot be read now. The
+        command `tidings doctor` checks those.
         """
         try:
             digest = msgspec.json.decode(body, type=NewCategory).digest

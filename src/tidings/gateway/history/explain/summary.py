@@ -61,7 +61,10 @@ class WaitDescription:
 
 
 def is_due(found: Notification, facts: ExplanationFacts) -> bool:
-    """Whether a notification's next attempt is due, so that only an outage or a backlog can delay it."""
+    """Whether only an outage or a backlog keeps a notification from its next attempt.
+
+    That is so if the time for the attempt has come, or if an outage has postponed it.
+    """
     if found.status in {Status.ACCEPTED, Status.QUEUED}:
         return True
     if found.status is Status.SCHEDULED:
@@ -169,7 +172,7 @@ def summary(found: Notification, waits: WaitDescription | None) -> str:
 
 
 def left_out(found: Notification) -> str | None:
-    """The timeline's text on why all recipients of a request were left out; None if there is no such text."""
+    """Read from a notification's timeline why all its recipients were excluded; None if it does not say."""
     return next((one.detail for one in found.timeline if one.reason is Reason.NO_RECIPIENTS), None)
 
 

@@ -170,9 +170,9 @@ async def recover_callback_endpoint(
     request: AuthenticatedRequest,
     callbacks: NamedDependency[Callbacks],
 ) -> Recovered:
-    """Sends up to 5,000 events from `since` on, with the same ids. Their attempts restart.
+    """Sends the endpoint's failed and missed events again: up to 5,000 from `since` on, with the same ids.
 
-    Events that are waiting for a retry are included, and sent now.
+    Events that are waiting for a retry are included, and sent now. Each event's count of attempts restarts.
     """
     since = storable_time("since", data.since)
     endpoint = await find_endpoint(request.user, callbacks.endpoints, endpoint_id)

@@ -140,7 +140,10 @@ class CallbackRecorder:
         callbacks: Sequence[ReplyCallback | DestinationCallback],
         channels: list[Channel],
     ) -> None:
-        """Store events of one type. They belong to no API key, so all keys that can read users get them."""
+        """Store pending callbacks, all of one type, about users' replies or removed chat destinations.
+
+        No API key has caused them, so they go to the subscribed endpoints of all keys that can read users.
+        """
         if not callbacks:
             return
         endpoints = await connection.fetch(_OF_READERS, [EventType.EVERY, callbacks[0].type], channels, now())
@@ -196,10 +199,10 @@ def endpoint_body(event: EventType, news: EndpointNews) -> bytes:
 
 
 def _notification_body(change: _CallbackEvent, row: asyncpg.Record, number: int) -> bytes:
-    """Encode the body of a callback about a notification.
+    """Encode the JSON body of a callback about a notification, with `number` as its sequence number.
 
-    Remarks, such as clicks, contain the notification's current state instead of their own.
-    They are numbered last, so the callback with the greatest number always contains the current state.
+    An event that changes no state, such as a click, reports the notification's current state. Such events are
+    numbered after the state changes, so the callback with the greatest number always has the current state.
     """
     event = change.event
     news = NotificationNews(
@@ -229,7 +232,7 @@ def _notification_body(change: _CallbackEvent, row: asyncpg.Record, number: int)
 
 
 async def _insert_callbacks(connection: Connection, pending: Sequence[PendingCallback]) -> None:
-    """Store events: due now for active endpoints, and missed for the others."""
+    """Insert callbacks, due immediately. Those for inactive endpoints are stored as `missed` instead."""
     if pending:
         await connection.execute(_INSERT, [new_id() for _ in pending], *zip(*pending, strict=True), now())
 

@@ -169,7 +169,7 @@ class EndpointStore(SqlStore):
 
 
 def secrets_of(row: asyncpg.Record) -> tuple[str, ...]:
-    """The secrets that are valid now, from a row with `secret` and the columns of the old ones."""
+    """Read the signing secrets from a callback endpoint's row: the current one, then unexpired old ones."""
     until = row["old_secret_until"]
     holds = until is not None and until > now()
     return (row["secret"], row["old_secret"], *row["older_secrets"]) if holds else (row["secret"],)

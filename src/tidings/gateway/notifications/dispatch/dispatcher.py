@@ -92,7 +92,11 @@ class NotificationDispatcher:
         return False
 
     async def _advance_windows(self, queue: str) -> bool:
-        """Free the window slots of messages that workers have taken; returns whether a window has moved."""
+        """Make room to publish more of a queue's backlog; returns whether any room was made.
+
+        Only a limited part of a backlog, its window, may be in the broker. Messages that workers have tried
+        leave the window. If none has left although the queue is empty, the window is widened.
+        """
         windows = self.backlogs[queue].full_windows()
         if not windows or monotonic() < self._next_poll.get(queue, 0):
             return False
@@ -130,9 +134,10 @@ class NotificationDispatcher:
         return more
 
     async def _publish_batches(self, queue: str, batches: Collection[SourceBatch]) -> int:
-        """Publish the batches of several sources to a queue; returns the number of notifications.
+        """Publish batches of waiting notifications to a broker queue; returns how many were published.
 
-        Batches whose messages are in memory go first, and are emptied. The others are leased from the table.
+        Batches whose messages are still in memory go first, and are then emptied. The other messages are read
+        from the database under a lease, so that no other gateway publishes them at the same time.
         """
         latest = now() + TO_PUBLISH
         fresh = [batch for batch in batches if all(one and one.due_at > latest for one in batch.values())]

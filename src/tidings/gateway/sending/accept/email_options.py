@@ -86,9 +86,10 @@ def keep_only_sender(options: EmailOptions | None) -> ResolvedEmailOptions:
 def email_parts_for_channel(
     channel: Channel, parts: EmailParts | None, key_senders: Sequence[str]
 ) -> EmailParts | None:
-    """The part of the options that the message on one channel carries, with the senders of the API key.
+    """Select the email options to put into the broker's message for `channel`.
 
-    Other channels get only the senders.
+    Email gets all of them, and other channels only the chosen sender. Every channel also gets `key_senders`,
+    the senders to which the API key is limited.
     """
     if channel is not Channel.EMAIL:
         parts = EmailParts(sender=parts.sender) if parts and parts.sender else None

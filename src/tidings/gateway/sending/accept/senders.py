@@ -19,7 +19,10 @@ log = structlog.get_logger(__name__)
 
 
 class SenderChecks:
-    """Checks senders and their categories. Without the user service, the worker checks them."""
+    """Checks that a request's sender (its From identity) exists and is allowed, and its category exists.
+
+    If the user service, which stores both, is down, the delivery worker checks them later.
+    """
 
     def __init__(self, users: UsersClient) -> None:
         self._users = users
@@ -67,7 +70,10 @@ class SenderChecks:
         return msgspec.structs.replace(message, email=limited)
 
     async def lacks_category(self, category_id: str, *, cached: bool) -> bool:
-        """Whether a category is known not to exist. With `cached`, cached categories are not checked."""
+        """Whether the user service says that a notification category does not exist. False if it is down.
+
+        With `cached`, a category in the local cache is assumed to exist, which saves the call.
+        """
         if cached and category_id in self._users.categories:
             return False
         try:

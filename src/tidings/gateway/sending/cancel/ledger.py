@@ -74,7 +74,10 @@ return answers
 
 
 class CancelLedger:
-    """Marks notifications as cancelled in the delivery ledger. Without Redis, it decides nothing."""
+    """Marks notifications as cancelled in the delivery ledger in Redis, which workers check before sending.
+
+    Without Redis, nothing is marked, and the methods return empty results.
+    """
 
     def __init__(self, redis: Redis | None) -> None:
         self._redis = redis
@@ -82,11 +85,12 @@ class CancelLedger:
     async def bar(
         self, ids: Sequence[UUID], due_at: Mapping[UUID, datetime] | None = None
     ) -> dict[UUID, bool]:
-        """Bar notifications from being sent, permanently. Repeating it is harmless.
+        """Mark notifications as cancelled in Redis, so that no worker ever sends them. Repeating is harmless.
 
-        Returns: for each id, True if it is barred, and False if a worker was first. Ids are missing if the
-        ledger cannot tell, because Redis is not responding or no worker has ever used it. So are those
-        that were `due_at` a time before a recent loss of data, because their worker may have died with it.
+        Returns True for each marked id, and False if a worker has already begun to send it. An id is left out
+        if that is unknown: Redis is not responding, no worker has ever used it, or it has recently lost its
+        data. The last case only affects ids whose time in `due_at` is before the loss: their worker may have
+        begun to send, and died with Redis.
         """
         if self._redis is None or not ids:
             return {}
@@ -100,9 +104,10 @@ class CancelLedger:
         return await self._run_in_batches(partial(_mark_cancelled, began_at), ids)
 
     async def stop_retries(self, ids: Sequence[UUID]) -> list[UUID]:
-        """Bar further attempts of notifications that wait after an unknown outcome; returns their ids.
+        """Stop the retries of notifications whose earlier send may have arrived; returns the stopped ids.
 
-        They may have arrived, so they are not cancelled. A worker ends them when their next attempt is due.
+        They do not count as cancelled, because the recipient may have them. A worker ends them when their
+        next attempt is due.
         """
         decisions = await self._run_in_batches(_mark_retries_stopped, ids)
         return [one for one in decisions if decisions[one]]
@@ -134,7 +139,10 @@ class CancelLedger:
 
 
 async def _read_ledger_start(redis: Redis) -> datetime | None:
-    """The time from which all primaries have their data, if a worker has noted it."""
+    """Read the time since which the delivery ledger in Redis is complete; None if no worker has noted it.
+
+    Earlier records may have been lost. In a Redis cluster, the latest time of all primaries counts.
+    """
     marks = [WORKERS_HERE]
     if type(redis) is Cluster:
         marks = cast("bytes", await redis.get(WORKERS_HERE) or b"").decode().split()
@@ -175,6 +183,9 @@ async def _mark_retries_stopped(redis: Redis, keys: list[str]) -> Sequence[int]:
 
 @asynccontextmanager
 async def open_cancel_ledger(cache_url: str | None) -> AsyncIterator[CancelLedger]:
-    """Connect while the block runs. Without a `cache_url`, notifications that are due cannot be cancelled."""
+    """Open the Redis ledger, through which workers learn of cancelled notifications, for the block.
+
+    Without `cache_url`, the URL of Redis, notifications that are already due cannot be cancelled.
+    """
     async with nullcontext() if cache_url is None else open_redis(cache_url) as redis:
         yield CancelLedger(redis)

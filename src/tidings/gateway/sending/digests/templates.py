@@ -14,9 +14,9 @@ _CAUTION: Final = {WhenAmbiguous.WAIT: 1, WhenAmbiguous.GIVE_UP: 2}
 
 
 def unfit_for_digests(template: CompiledTemplate) -> str | None:
-    """Why digests cannot be rendered with a template; None if they can.
+    """Explain which variables a template needs that a digest does not supply; None if there are none.
 
-    Channels without addresses have no digests, so their content does not count.
+    Only the content for channels that send to an address is checked, because the others have no digests.
     """
     needed = {name for one, names in template.variables.items() if CHANNELS[one].address for name in names}
     if lacking := sorted(needed.difference(_GIVEN, template.provided)):
@@ -38,5 +38,5 @@ def is_stricter_about_duplicates(event: CompiledTemplate, digest: CompiledTempla
 
 
 def _sms_ambiguity_policies(template: CompiledTemplate) -> set[WhenAmbiguous]:
-    """The `when_ambiguous` settings of a template's text messages, in all locales."""
+    """Collect a template's policies, from all locales, on resending an SMS that may already have arrived."""
     return {local.sms.manner.when_ambiguous for local in template.forms.values() if local.sms}

@@ -47,10 +47,11 @@ class RemovalCanceller:
         return sum(item.problem is None for item in await self._cancel_waiting(removal))
 
     async def apply_missed_removals(self, events: Sequence[DeliveryMessage]) -> None:
-        """Cancel new notifications whose users were removed from the topic while `events` were accepted.
+        """Cancel just accepted notifications whose users were removed from their topic at the same time.
 
-        Call it between the commit and the publishing. It raises nothing during an outage, because the events
-        are accepted. The background job then applies the removals.
+        `events` are the messages of the new requests to topics. Call this between their commit and their
+        publishing. An outage raises nothing, because the requests are already accepted. The background job
+        then cancels the notifications.
         """
         with suppress(Unavailable):
             for removal in await self._store.since(min(event.accepted_at for event in events)):
@@ -58,7 +59,11 @@ class RemovalCanceller:
                     await self._cancel_waiting(removal)
 
     async def recheck_next_due(self) -> bool:
-        """Cancel what still waits for the users of the next due removal; returns whether there was one."""
+        """Cancel waiting notifications again for a past removal from a topic; returns whether one was due.
+
+        This catches notifications that were missed before, for example because a worker was trying to send
+        them.
+        """
         removal = await self._store.take_due()
         if removal is not None:
             is_last = now() > removal.removed_at + WATCHED

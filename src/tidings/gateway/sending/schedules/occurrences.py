@@ -31,10 +31,11 @@ class Occurrence(NamedTuple):
 
 
 class Recurrence:
-    """A rule with its start, which is a local time without a time zone.
+    """Computes the times at which a recurrence rule (RRULE, RFC 5545) occurs.
 
-    The start is only an occurrence if the rule matches it. `began_at` is the start in UTC, which does not
-    change with a later time zone. Without it, the start is in the requested time zone.
+    `start` is a local time without a time zone, and is only an occurrence if the rule matches it. Hourly
+    rules count elapsed hours from `began_at`, the start in UTC, so that a change of time zone does not shift
+    them. By default, that is `start` in the zone for which occurrences are requested.
     """
 
     def __init__(self, rule: Rule, start: datetime, *, began_at: datetime | None = None) -> None:

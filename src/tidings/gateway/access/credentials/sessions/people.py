@@ -27,10 +27,11 @@ class PeopleStore(SqlStore):
     """SQL for people who have signed in with an OpenID provider."""
 
     async def record_sign_in(self, identity: Identity) -> Person:
-        """The person with this issuer and subject, stored at their first sign-in.
+        """Create or update the person who has signed in with an OpenID provider, and return them.
 
-        Builds before 1.0 stored people's data under their names. It belongs to the first person who signs in
-        with that name. Others with the same name are shown with their subject.
+        Names must be unique, so a name that is taken gets a suffix from the person's OpenID subject. Builds
+        before 1.0 stored data under people's names. The first person to sign in with such a name gets that
+        data.
         """
         async with self._database.transaction() as connection:
             # Two people with the same name must not sign in for the first time at the same time.
@@ -45,11 +46,11 @@ class PeopleStore(SqlStore):
         return Person(row["owner"], row["name"])
 
     async def clear_role(self, identity: Identity) -> None:
-        """Record that the provider no longer gives a person a role."""
+        """Clear a person's stored access role, because their OpenID provider no longer grants them one."""
         await self._database.execute(_CLEAR_ROLE, identity.issuer, identity.subject)
 
     async def read_changed_names(self, owners: Iterable[str]) -> dict[str, str]:
-        """The current names of people who were renamed, by owner."""
+        """Map the ids of people (`owners`) to their current names, only for those who were renamed."""
         rows = await self._database.fetch(_RENAMED, list(owners))
         return {row["owner"]: row["name"] for row in rows}
 

@@ -55,9 +55,10 @@ class _RetryCursor(NamedTuple):
 
 
 class _Failure(NamedTuple):
-    """A failed notification, with the `obstacle` to its retry, if any.
+    """A failed notification of a broadcast. `obstacle` is the reason why it cannot be retried, if any.
 
-    `bounced_at` is the address, if its own hard bounce is the only obstacle.
+    If a hard bounce is the only obstacle, `bounced_at` is the address that bounced. A retry is then possible
+    once the user has another address.
     """
 
     id: UUID
@@ -170,7 +171,8 @@ class BroadcastRetrier:
 async def read_sendable(source: Database | Connection, statement: str, broadcast_id: UUID) -> asyncpg.Record:
     """Read a broadcast's row, and check that it is not stopped or deleted and still has its content.
 
-    A finished broadcast passes, because a retry can send it. `statement` selects `status` and `is_redacted`.
+    A finished broadcast passes, because its failed recipients can be retried. The SQL `statement` must select
+    `status`, and `is_redacted`, which says that the content was deleted.
 
     Raises:
         Conflict: `broadcast_ended` or `redacted_broadcast`.
