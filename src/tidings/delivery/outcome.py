@@ -12,10 +12,11 @@ DETAIL_CHARS = 1_000
 
 
 class ProviderAccepted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A provider accepted the message. The ledger keeps this, so a repeated message can report it again.
+    """A provider accepted the message. This is stored, so that a redelivery reports it instead of resending.
 
-    `attempt` is 0 if it is unknown, for example if a receipt proved the send. The last three fields are
-    the keys of copies (copies.py): the provider has `deferred` or `rejected` them, or they are sent `apart`.
+    `attempt` is the attempt's number, or 0 if unknown, as when only a delivery report proved the send. Three
+    fields identify cc and bcc recipients who did not get this email: the provider has `deferred` or
+    `rejected` them, or they get a separate email (`apart`).
     """
 
     provider: str
@@ -32,17 +33,19 @@ class ProviderAccepted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=
 class Refused:
     """A provider rejected the message. `owner` is the cause, such as the recipient or an outage.
 
-    `retry_after` is in seconds, if the provider asked for a delay. `dead`: the provider is sure that the
-    address or device no longer exists, so nothing is sent to it again. Without `provider_wide`, a throttle
-    only applies to this mailbox or device, and other providers would not help. `sender_only`: the provider
-    rejects the sender's address or domain, but not other senders. `elsewhere`: only this provider cannot send
-    the message, for example because of its size. Another one may accept it unchanged. `opted_out`: the
-    recipient has told the provider to send nothing more, for example with STOP. `of_batch`: the error may be
-    about another message of the same batch, so this one is sent again alone. `is_echo`: another message of
-    the batch has reported the same failed request to the circuit breaker. `accepted_copies` are the keys of
-    copies that the provider sends anyway. `may_have_arrived`: the provider may have accepted the message
-    before its outage. `may_be_wide`: the throttle only counts for this recipient, but the provider may defer
-    all of them, so the next one is tried. `is_locked`: the throttle is a lock, and uses up no attempt.
+    Attributes:
+        retry_after: the delay that the provider asked for, in seconds.
+        dead: the provider is sure that the address or device no longer exists, so it gets nothing more.
+        provider_wide: if False, a throttle only affects this mailbox or device, so failover would not help.
+        sender_only: the provider rejects the sender's address or domain, but not other senders.
+        elsewhere: another provider may accept the message unchanged, for example with a higher size limit.
+        opted_out: the recipient has told the provider to send nothing more, for example with STOP.
+        of_batch: the error may be about another message of the batch, so this one is sent again alone.
+        is_echo: another message of the batch has already reported this failure to the circuit breaker.
+        accepted_copies: identifies the cc and bcc recipients to whom the provider sends anyway.
+        may_have_arrived: the provider may have accepted the message before its outage.
+        may_be_wide: a throttle for this recipient may really affect all, so the next provider is tried.
+        is_locked: the recipient's in-app inbox is locked in the database. The retry uses up no attempt.
     """
 
     provider: str
@@ -76,17 +79,21 @@ def more_certain_response(lost: Refused, second: ProviderResponse) -> ProviderRe
 
 
 def still_unknown(lost: Refused, second: Refused) -> Refused:
-    """Keep the outcome of a `lost` response unknown, and add the error of the repeated request to it."""
+    """Combine the errors of a request whose response was `lost` and of its failed retry (`second`).
+
+    The result still means "outcome unknown", because the first request may have sent the message.
+    """
     detail = f"{lost.detail}; asked again: {second.detail}"[:DETAIL_CHARS]
     return replace(lost, detail=detail, retry_after=second.retry_after)
 
 
 @dataclass(frozen=True, slots=True)
 class Held:
-    """No provider can be tried now, because of open breakers or used-up budgets. This uses up no attempt.
+    """The outcome of a message that must wait before a provider may be called. This uses up no attempt.
 
-    `after` is the minimum wait in seconds. `is_turn`: that time is reserved for the message, so no jitter is
-    added.
+    The cause is an open circuit breaker, a provider's used-up rate limit or quota, or the pacing of messages
+    to one destination. `after` is the minimum wait in seconds. `is_turn`: a rate limiter has reserved the
+    send time after that wait, so no jitter is added.
     """
 
     reason: Reason
@@ -111,8 +118,9 @@ class Retry:
     """The message is retried later, after at least `after` seconds.
 
     Without `after`, the retry schedule decides. `counted=False` uses up no attempt, because no provider was
-    called. `is_turn`: that time is reserved for the message, so no jitter is added. `attempt` is set if a
-    device or destination counts its own attempts. `TargetWaits` stores these fields in Redis by their names.
+    called. `is_turn`: a rate limiter has reserved the retry's time, so no jitter is added. `attempt` is set
+    if a device or destination counts its own attempts. Do not rename fields: they are stored in Redis by
+    name.
     """
 
     reason: Reason
@@ -161,10 +169,11 @@ def is_unsent(outcome: Outcome) -> bool:
 
 
 class Attempt(msgspec.Struct, frozen=True):
-    """The outcome of one attempt.
+    """The result of one attempt to deliver a notification.
 
-    If there are several devices, `targets` contains one for each, by its key. `apart` are the keys of copies
-    that are known not to go with the message. `in_doubt`: an earlier attempt may have sent the message.
+    If it goes to several devices or addresses, `targets` has their separate outcomes. `apart` identifies the
+    cc and bcc recipients who are known to need a separate email. `in_doubt`: an earlier attempt may have sent
+    the message.
     """
 
     outcome: Outcome

@@ -14,10 +14,11 @@ TIME_TO_RESTORE = timedelta(seconds=2)
 
 
 async def announce_presence(redis: Redis, losses: LedgerLossDetector, node_keys: Sequence[str]) -> None:
-    """Write marker keys that show gateways that the workers keep their ledger in this Redis.
+    """Write marker keys that tell gateways that this Redis holds the workers' record of sends (the ledger).
 
-    Gateways can then let this Redis decide whether a cancellation came before the send. `node_keys` has a key
-    for each primary of a cluster. A missing key is only written again after its loss is recorded.
+    Gateways can then trust it to decide whether a cancellation came before the send. `node_keys` has a marker
+    for each primary of a cluster. A missing marker may mean that Redis has lost data. It is only written
+    again after the loss is recorded and the workers have had time to restore their entries.
     """
     values = {**dict.fromkeys(node_keys, "1"), WORKERS_HERE: " ".join(node_keys) or "1"}
     missing = [key for key, value in values.items() if not await redis.set(key, value, xx=True)]

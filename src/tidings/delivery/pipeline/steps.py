@@ -226,7 +226,8 @@ class Pipeline(Generic[Content, Target]):
     ) -> Outcome:
         """Await the send to one device or destination, and schedule its own retry if it needs one.
 
-        A paced destination keeps the message's position in its queue before the other sends end.
+        If the destination gets messages in order, as in a chat, later messages are made to wait for the
+        retry. That happens immediately, without waiting for this message's sends to other destinations.
         """
         outcome = await sending
         if not isinstance(outcome, Retry):
@@ -332,9 +333,10 @@ def _confirmed_sends(history: History) -> dict[str, Sent]:
 
 
 def _fail_as_unknown(earlier: UnconfirmedSend, outcome: Expired | Suppressed) -> Failed:
-    """The outcome of a message that must not be sent again, although an earlier send may have arrived.
+    """Fail a message as `outcome_unknown`: an earlier send may have arrived, and no retry is allowed.
 
-    Unlike the other outcomes, a later receipt can still correct this one.
+    The message has expired or been suppressed since. It is not reported as such, because a provider's later
+    delivery report could not correct those states.
     """
     why = "it has expired since" if isinstance(outcome, Expired) else outcome.detail
     text = (

@@ -45,7 +45,8 @@ _BY_STATUS: Mapping[int, ErrorOwner] = {
 def owner_of_status(status: int) -> ErrorOwner:
     """Classify an HTTP error by its status: credentials, content, outage and so on (RFC 9110, section 15).
 
-    A success that cannot be read is ambiguous. Redirects are never followed.
+    A 2xx is only an error if its body was unreadable, so the send's outcome is unknown. Redirects are never
+    followed, and count as a configuration error, like wrong credentials.
     """
     if status in _BY_STATUS:
         return _BY_STATUS[status]

@@ -68,9 +68,10 @@ class ReceiptMemory:
             await self._redis.set(_address_key("dead", address), str(at.timestamp()), ex=KEPT_SECONDS)
 
     async def note_delivered(self, address: str, at: datetime) -> bool:
-        """Delete the soft bounces before `at`. Returns whether the address was not reported dead after it.
+        """Clear an address's soft bounces before a delivery `at`; returns whether it counts as reachable.
 
-        A bounce may follow a delivery, and their reports may arrive in any order.
+        False if it was reported not to exist after that time, or if Redis fails. Times are compared because a
+        bounce may follow a delivery, and their reports may arrive in any order.
         """
         died_at: Any = inf  # without Redis, the address may still be dead
         with _unless_redis_fails(step="note_delivered"):
@@ -81,7 +82,10 @@ class ReceiptMemory:
         return died_at is None or float(died_at) < at.timestamp()
 
     async def note_subscription(self, change: SubscriptionChange) -> bool:
-        """Record an opt-in or opt-out. False if a later change is known, or if it is a repeated opt-in."""
+        """Record the time of an opt-in or opt-out that a provider reports; returns whether to apply it.
+
+        False if a later change is known, or if this opt-in was already applied.
+        """
         key = _address_key(f"subscription:{change.provider}:{change.scope}", change.address)
         at = change.at
         with _unless_redis_fails(step="note_subscription"):

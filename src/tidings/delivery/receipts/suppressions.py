@@ -25,11 +25,10 @@ log = structlog.get_logger(__name__)
 class SuppressionRules:
     """How a channel's bounces and opt-outs change the suppression list.
 
-    `address` is the field of a contact with the address. `opt_out` is the reason if a recipient has told the
-    provider to stop. `has_subscriptions`: this is about one of several subscriptions, so opting in again only
-    ends opt-outs from the same one. On any channel, a change with a `scope` is about such a subscription.
-    `soft_bounces_count`: several soft bounces mean that an address does not
-    exist.
+    `address` names the contact field to suppress. `opt_out` is the reason to store if a recipient has told
+    the provider to stop. `has_subscriptions`: recipients opt out of single subscriptions, such as mailing
+    lists, so an opt-in only ends an opt-out from the same one. On any channel, this also applies if the
+    provider's report names a subscription. `soft_bounces_count`: repeated soft bounces suppress an address.
     """
 
     address: Literal["email", "phone"]

@@ -66,10 +66,10 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ReceiptRules:
-    """How a channel's delivery receipts are applied and counted.
+    """A channel's rules for handling receipts: providers' reports of deliveries, bounces and so on.
 
-    The name of the channel is also the key of its only recipient in the ledger (`DeliveryChannel.targets`).
-    `counted_as` is the kind of a receipt in metrics, which can also be one of the `further_kinds`.
+    `channel` also identifies the send to the user's own address in the delivery ledger. `counted_as` returns
+    a receipt's metric label: by default its kind, or one of the extra labels in `further_kinds`.
     """
 
     channel: Channel
@@ -146,10 +146,11 @@ class ReceiptsConsumer:
     async def _reconcile_with_ledger(
         self, senders: dict[UUID, str], proven: set[UUID], receipt: Receipt
     ) -> None:
-        """Record a send in the ledger if only this receipt proves it, so that it is not sent again.
+        """Record a send in the ledger if only this provider receipt proves it, so that it is not sent again.
 
-        If its outcome was unknown, it is added to `proven`. If the send is recorded already, this measures
-        the delivery time, and adds its provider to `senders`.
+        If the send had ended with an unknown outcome, the notification's id is added to `proven`, for the
+        caller to update its status. If the send is already recorded, this measures the delivery time, and
+        puts the provider's name into `senders`, for the caller's metrics.
         """
         try:
             history = await self.ledger.history(receipt.notification_id)

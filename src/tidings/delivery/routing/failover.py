@@ -127,14 +127,15 @@ class FailoverRouter(Generic[Content, Target]):
         """Try providers until one accepts the message, or no other may be tried.
 
         The next provider is tried after a throttle, an outage, rejected credentials, or if only this provider
-        cannot send the message; never after other errors of the recipient or the content. If the response of
-        an idempotent provider is lost, it gets the same request once more with the same key. After that, only
-        the policy `FAIL_OVER` tries the next one. `prefer` names the provider of an earlier attempt whose
-        outcome is unknown. If it is idempotent, only that provider can avoid a duplicate, so it is tried
-        first, and alone unless the policy is `FAIL_OVER`.
+        cannot send the message; never after other errors of the recipient or the content.
+
+        If a response is lost, an idempotent provider gets the request once more with the same idempotency
+        key. If the outcome stays unknown, another provider could send a duplicate, so it is only tried if
+        `when_ambiguous` is `FAIL_OVER`. `prefer` names the provider of an earlier attempt with an unknown
+        outcome. If it is idempotent, it is tried first, and others again only with `FAIL_OVER`.
 
         Raises:
-            SendStopped: the `claim` does not allow the send.
+            SendStopped: the delivery ledger forbids the send, for example after a cancellation.
         """
         routed = _RoutedMessage(outbound, claim, trace, when_ambiguous)
         if self._is_sandboxed(outbound):
@@ -183,11 +184,10 @@ class FailoverRouter(Generic[Content, Target]):
     async def dry_run(
         self, outbound: OutboundMessage[Content, Target], trace: Trace
     ) -> Held | Refused | None:
-        """The reason why `send` would call no provider now; None if it would.
+        """Predict, without sending or reserving anything, why a message would be held or rejected now.
 
-        `trace` then names the first one.
-
-        Nothing is sent or reserved. If a step has several providers, the next random choice may differ.
+        Returns None if a provider would be called, and adds its name to `trace`. If providers share traffic
+        by weight, a real send may choose another one.
         """
         if self._is_sandboxed(outbound):
             trace.note(Step.PROVIDER, Verdict.PASSED, f"{self.channel.sandbox.name}: {TRIED_FIRST}")
@@ -212,7 +212,8 @@ class FailoverRouter(Generic[Content, Target]):
     def _can_park(self, order: Sequence[Route[Content, Target]]) -> bool:
         """Whether a message should wait in the broker, and not in the worker, if its provider is busy.
 
-        This applies if it can only use one of several providers. Messages behind it may need another one.
+        True if several providers are configured, but this message can only use one. Waiting in the worker
+        would then block messages that the other providers could send.
         """
         return len(order) == 1 and sum(map(len, self.file.lanes[order[0].lane])) > 1
 
@@ -285,9 +286,10 @@ class FailoverRouter(Generic[Content, Target]):
         *,
         in_batch: bool,
     ) -> ProviderResponse | None:
-        """Call the provider, and report to its breaker. If the response is lost, retry where that is safe.
+        """Call the provider, and report to its circuit breaker. Retry a lost response where that is safe.
 
-        Returns None if the breaker, the budget or a paused sender allows no call.
+        `permit` is the breaker's permission for the call. Returns None without one, or if the provider or the
+        sender's address is paused before the message is sent.
         """
         if permit is None:
             return None
@@ -313,9 +315,10 @@ class FailoverRouter(Generic[Content, Target]):
         *,
         in_batch: bool,
     ) -> tuple[ProviderResponse | None, bool]:
-        """Send one request to the provider, and record its metrics. A repeated request has no `permit`.
+        """Send one request to the provider, and record its metrics.
 
-        Returns the response, and whether it was for a batch.
+        `permit` is the circuit breaker's permission; the retry after a lost response has none. Returns the
+        response (None if the provider was paused meanwhile), and whether the message was sent in a batch.
         """
         name = route.provider.name
         with span("ask provider", SpanKind.CLIENT, {"tidings.provider": name}) as request_span:
@@ -388,9 +391,9 @@ class FailoverRouter(Generic[Content, Target]):
 def _unwrap_response(
     send: InFlightSend, result: ProviderResponse | Outcome | None, trace: Trace
 ) -> ProviderResponse | None:
-    """The provider's response in the result of a send; None if the provider was paused before the claim.
+    """Extract the provider's response from a send's result; None if the provider was paused before sending.
 
-    Raises `SendStopped` if the claim did not allow the send.
+    Raises `SendStopped` if the delivery ledger forbade the send, for example after a cancellation.
     """
     if send.is_claimed:
         trace.note(Step.CLAIM, Verdict.PASSED, send.provider.name)
@@ -402,7 +405,11 @@ def _unwrap_response(
 
 
 def shuffle_by_weight(lane: Lane) -> list[str]:
-    """A random order of the lane's providers for one message: by steps, and by weight within a step."""
+    """Choose the order in which one message tries providers.
+
+    `lane` lists groups of providers in failover order. Each group is shuffled, so that its providers share
+    the traffic according to their weights.
+    """
     names: list[str] = []
     for step in lane:
         providers = sorted(step, key=_random_sort_key, reverse=True) if len(step) > 1 else step

@@ -7,10 +7,10 @@ _IN_EVERY_RELEASE = {"user_id", "channel", "template_id", "reason", "since", "un
 
 
 async def refuse_null_filters(request: AuthenticatedRequest) -> None:
-    """Check that no id or topic in the body's `filter` is null, as after a failed look-up.
+    """Reject a bulk cancel or replay whose filter has a null id or topic, which would match too much.
 
-    Some serialisers write null for each field that is not set. So a filter passes if it names all fields of
-    `_IN_EVERY_RELEASE`.
+    Such a null can come from a failed look-up in the caller's code. But some serialisers write null for every
+    unset field, so nulls are allowed if the filter lists all the basic fields.
 
     Raises:
         Unprocessable: `invalid_request`.

@@ -52,7 +52,11 @@ class Quarantine:
             self._emptied.set()
 
     def note_deferral(self, sent: asyncio.Future[bool]) -> None:
-        """Start no suspected poison message until the broker has received the deferral of another one."""
+        """Track the return of a suspected poison message to the broker, until the future `sent` is done.
+
+        Other suspects wait for that before they start, so that their crash does not count against this
+        message.
+        """
         self._deferrals.add(sent)
         sent.add_done_callback(self._deferrals.discard)
 

@@ -10,9 +10,10 @@ _GRAVE = frozenset({"service_secret", "public_url", "sender", "simulator"})
 
 
 def settings_check(checks: Mapping[str, Callable[[], Awaitable[None]]]) -> DiagnosticCheck:
-    """A diagnostic check for settings that are wrong in production, from `production_checks`.
+    """Build the diagnostic check that reports settings which are unfit for production.
 
-    Each of those checks raises its concern. The last sentence says what to do.
+    Each of `checks` raises an error if it finds a problem. The last sentence of the error's message is shown
+    as the remedy.
     """
     subject = Subject(Area.SETTINGS, "production")
 

@@ -23,7 +23,7 @@ _TWICE = "notifications may be sent twice"
 
 
 def redis_check(redis: Redis, *, production: bool) -> DiagnosticCheck:
-    """A check of the server with the delivery ledger."""
+    """Build the diagnostic check of Redis: whether it accepts writes, its clock, memory and persistence."""
     server = Subject(Area.CACHE, "redis")
 
     async def examine() -> Iterable[Finding]:

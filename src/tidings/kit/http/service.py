@@ -184,10 +184,10 @@ class _RootRouter(Router):
 
 
 def _replace_options_handlers(routes: Iterable[HTTPRoute]) -> None:
-    """Replace Litestar's handlers of OPTIONS, which only list the method that a path got first.
+    """Make OPTIONS responses list all methods of a path. Litestar's own handlers list only the first.
 
-    A handler is shared by the paths of one router, whose guards and middleware apply to it. Paths that
-    contain a credential have another one, which keeps them out of the log.
+    The paths of one router share a handler, so that the router's guards and middleware apply. Paths that
+    contain a credential share a separate handler, which keeps them out of the log.
     """
     shared: dict[tuple[object, bool], HTTPRouteHandler] = {}
     for route in routes:

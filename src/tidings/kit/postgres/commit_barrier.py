@@ -27,9 +27,10 @@ _TRAFFIC_CLASS: Final = TrafficClass(URGENT, "commit barrier")
 
 
 class CommitBarrier:
-    """Waits until the synchronous standby has all earlier commits, by making an empty commit.
+    """Waits until PostgreSQL's synchronous standby has all earlier commits, so that they survive a failover.
 
-    Each pool has one barrier. `commit` runs `EMPTY_COMMIT`, and returns the id of the primary.
+    It makes an empty commit, which the standby can only confirm after the earlier ones. The function `commit`
+    does that, and returns the id of the primary server. Each connection pool has one barrier.
     """
 
     def __init__(self, commit: Callable[[], Awaitable[str]]) -> None:

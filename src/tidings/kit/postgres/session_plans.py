@@ -24,7 +24,11 @@ _ANY_PLAN: Final = "; ".join(f"reset {name}" for name in _SETTINGS)
 
 
 class SessionPlans:
-    """Controls the query planner of one session. The slower a cached plan is, the sooner it is discarded."""
+    """Keeps a PostgreSQL session's cached query plans fast while tables grow.
+
+    It forces look-ups by key to use indexes, and discards cached plans after a total running time. So a plan
+    that has become slow is replaced sooner.
+    """
 
     def __init__(self) -> None:
         self._by_key: bool | None = False
@@ -47,7 +51,10 @@ class SessionPlans:
 
     @contextmanager
     def in_use(self) -> Iterator[None]:
-        """Measure the time of look-ups by key, which decides when their cached plans are discarded."""
+        """Time the block's queries if they are look-ups by key, to decide when to discard cached query plans.
+
+        Plans are discarded after a total running time, so a plan that has become slow is replaced sooner.
+        """
         began = monotonic()
         try:
             yield

@@ -62,9 +62,10 @@ async def primaries(redis: Redis) -> list[Redis]:
 
 
 async def check_writes(redis: Redis) -> None:
-    """Raise unless Redis does what services need: each primary runs a script that writes.
+    """Check that each Redis primary can run a Lua script that writes, and raise otherwise.
 
-    A single server gets keys of different slots, because it may hide that it has shards.
+    Without a cluster, the script writes keys of different hash slots. This detects a sharded Redis that
+    presents itself as a single server, but rejects such scripts.
     """
     keys = list(await redis.primaries()) if type(redis) is Cluster else ["check:first", "check:second"]
     script = "for _, key in ipairs(KEYS) do redis.call('set', key, '1', 'ex', '1') end"

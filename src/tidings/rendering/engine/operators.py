@@ -67,10 +67,11 @@ _NO_NUMBERS: Final = {"text", "other"}
 
 
 class CoercionNeeds(NamedTuple):
-    """The special values that a template must be rewritten for.
+    """Flags that say which type conversions must be added to a template's code.
 
-    These are `zeros` in strings such as `"0.00"`, imported `cells`, and the `marks` that replace nulls.
-    `joins`: the template version is from before 1.0, so its `+` joins texts.
+    `zeros`: the variables contain strings such as `"0.00"`, which must count as false. `cells`: they contain
+    imported spreadsheet cells. `marks`: their nulls are replaced by objects that detect being printed.
+    `joins`: the template version is from before 1.0, so its `+` concatenates strings.
     """
 
     zeros: bool = False
@@ -164,11 +165,15 @@ class TagRewriter:
         return node
 
     def _may_be_wrapped(self, node: Node) -> bool:
-        """Whether an expression may evaluate to a `Cell` or `Null` wrapper."""
+        """Whether a template expression may evaluate to our wrapper around a spreadsheet cell or a null."""
         return self._has_wrapped and node.kind == "unknown" and not node.is_unwrapped
 
     def _unwrap(self, node: Node, use: str, depth: int = 0) -> Node:
-        """Rewrite code to unwrap each `Cell` and `Null` within `depth` levels for the filter `use`."""
+        """Rewrite an expression so that the filter or test named `use` gets plain values.
+
+        The new code removes our wrappers around spreadsheet cells and nulls, down to `depth` levels of
+        nesting.
+        """
         if not self._may_be_wrapped(node._replace(is_unwrapped=False) if depth else node):
             return node
         if node.coerced and not depth:
@@ -217,7 +222,7 @@ class TagRewriter:
         return Node(links[0], "other", needs_brackets=True) if links else nodes[0]
 
     def _as_number(self, node: Node) -> str:
-        """The code of an expression, rewritten to convert a numeric string or cell to a number."""
+        """Return code that converts an expression's numeric string or spreadsheet cell to a number."""
         return coerce_if_string(self._unwrap(node, "integer"), "number").bracketed()
 
     def _parse_arithmetic(self, level: int = 0) -> Node:
@@ -459,9 +464,10 @@ class TagRewriter:
         return nodes
 
     def _choose_test(self, test: str, plain: str, coerced: str, other: Node) -> str:
-        """Choose the code for a comparison: minijinja's own test (`plain`), or ours that converts types.
+        """Choose the template code for a comparison with `other`: as written (`plain`), or type-converting.
 
-        Only minijinja's test distinguishes a missing value from null.
+        If `other` may be null, the code can choose while rendering, because only the `plain` form
+        distinguishes a missing value from null.
         """
         if TESTS[test] in ORDER or self._needs.marks:
             return coerced

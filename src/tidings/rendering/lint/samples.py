@@ -23,7 +23,10 @@ _KEY: Final = "example"
 def build_sample(
     uses: Iterable[VariableUse], lacking: Iterable[str], given: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """Build sample variables for a template: the `given` values, and examples for `uses` and `lacking`."""
+    """Build sample variables to preview a template. The `given` values win over generated examples.
+
+    Examples are generated for the variables found in its source (`uses`), and for the names in `lacking`.
+    """
     examples: dict[Path, Any] = {(name,): None for name in lacking}
     for use in uses:
         known = examples.get(use.path, True)

@@ -42,7 +42,8 @@ _NUL = "it contains a NUL character, which cannot be stored"
 class _Field(NamedTuple):
     """A template field, such as an email's subject in one locale, with its source.
 
-    `is_generated`: it has no author. `may_be_empty`: null leaves the field out.
+    `is_generated`: it is a plain-text body that was derived from the HTML. `may_be_empty`: it is optional, so
+    a null variable leaves the field out of the message.
     """
 
     locale: str
@@ -81,10 +82,10 @@ class TemplateReader:
         ]
 
     def faults(self) -> list[Fault]:
-        """Fields that do not compile, or use a filter, test, function or partial that does not exist.
+        """Find template fields that do not compile, or use an unknown filter, test, function or include.
 
-        Unknown names are only found in parts that run without variables. Those deep in a branch show up when
-        the template is rendered.
+        The check renders each field without variables, so it misses unknown names in branches that do not run
+        then. Those only fail in a later rendering.
         """
         engine = Engine(undefined="chainable")
         return [
@@ -94,10 +95,11 @@ class TemplateReader:
         ]
 
     def required_variables(self) -> dict[Channel, list[str]]:
-        """Per channel, the names that some locale needs a value for, sorted.
+        """For each channel, the sorted names of the variables that some translation needs a value for.
 
-        A field does not require names that it tests with `is defined`, or gives a `default`. If it uses a
-        partial, it requires the names of all partials. Variables of the platform are never required.
+        A template field does not need variables that it tests with `is defined`, or gives a `default`. If it
+        includes a shared template (a partial), the variables of all partials count. Variables that Tidings
+        always adds, such as `unsubscribe_url`, are left out.
         """
         shared = set().union(*map(self._required_variables_in, self._partials.values()))
         names: dict[Channel, set[str]] = {}
@@ -109,9 +111,10 @@ class TemplateReader:
         return {channel: sorted(found - PROVIDED) for channel, found in names.items()}
 
     def provided_variables(self) -> list[str]:
-        """Those of `person`, `actor`, `actors`, `sender` and `mute_url` that workers can provide, sorted.
+        """The sorted names of the template's variables that workers fill in, so that callers need not.
 
-        A name stays the caller's if the template uses it in another way, such as `{{ sender }}` for a text.
+        These can be `person`, `actor`, `actors`, `sender` and `mute_url`. A name is left out if its use does
+        not fit the worker's value: `{{ sender }}` expects a text from the caller, not our object.
         """
         uses: dict[str, list[VariableUse]] = {}
         for use in self._all_variable_uses():
@@ -125,7 +128,7 @@ class TemplateReader:
         return sorted([*found, *uses.keys() & {MUTE_URL}])
 
     def unfit_for_null(self) -> dict[Channel, set[str]]:
-        """For each channel, the variables that must not be null, because a locale always prints them."""
+        """For each channel, the variables that must not be null, as some translation always prints them."""
         names: dict[Channel, set[str]] = {channel: set() for channel in Channel}
         for field in self._fields:
             if not field.may_be_empty:
@@ -150,17 +153,21 @@ class TemplateReader:
         ]
 
     def sample(self, given: Mapping[str, Any], lacking: Collection[str] = ()) -> dict[str, Any]:
-        """Sample variables: the `given` ones, and examples for others that callers send or are `lacking`."""
+        """Build sample variables for a preview: the `given` values, and examples for the template's others.
+
+        Variables that Tidings fills in are left out. `lacking` names variables that need an example anyway.
+        """
         left_out = PROVIDED | set(self.provided_variables()).difference(lacking, given)
         return build_sample(
             (use for use in self._all_variable_uses() if use.path[0] not in left_out), lacking, given
         )
 
     def warnings(self, locales: Mapping[Channel, str] | None = None) -> Iterator[RenderWarning]:
-        """Warnings about text that was written for another service or library, and has another meaning here.
+        """Warn about template text that may not render as its author expects.
 
-        Others are about tags whose values may be coerced wrongly. With `locales`, only one locale of each
-        channel is read.
+        This covers the syntax of other services or libraries, expressions that are too complex for automatic
+        type conversion, and a `+` that could add or concatenate. `locales` limits the check to one locale for
+        each channel.
         """
         for field in self._fields:
             if field.is_generated or (locales is not None and locales.get(field.channel) != field.locale):
@@ -206,9 +213,9 @@ class TemplateReader:
         return {use.path[0] for use in uses} - {use.path[0] for use in uses if use.optional}
 
     def _find_fault(self, field: _Field, engine: Engine) -> str | None:
-        """The reason why a source can never work, whatever its variables; None if it may work.
+        """The error that makes a template field fail whatever its variables are; None if there is none.
 
-        `engine` is lenient.
+        The field is rendered without variables, so `engine` must tolerate undefined ones.
         """
         if "\0" in field.source:
             return _NUL

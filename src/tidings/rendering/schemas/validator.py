@@ -27,7 +27,7 @@ KEPT_SCHEMAS = 1_000
 
 @dataclass(frozen=True, slots=True)
 class SchemaValidator:
-    """A compiled schema and its cost."""
+    """A compiled JSON Schema, with an estimate of the worst-case work of validating a value against it."""
 
     checks: jsonschema_rs.Draft202012Validator
     cost: SchemaCost

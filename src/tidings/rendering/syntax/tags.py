@@ -90,7 +90,7 @@ def is_statement(tag: str) -> bool:
 def normalize_source(source: str, *, markup: bool) -> str:
     """Repair syntax that minijinja would reject, such as an editor's curly quotes. Lines keep their numbers.
 
-    `markup`: it can contain a style sheet.
+    Set `markup` for HTML, so that `{#id` in its CSS is not read as the start of a template comment.
     """
     plain = _clean_tags(source)
     return _ANY_TAG.sub(_adapt_filter_arguments, _separate_css_ids(plain) if markup else plain)
@@ -106,10 +106,11 @@ def _separate_css_ids(plain: str) -> str:
 
 
 def _clean_tags(source: str) -> str:
-    """The source without markup and typographic characters inside its tags, with the same lines.
+    """Remove the HTML and typographic characters that editors leave inside `{{ … }}` and `{% … %}`.
 
-    Sources that compile do not change: outside of a text in straight quotation marks, the engine rejects all
-    such characters. A source with a raw block shows tags as text, and does not change either.
+    Lines keep their numbers. Valid templates do not change, because they can only have such characters in
+    string literals, which stay. A source with a `{% raw %}` block does not change either, because its tags
+    may be meant as text.
     """
     source = source.removeprefix("\ufeff")
     return source if _RAW.search(source) else _PASTED_TAG.sub(_clean_tag, source)
@@ -153,5 +154,9 @@ def _adapt_filter_arguments(found: re.Match[str]) -> str:
 
 
 def _plain_replacement(found: re.Match[str]) -> str:
-    """The ASCII form of an entity or typographic character. Strings stay; markup leaves its line breaks."""
+    """The replacement for one regex match while removing an editor's formatting from a template tag.
+
+    Entities and typographic characters become ASCII, and string literals stay. HTML is removed except for its
+    line breaks, so that lines keep their numbers.
+    """
     return found[1] or _SIGNS.get(found[0], "\n" * found[0].count("\n"))

@@ -73,7 +73,7 @@ async def create_api_key(
     key_management: Management,
     intake_gate: NamedDependency[IntakeGate],
 ) -> Response[IssuedApiKey]:
-    """Only this response contains the secret, because Tidings stores only its hash.
+    """Creates a key. Only this response contains the secret, because Tidings stores only its hash.
 
     If the credential that creates the key expires, the key expires with it or earlier.
     """
@@ -131,7 +131,10 @@ async def rotate_api_key(
     key_management: Management,
     data: JSONBody[KeyRotation | None] = None,
 ) -> Response[IssuedApiKey]:
-    """The old secret works for `overlap_seconds`. With 0, all old secrets end within 10 s."""
+    """Gives the key a new secret. The old secret still works for `overlap_seconds`.
+
+    With 0, all old secrets stop working within 10 s.
+    """
     return Response(
         await key_management.rotate(key_id, data or KeyRotation(), request.user), headers=SHOWN_ONCE
     )
@@ -163,7 +166,7 @@ internal_routes = Routes(
 
 @internal_routes.post(status_code=200, opt=READS_ONLY)
 async def check_key(data: JSONBody[KeyCheck], session_checks: NamedDependency[SessionManager]) -> KeyOwner:
-    """For our own services: whose key a caller showed them."""
+    """Verify an API key that another Tidings service has received, and return its owner and permissions."""
     principal = await session_checks.check(data.key)
     if principal is None:
         raise NotFound("This API key does not exist or was revoked", code="unknown_api_key")

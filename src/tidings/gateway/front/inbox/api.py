@@ -100,7 +100,7 @@ async def follow_counts(
 async def forward_module(
     name: FromPath[str], request: Request[Any, Any, Any], forwarder: Forwarding
 ) -> ASGIResponse:
-    """Forward the bell for web pages, `/inbox/tidings-inbox.js`, whose files need no credential."""
+    """Proxy a file of the inbox widget for web pages, such as `tidings-inbox.js`. It needs no credential."""
     known = request.headers.get("if-none-match")
     policy = ForwardingPolicy(
         service=INBOX,
@@ -121,7 +121,10 @@ async def forward_module(
 async def close_inbox(
     user_id: FromPath[UUID], request: AuthenticatedRequest, forwarder: Forwarding, tokens: Tokens
 ) -> ASGIResponse:
-    """Close an inbox for the user service, which does not know the address of the inbox service."""
+    """Forward the user service's request to hide all existing messages in a user's in-app inbox.
+
+    The request goes through the gateway, because the user service does not know the inbox service's address.
+    """
     if INBOX not in forwarder.urls:
         return ASGIResponse(status_code=HTTPStatus.NO_CONTENT)
     policy = ForwardingPolicy(

@@ -111,7 +111,8 @@ def _merge_error_response(known: Mapping[str, Any] | None, spec: ResponseSpec) -
 def _operation_with_idempotency_key(route: HTTPRouteHandler) -> type[Operation]:
     """Build an OpenAPI operation class that documents the `Idempotency-Key` header of a write route.
 
-    A route that handles idempotency itself also declares the header itself, if it reads it.
+    The header is not added to routes that implement idempotency themselves, because they declare it if they
+    use it.
     """
     base: Any = route.operation_class
 

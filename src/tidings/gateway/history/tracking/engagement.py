@@ -50,7 +50,7 @@ _decode = msgspec.json.Decoder(Engagement).decode
 
 
 class EngagementRecorder:
-    """Stores the reports of browsers in timelines. Under load, many share one transaction."""
+    """Adds browsers' reports of displays and clicks to the timelines of notifications, in batches."""
 
     def __init__(self, store: TrackingStore, secrets: Sequence[str]) -> None:
         self._store = store
@@ -111,6 +111,9 @@ def _render_error_with_cors(request: Request[Any, Any, Any], error: Exception) -
 async def take_engagement(
     token: FromPath[str], request: Request[Any, Any, Any], engagements: NamedDependency[EngagementRecorder]
 ) -> Response[None]:
-    """Any content type is accepted. A service worker that sets none needs no preflight request."""
+    """Record a browser's report that a notification was displayed or clicked.
+
+    Any content type is accepted, so that a service worker can set none and avoid a CORS preflight request.
+    """
     await engagements.record(token, await request.body())
     return Response(None, status_code=HTTPStatus.NO_CONTENT, headers=_ANY_ORIGIN)

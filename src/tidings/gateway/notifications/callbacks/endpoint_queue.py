@@ -58,10 +58,10 @@ class EndpointQueue:
         return [*waiting, *self.posts, *(one.delivery_id for one in self.outcomes)]
 
     def renew(self, lease: Lease, stored: int) -> int:
-        """Update the queue with its endpoint's renewed lease; returns how many more events to read.
+        """Apply the renewed lease on the callback endpoint; returns how many more events to load for posting.
 
-        That number keeps the queue busy until the dispatcher's next iteration. The lease's failure count
-        already includes the first `stored` entries of `outcomes`.
+        That number keeps the queue busy until the next renewal. `stored` is the number of this queue's
+        request results that were just saved, so that the lease's count of failures already includes them.
         """
         self._lease = lease
         self._failures = failures_after(lease.failures, self.outcomes[stored:])
@@ -93,7 +93,11 @@ class EndpointQueue:
         return 0 if self._last_started else 1
 
     def _start_posts(self) -> None:
-        """Start requests for queued events, up to the concurrency limit. Stale events are read again."""
+        """Start requests for queued callback events, up to the concurrency limit.
+
+        If the oldest has waited too long, the queue is emptied and loaded again: its events may have been
+        redacted since, or another gateway may have taken over the endpoint.
+        """
         if self._waiting and self._waiting[0][1] < monotonic():
             self._waiting.clear()
             self._wake()

@@ -75,7 +75,10 @@ class DispatchStore(SqlStore):
     async def mark_queued(
         self, ids: Sequence[UUID], *, at: Sequence[datetime], waits: bool = True
     ) -> list[UUID]:
-        """Set published notifications to `queued`. Without `waits`, skip locked ones and return their ids."""
+        """Set the status of published notifications to `queued`.
+
+        With `waits=False`, rows that another transaction has locked are skipped, and their ids are returned.
+        """
         return await mark_queued(self._database, ids, at=at, waits=waits)
 
     async def find_due(

@@ -44,10 +44,11 @@ _EMAIL_ENDINGS = (b',"sender":null', b',"shown_to":[]', b',"shown_cc":[]')
 
 
 def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | None = None) -> bytes:
-    """Hash a request. The order of its fields and its white space make no difference.
+    """Hash a request, to tell a retry from a different request with the same idempotency key.
 
-    Attachments cost about 3 ms per MiB: call this from a thread if there are any. If several requests share
-    their email options, give the `digests` of these.
+    The order of fields and white space make no difference. Attachments cost about 3 ms per MiB: call this
+    from a thread if there are any. To hash shared attachments only once, pass the result of
+    `encode_with_file_digests` as `digests`.
 
     Raises:
         ContentTooLarge: `body_too_large`, apart from the attachments.
@@ -78,9 +79,10 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
 
 
 def legacy_fingerprint_of(body: bytes, key: str) -> bytes | None:
-    """Hash a request as the fast path did before 1.0, to recognise a retry of a request from those builds.
+    """Hash a request as releases before 1.0 could, to recognise a retry whose original they stored.
 
-    That hash includes the extensions of the locale. None if `body` cannot be decoded.
+    Unlike the current hash, it includes a locale's extensions, such as `-u-hc-h23`. None if `body` cannot be
+    decoded.
     """
     try:
         return fingerprint_of(msgspec.json.decode(body, type=NewNotification), key)

@@ -180,7 +180,8 @@ class BroadcastPlanner:
     ) -> NewNotification:
         """Convert a broadcast's notification to an ordinary request with bulk priority and no recipient.
 
-        If the template uses the variable `person`, its details are still empty.
+        If the template uses the variable `person`, it gets a placeholder, which is later filled in for each
+        recipient.
         """
         if PERSON in notification.variables:
             message = "Leave out `person`. Tidings fills it in for each recipient"
@@ -223,7 +224,11 @@ def fingerprint_of(new: NewBroadcast) -> bytes:
 
 
 async def _resolve_start_time(new: NewBroadcast) -> datetime:
-    """The time at which the audience is read: early enough for the first time zone."""
+    """The time at which a broadcast starts to list its recipients: now, or its scheduled time.
+
+    If it is scheduled in each recipient's local time, it starts shortly before that time comes in UTC+14, the
+    earliest time zone.
+    """
     if (new.late is None) != (new.send_at_local is None):
         message = (
             "Use `late` together with `send_at_local`. It says what to do if a recipient's time has already "

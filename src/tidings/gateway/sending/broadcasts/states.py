@@ -165,7 +165,11 @@ class BroadcastStates:
 
 
 async def reopen(connection: Connection, broadcast_id: UUID, first: UUID) -> None:
-    """Let a finished broadcast run again. The automatic pause only counts failures from the id `first` on."""
+    """Let a finished broadcast run again.
+
+    Only failures of notifications from the id `first` on count towards pausing it automatically, so that old
+    failures do not pause it again.
+    """
     if await connection.fetchval(_transition_sql(REOPEN), broadcast_id, None, now()):
         await connection.execute(_WATCH_FROM, broadcast_id, first)
 

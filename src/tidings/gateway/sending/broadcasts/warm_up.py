@@ -84,9 +84,10 @@ async def read_warm_up_quota(
 
 
 async def keep_quota_used(connection: Connection, broadcast_id: UUID, *, removed: int) -> None:
-    """Keep `removed` failed notifications charged to the limit of the warm-up's latest period.
+    """Keep failed notifications charged to a broadcast's hourly or daily warm-up limit when they are resent.
 
-    Resending takes them out of the broadcast's counts, which would otherwise free their share of the limit.
+    Resending subtracts their number, `removed`, from the broadcast's counts, which would otherwise free their
+    share of the latest period's limit.
     """
     await connection.execute(_KEEP_USED, broadcast_id, removed)
 
@@ -94,7 +95,10 @@ async def keep_quota_used(connection: Connection, broadcast_id: UUID, *, removed
 def with_warm_up(
     broadcast: Broadcast, stored: object, counts: Counts, last_due_at: datetime | None
 ) -> Broadcast:
-    """Adjust a broadcast's estimated end to its warm-up, and set `waiting_because` at the limit."""
+    """Return the broadcast with its estimated end adjusted to its warm-up, a gradually rising send limit.
+
+    If the current limit is used up, the result also says that the broadcast is waiting, and until when.
+    """
     warm_up = broadcast.warm_up
     progress = broadcast.progress
     at = now()

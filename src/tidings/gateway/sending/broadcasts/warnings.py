@@ -75,10 +75,10 @@ def warm_up_warnings(warm_up: WarmUp | None, recipients: int) -> Iterator[Reques
 def _unfilled_tag_warnings(
     content: InlineContent, channel: Channel, warned: set[str]
 ) -> Iterator[RequestWarning]:
-    """Warn of each field of inline content with placeholders that recipients would see unfilled.
+    """Warn about placeholders in a broadcast without a template, which recipients would see unfilled.
 
-    Only a template fills those in, or the other service whose syntax they use. The fields in `warned` already
-    have a warning about the tag to unsubscribe.
+    This includes placeholders in the syntax of other services. In the fields in `warned`, unsubscribe
+    placeholders are skipped, because they already have a warning.
     """
     for name, value in (msgspec.to_builtins(content.on(channel)) or {}).items():
         field = f"$.content.{channel}.{name}"
@@ -149,9 +149,9 @@ def _broken_link_warnings(field: str, text: str) -> Iterator[RequestWarning]:
 def find_person_fields(
     template: CompiledTemplate, channel: Channel
 ) -> tuple[dict[str, bool], list[RequestWarning]]:
-    """The fields of `person` that a template reads, and whether each is used without a default.
+    """Find the recipient fields (`person.…`) that a template reads, to count recipients who lack them.
 
-    There is a warning if the template may read others.
+    Returns whether each field is used without a default, and a warning if the list may be incomplete.
     """
     forms = [form for local in template.forms.values() if (form := local.on(channel))]
     sources = [source for form in forms for source in form.fields().values()]
@@ -183,7 +183,10 @@ def find_person_fields(
 def missing_value_warnings(
     needs: Mapping[str, bool], lacking: Mapping[str, int], recipients: int
 ) -> Iterator[RequestWarning]:
-    """A warning for each detail that some recipients lack and the template needs, or that all lack."""
+    """Warn about fields such as `person.plan` that a template reads, but a broadcast's recipients lack.
+
+    A field with a default only gets a warning if all recipients lack it, which suggests a spelling mistake.
+    """
     for name, count in lacking.items():
         if needs[name]:
             message = (

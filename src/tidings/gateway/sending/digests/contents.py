@@ -29,7 +29,11 @@ log = structlog.get_logger(__name__)
 
 
 class DigestOrigin(NamedTuple):
-    """The properties that notifications inherit from the digest that they replace."""
+    """The properties that new notifications inherit when they replace a digest that was already built.
+
+    `replay_of` is that digest's id, if it was itself a replay. With `keeps_addresses=False`, they go to the
+    user's stored address, not to an address from the original requests.
+    """
 
     replay_of: UUID | None = None
     keeps_addresses: bool = True
@@ -60,7 +64,11 @@ async def add_digests(
 async def add_single_notifications(
     connection: Connection, events: Sequence[HeldNotification], origin: DigestOrigin
 ) -> dict[HeldNotification, NewRow]:
-    """Store a copy of each event of a closed digest, to send singly. The events themselves are finished."""
+    """Create a separate notification for each of `events`, to send instead of combining them in a digest.
+
+    `events` are the notifications that were collected for the digest. They already count as finished, so
+    copies are sent. Returns the new rows by original.
+    """
     by_id = {one.id: one for one in events}
     rows = {}
     for found in await connection.fetch(_SINGLES, *span_of(by_id)):
@@ -156,7 +164,10 @@ def _build_digest_message(
 
 
 def _common_topic(first: str, last: str) -> str | None:
-    """The topic or the longest prefix that covers all topics from `first` to `last`, if there is one."""
+    """Choose a digest's topic: the topic that its notifications share, or their longest common prefix.
+
+    `first` and `last` are their lowest and highest topics in sort order. None if they have nothing in common.
+    """
     if first == last:
         return first or None
     return next((one for one in reversed(prefixes_of(first)) if last.startswith(one) and has_name(one)), None)

@@ -28,9 +28,9 @@ def due_occurrence(
 ) -> DueOccurrence:
     """Find a schedule's occurrence to send at the time `at`, the number of missed ones, and the next one.
 
-    The search starts at `planned`. If several are due, only the newest is sent, and only within `grace` after
-    its time. If the schedule was planned in another time zone than `zone`, an occurrence that the change has
-    skipped is due immediately.
+    The search starts at `planned`, the stored next occurrence. If several are due, only the newest is sent,
+    and only if it is at most `grace` late. If the recipient has moved to a `zone` in which the planned local
+    time has already passed, that occurrence is due immediately, so that the move does not skip it.
     """
     newest: Occurrence | None = None
     following: Occurrence | None = None

@@ -10,7 +10,7 @@ from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 
 
 class TimeZonePoller:
-    """Polls the user service for users whose time zone or frequency has changed.
+    """Polls for users whose time zone or digest frequency has changed, to move their schedules and digests.
 
     If this fails, a schedule notices the new time zone when it is due in the old one. Its notification can
     then be late, but is not lost.
@@ -29,9 +29,9 @@ class TimeZonePoller:
             await self._recheck_schedules(page.user_ids, up_to=received)
 
     async def _recheck_schedules(self, user_ids: Sequence[UUID], *, up_to: int) -> None:
-        """Make the active schedules that follow these users' time zones due for a check of their next time.
+        """Mark the active schedules that use these users' time zones for recalculating their next send time.
 
-        `up_to` is stored as the last change received. Repeating this changes nothing.
+        `up_to` is saved as the cursor in the user service's feed of changes. Repeating this changes nothing.
         """
         names = [name for user_id in user_ids for name in spellings_of(user_id)]
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:

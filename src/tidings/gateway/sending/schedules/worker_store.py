@@ -27,12 +27,12 @@ NEXT_SCHEDULE = "select min(due_at) from schedules"
 
 @dataclass(frozen=True, slots=True)
 class DueSchedule:
-    """A schedule that is due.
+    """The stored schedule of a recurring notification, leased for processing because it is due.
 
     `next_local` is the local time of its occurrence in `zone`, and `next_at` the same time in UTC. `due_at`
-    is the end of the lease. Schedules of builds before 1.0 can lack `began_at`. `notification` is the stored
-    JSON, and `refusals` counts the latest occurrences that were refused in a row. `senders` are the only ones
-    that the schedule's API key can use; none means all.
+    is the end of the lease. `began_at` is the schedule's start in UTC; rows from before 1.0 can lack it.
+    `notification` is the request to send, and `refusals` counts how often in a row it was rejected. `senders`
+    are the email senders that the schedule's API key is limited to; empty means all.
     """
 
     id: UUID

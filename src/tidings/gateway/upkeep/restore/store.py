@@ -82,16 +82,20 @@ async def hold_work(database: Database) -> HeldWork:
 
 
 async def leave_out_restored_steps(database: Database) -> None:
-    """Hide all timeline events that came with another server's backup, so that streams do not repeat them."""
+    """Hide the status events in a backup from another server from the API's event streams.
+
+    Streams read events by transaction number. The restored events would look new, and be repeated, when this
+    server reaches their numbers.
+    """
     steps = EventStore(database)
     while await steps.leave_out_restored(limit=STEPS_AT_ONCE):
         pass
 
 
 async def _cancel_unsent(database: Database, recorder: CallbackRecorder) -> None:
-    """Cancel the waiting notifications of paused and stopped broadcasts after a restore.
+    """Cancel the unsent notifications of paused and stopped broadcasts after a database restore.
 
-    Otherwise a starting gateway would publish them first.
+    Otherwise a starting gateway would publish them, although they may have been sent since the backup.
     """
     ids = [row["id"] for row in await database.fetch(_UNSENT, WAITING)]
     store = CancelStore(database, NotificationStates(database, recorder))

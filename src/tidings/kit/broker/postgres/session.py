@@ -74,9 +74,9 @@ class ConsumerSession:
         return self._held
 
     async def claim(self, limit: int) -> list[tuple[Delivery, SendSettlement]]:
-        """Claim messages for handlers. Those that were delivered too often become dead letters.
+        """Take up to `limit` messages from the queue. Those delivered too often become dead letters instead.
 
-        This asks PostgreSQL only if there may be some.
+        The query is skipped if no poll is due and there is no sign of new messages.
         """
         if not self._may_have_messages and monotonic() < self._poll_at:
             return []
@@ -96,7 +96,7 @@ class ConsumerSession:
         return arrived
 
     async def seconds_until_poll(self) -> float:
-        """The time until a message may be available without a notification."""
+        """The seconds until the next poll for messages that no NOTIFY announces, such as delayed ones."""
         if monotonic() >= self._poll_at:
             due = await store.next_due(self._connection, self._queue)
             self._poll_at = monotonic() + (POLL if due is None else min(due, POLL))
@@ -218,8 +218,8 @@ async def prepare_connection(connection: Connection, *, seconds: float) -> None:
 async def check_publishing(connection: Connection, *, always_writes: bool = False) -> None:
     """Check that publishing works, by inserting and deleting a test message that no consumer sees.
 
-    To spare the disk of an idle server, the row is only written with `always_writes`, or if a standby has to
-    confirm it.
+    To spare an idle server's disk, the statement normally inserts no row, which still tests write access. It
+    inserts one with `always_writes`, or if there is a synchronous standby that has to confirm writes.
     """
     await connection.execute(
         f"""

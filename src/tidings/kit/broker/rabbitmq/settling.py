@@ -44,7 +44,7 @@ class ReceivedMessage:
 
 @dataclass(frozen=True, slots=True)
 class SettledDelivery:
-    """The settlement of one of our messages, and when it was decided, in seconds since the epoch."""
+    """A message and the decision to acknowledge, retry or reject it, made `at` a Unix time."""
 
     delivery: Delivery
     settlement: Settlement
@@ -62,10 +62,11 @@ class MessageSettler:
         self._publisher = publisher
 
     async def settle(self, original: ReceivedMessage, settled: Sequence[SettledDelivery]) -> bool:
-        """Settle a message over the link on which it arrived.
+        """Acknowledge, delay, requeue or dead-letter a RabbitMQ message. False if the connection is lost.
 
-        If it is a bundle, `settled` contains all its messages. If one is requeued, the whole bundle is,
-        unless an untouched one would then count as redelivered.
+        It may bundle several of our messages; `settled` has the decision for each. Requeuing one requeues the
+        whole bundle, unless another must return without counting as redelivered. Then the unfinished ones are
+        published again separately.
         """
         try:
             settlements = [one.settlement for one in settled]
@@ -112,7 +113,7 @@ class MessageSettler:
                 return None
 
     def _delayed_copy(self, following: Delivery, not_before: float) -> _Copy:
-        """Build the route and the message to publish, so that `following` is delivered at `not_before`."""
+        """Build the route and a copy of the message `following`, to arrive at the Unix time `not_before`."""
         seconds = not_before - time.time()
         if seconds > 0:
             route = self._layout.waiting_route(following.queue, seconds)

@@ -105,7 +105,7 @@ class AudienceLister:
 async def add_recipients(
     connection: Connection, broadcast_id: UUID, listed: Sequence[ListedRecipient]
 ) -> None:
-    """Add new recipients to the list. Users are skipped if another one with the same address is on it."""
+    """Add users to a broadcast's recipients. A user whose address is already listed is marked as skipped."""
     names = ("user_id", "address", "due_at", "skipped", "details")
     columns = [[getattr(one, name) for one in listed] for name in names]
     added = await connection.fetch(_ADD, broadcast_id, *columns)

@@ -49,11 +49,12 @@ class Replayer:
         self.wakeup = Wakeup()
 
     async def replay(self, letter_id: UUID, terms: ReplayTerms) -> UUID:
-        """Replay one; returns the id of the new notification.
+        """Send a dead letter again as a new notification; returns the new id.
 
         Raises:
             NotFound: there is no such dead letter.
-            Conflict: it was replayed or has arrived before, it changes now, or its broadcast rejects it.
+            Conflict: it was already replayed or sent, was changed concurrently, or its broadcast allows no
+                replay.
             Forbidden: the caller cannot use the sender.
             Unprocessable: it has expired, or could not be delivered.
         """
