@@ -119,9 +119,10 @@ def unconfirmed_send_in(response: ClaimResponse) -> UnconfirmedSend | None:
 
 
 def provider_label(provider: str, *, in_batch: bool) -> str:
-    """The provider's name in a ledger entry, with a suffix if the message is sent in a batch.
+    """The provider's name as the ledger of sends stores it, with `+batch` if the message is sent in a batch.
 
-    Older workers that do not know batches treat that label as another provider.
+    The suffix records that the provider may not have got the message's own idempotency key. Workers of older
+    versions read the label as another provider's name, so they do not rely on that key either.
     """
     return provider + IN_BATCH if in_batch else provider
 

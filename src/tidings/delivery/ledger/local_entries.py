@@ -77,7 +77,7 @@ class LocalEntries:
             self.entries.popitem(last=False)
 
     def restore_steps(self, entry_keys: Sequence[EntryKey]) -> list[LedgerStep]:
-        """The script steps that write these entries to Redis again."""
+        """Build the operations for the ledger's Lua script that copy these entries from memory to Redis."""
         return [
             self._guarded_write_step(key, self.entries[key]) for key in entry_keys if self._can_restore(key)
         ]
@@ -85,14 +85,17 @@ class LocalEntries:
     def _can_restore(self, entry_key: EntryKey) -> bool:
         """Whether an entry in memory is up to date, so that it may be written to Redis after a data loss.
 
-        While a claim is pending, memory only has the previous entry.
+        It is not while this worker waits for Redis to grant that send: memory still has the previous entry.
         """
         return entry_key in self.entries and (
             entry_key not in self.sending or isinstance(self.entries[entry_key], str)
         )
 
     def _guarded_write_step(self, entry_key: EntryKey, entry: Entry) -> LedgerStep:
-        """The script step that writes or deletes an entry, unless Redis may have a newer one."""
+        """Build the operation for the ledger's Lua script that stores `entry`, or deletes it if it is None.
+
+        The script skips the operation if Redis may have a newer entry for that send.
+        """
         if entry is None:
             return LedgerStep("forget", *entry_key)
         return LedgerStep("write", *entry_key, encode_entry(entry, self._owner))

@@ -70,9 +70,10 @@ class TargetWaits:
         return self._new[key]
 
     async def save(self, outcomes: Mapping[str, Outcome]) -> None:
-        """Store the targets' waits and failures, if the message is retried.
+        """Store in Redis when each device or destination of a message is due again, and which have failed.
 
-        A single target needs only the broker's delay.
+        Nothing is stored unless the message is retried. Nor is it for a message with a single destination,
+        because the broker's delay already times that retry.
         """
         if (self._stored or len(outcomes) > 1) and any(isinstance(one, Retry) for one in outcomes.values()):
             at = time()

@@ -20,7 +20,11 @@ SERVICE_DOWN_SECONDS = 5.0
 
 
 class LookupClient:
-    """Looks up contacts and templates. Failures are outcomes. A service that is down uses up no attempt."""
+    """Fetches the recipients and templates of messages from the user service and the template service.
+
+    Errors are returned as `Failed` or `Retry`, not raised. A retry because a service is down does not count
+    towards the message's limit of attempts.
+    """
 
     def __init__(self, users: UsersClient, templates: TemplatesClient) -> None:
         self._users = users
@@ -60,10 +64,11 @@ class LookupClient:
             return retry_for_service_outage("users", error)
 
     async def get_template(self, message: DeliveryMessage) -> CompiledTemplate | Failed | Retry:
-        """The template in the version that the notification names, or the newest.
+        """Fetch a message's template in the version that the message names, or the newest.
 
-        If the content came with the request, the template contains only the category. A digest has the
-        category of its events, because one template can serve several categories.
+        A message that brings its own content gets an empty template that only carries its category. For a
+        digest, the template's category is replaced by that of the notifications that the digest combines,
+        because one digest template can serve several categories.
         """
         if message.content is not None:
             return CompiledTemplate(

@@ -83,10 +83,11 @@ log = structlog.get_logger(__name__)
 
 
 class _SlotRequest(NamedTuple):
-    """A request to a provider's rate limiter for one send: the arguments of `reserve` in the Redis script.
+    """A request to a provider's rate limiter in Redis to reserve one send within `max_wait` seconds.
 
-    `share` is the daily limit, unless it is 0. With `counts`, the send uses the daily budget; with `paced`,
-    the budget per second.
+    `lane` is the rank of the message's priority (1 is the highest). `share` is the daily limit for that
+    priority; 0 means no limit. `counts` charges the send to the daily limit, and `paced` to the limit per
+    second. With neither, the request only reads the limiter's state.
     """
 
     lane: int
@@ -97,9 +98,13 @@ class _SlotRequest(NamedTuple):
 
 
 class _Reservation(NamedTuple):
-    """The rate limiter's response: a send is reserved in `seconds`, or `verdict` names the used-up limit.
+    """The rate limiter's response to a request for one send.
 
-    If the daily budget is used up, `taken` is today's count. Otherwise it is the script's counter `ahead`.
+    If `verdict` is `reserved`, the send may start in `seconds`. `taken` is then a running count of sends with
+    a higher priority; if it grows during the wait, this send must wait longer.
+
+    Otherwise `verdict` names the limit that is used up for the next `seconds`. For `day`, `taken` is the
+    number of today's sends.
     """
 
     verdict: Literal["reserved", "second", "day"]
@@ -113,10 +118,10 @@ _LANES = {priority: number for number, priority in enumerate(RANKED, start=1)}
 
 
 class Budget:
-    """The rate limiter of a provider, per second and per day, which these `lanes` share.
+    """Limits the sends through one provider, per second and per day, for all workers together.
 
-    A slot counts for the day even if the provider then rejects the message. Messages that ask at the same
-    time share one call to Redis.
+    `lanes` are the message priorities that share the limits. A reserved send counts for the day even if the
+    provider then rejects the message. Concurrent reservations share one call to Redis.
     """
 
     def __init__(
@@ -180,10 +185,11 @@ class Budget:
         return True
 
     async def pace(self, priority: Priority) -> None:
-        """Wait until the limit per second allows an extra request, which uses none of the daily budget.
+        """Wait until the limit per second allows an extra request to the provider, such as a batch's retry.
 
-        If the wait would be longer than `MAX_BUDGET_WAIT`, this returns immediately. The request is then sent
-        without a slot, because it may prevent duplicates.
+        The daily limit is not charged, because the messages are already counted. If the wait would exceed
+        `MAX_BUDGET_WAIT`, this returns immediately and the request goes over the limit: retrying a batch can
+        reveal that it has arrived, which keeps its messages from being sent twice.
         """
         if self._per_second is not None:
             await self.acquire_slot(MAX_BUDGET_WAIT, priority, is_counted=True)
@@ -191,9 +197,10 @@ class Budget:
     async def reserve(
         self, max_wait: float, priority: Priority = Priority.BULK, *, dry_run: bool = False
     ) -> float | None:
-        """Reserve a slot. Returns the seconds to wait for it, or None if that is more than `max_wait`.
+        """Reserve one send within the provider's rate limits, and return the seconds to wait for it.
 
-        A `dry_run` reserves nothing. Without Redis there is always a slot, which is counted and logged.
+        Returns None if the wait would exceed `max_wait`, or the daily limit is used up. A `dry_run` reserves
+        nothing. If Redis is down, the send is allowed unchecked, which a metric and the log record.
         """
         share = self.shares.get(priority, 0)
         request = _SlotRequest(_LANES[priority], max_wait, share, counts=not dry_run, paced=not dry_run)

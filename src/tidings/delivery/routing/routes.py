@@ -84,7 +84,7 @@ class Route(Generic[Content, Target]):
         return self.budget.detail[self.lane] if self.reason is Reason.BUDGET_SPENT else self.breaker.detail
 
     def explain(self) -> str:
-        """Describe why and until when the provider is paused, with its response."""
+        """Describe until when the provider is paused, and quote the error or limit that caused the pause."""
         return f"{self.provider.name} {self._format_pause_end()} ({self.detail[:DETAIL_CHARS]})"
 
     def skip_reason(self) -> str:
@@ -100,9 +100,11 @@ class Route(Generic[Content, Target]):
     async def admit(
         self, max_wait: float, batch_size: int = 1, *, is_counted: bool = False
     ) -> CallPermit | None:
-        """Get the breaker's permit and a slot in the budget; None if not possible within `max_wait` seconds.
+        """Get permission to call the provider from its circuit breaker and its rate limiter.
 
-        Up to `batch_size` messages share a slot for one request. `is_counted`: its batch was admitted.
+        Returns None if the breaker refuses, or the rate limiter allows no send within `max_wait` seconds. Up
+        to `batch_size` messages count as one request for the limit per second. `is_counted` means that the
+        message was already charged to the daily limit, as part of a batch.
         """
         if not is_counted and self.budget.seconds_until_ready(self.lane):
             return None
@@ -171,7 +173,10 @@ class SenderRoute(Route[Content, Target]):
 
     @property
     def _is_rejected(self) -> bool:
-        """Whether the provider's rejection of this sender, and not a longer pause, delays its messages."""
+        """Whether messages wait because the provider has rejected their sender, such as a From address.
+
+        False if the whole provider is paused for even longer, because that is then the reason to report.
+        """
         paused = self.senders.is_paused(self._sender)
         return paused and self.senders.seconds_until_ready(self._sender) >= super().seconds_until_ready()
 

@@ -22,7 +22,8 @@ async def add(
 ) -> None:
     """Insert status events into the timelines of their notifications.
 
-    `parts` maps notifications of broadcasts to the ids of their shared data, so that events can share traces.
+    `parts` maps the id of each broadcast notification to the id of the data that its broadcast stores once
+    for all recipients. Identical traces (lists of a worker's decisions) are then also stored only once.
     """
     if events:
         traces = await stored_traces(connection, events, parts)
@@ -61,9 +62,10 @@ def _strip_nul(texts: Iterable[str | None]) -> list[str | None]:
 
 
 def _possible_duplicate_sends(events: Sequence[StatusEvent], sent: Container[UUID]) -> list[StatusEvent]:
-    """Select the `sent` events that may show that one attempt was sent twice.
+    """Select the status reports that may reveal a duplicate send.
 
-    `sent` contains the notifications that had been sent before these reports.
+    These are reports with the status `sent` whose attempt occurs more than once in `events`, or whose
+    notification was already marked as sent. The parameter `sent` contains the ids of such notifications.
     """
     sends = [event for event in events if event.status is Status.SENT and event.attempt]
     times = Counter(map(_attempt_key, sends))

@@ -30,11 +30,12 @@ class Message:
 
 @dataclass(frozen=True, slots=True)
 class Delivery:
-    """A message for a handler. `attempt` starts at 1 and grows with each counted `Delay`.
+    """A message as the broker hands it to a handler, with its retry state.
 
-    `redelivered` means that the message may have been delivered before without being settled. A `Delay` can
-    also set it. `returns` counts those deliveries. With tracing, `span` is the value of `current_span` for
-    work on this message alone.
+    `attempt` starts at 1 and grows with each retry, unless the handler asked for `Delay(counted=False)`.
+    `redelivered` means that an earlier delivery may have had effects: it was never acknowledged, or its
+    handler set this flag in a `Delay`. `returns` counts such deliveries. `span` identifies the tracing span
+    for work on this message, if tracing is on.
     """
 
     queue: str
@@ -52,10 +53,12 @@ class Acknowledge:
 
 @dataclass(frozen=True, slots=True)
 class Delay:
-    """Deliver the message again, at least `seconds` from now. `counted=False` uses up no attempt.
+    """A handler's decision to have the message delivered again, at least `seconds` from now.
 
-    `redelivered=True` marks the next delivery as redelivered, because this one may have had effects. So do
-    `returns`, which continue to count towards the delivery limit.
+    With `counted=False`, the attempt number does not grow. `redelivered=True` flags the next delivery as a
+    redelivery, because this one may have had effects. `returns` carries over how often the message was
+    delivered without being acknowledged, so that a message that keeps crashing consumers is still
+    dead-lettered. A value above 0 also sets the flag.
     """
 
     seconds: float
@@ -126,9 +129,10 @@ class Consumer(Protocol):
 class QueueSpec(msgspec.Struct, frozen=True, kw_only=True):
     """A work queue, the routing key that leads to it, and the service that consumes it.
 
-    `brief`: its messages never wait for more than a few seconds, so it needs only one waiting queue.
-    `optional`: an installation can lack it, because it was added after the first release. The other queues
-    can be used if the broker's user has no permission for this one.
+    `brief`: its retries are never delayed by more than a few seconds, so one delay queue is enough for it.
+
+    `optional`: the queue was added after the first release, so an older installation's broker account may
+    have no permission for it. The other queues then still work.
     """
 
     name: str
@@ -139,9 +143,10 @@ class QueueSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class BrokerTopology(msgspec.Struct, frozen=True, kw_only=True):
-    """Everything that a broker adapter declares. `namespace` is the prefix of the exchanges' names.
+    """The queues and exchanges to create on the broker. `namespace` is the prefix of the exchanges' names.
 
-    `delays` are those of the waiting queues, in ascending seconds. The queue for dead letters is brief.
+    `delays` lists, in ascending seconds, how long each delay queue holds messages before a retry.
+    `failed_queue` receives dead letters. Those are only ever delayed briefly, so it has just one delay queue.
     """
 
     namespace: str
@@ -183,7 +188,10 @@ class Broker(Protocol):
         """
 
     async def consume(self, queue: str, handler: Handler, *, concurrency: int) -> Consumer:
-        """Run `handler` for each message, `concurrency` at the same time. A bundle counts as one."""
+        """Start a consumer that runs `handler` for each message, up to `concurrency` at the same time.
+
+        Messages that were packed into one RabbitMQ message count as one towards that limit.
+        """
 
         async def handle(deliveries: Sequence[Delivery], settle: Settle) -> None:
             settle(deliveries[0], await handler(deliveries[0]))

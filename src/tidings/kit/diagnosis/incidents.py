@@ -34,13 +34,19 @@ class IncidentCount:
 
 
 class Incidents:
-    """The incidents of the last day, by kind. The memory is bounded, because strangers can cause them."""
+    """Counts the last day's problems by kind, such as rejected webhooks, for diagnostic checks to report.
+
+    The memory is bounded, because unauthenticated requests can cause such problems.
+    """
 
     def __init__(self) -> None:
         self._kinds: dict[str, tuple[deque[datetime], str]] = {}
 
     def note(self, kind: str, detail: str = "") -> None:
-        """Count an incident. If there are too many kinds, the least recent one is dropped."""
+        """Record one occurrence of a problem of this `kind`, with a `detail` that describes it.
+
+        To bound the memory, the kind that was seen least recently is dropped if there are too many kinds.
+        """
         times, _ = self._kinds.pop(kind, (deque[datetime](maxlen=MAX_EACH), ""))
         times.append(now())
         self._kinds[kind] = times, detail

@@ -27,9 +27,9 @@ _REPLACED = frozenset({"grandfathered", "extlang"})
 
 
 def with_parents(tag: str) -> Iterator[str]:
-    """A tag and its shorter forms: `zh-Hant-TW`, `zh-Hant` and `zh`.
+    """Yield a language tag and its ever shorter prefixes: `zh-Hant-TW`, `zh-Hant` and `zh`.
 
-    The shorter forms have at most ten subtags, so that their total length does not grow with the square.
+    Prefixes have at most ten subtags, so that a very long tag cannot cause quadratic work.
     """
     if tag:
         yield tag

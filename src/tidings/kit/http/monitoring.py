@@ -93,7 +93,7 @@ async def list_jobs() -> list[JobState]:
 # Like their health, this is not secret.
 @get("/health/findings", include_in_schema=False)
 async def read_findings(examination: NamedDependency[CheckRunner]) -> list[Finding]:
-    """For the gateway, which shows this at `GET /v1/diagnosis`."""
+    """Return the findings of this service's diagnostic checks, for the gateway's `GET /v1/diagnosis`."""
     return await examination.findings()
 
 

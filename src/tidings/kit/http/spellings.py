@@ -114,7 +114,10 @@ def _length_validator(longest: int) -> Normalizer:
 
 
 def _normalize_at_path(step: str, normalize: Normalizer, value: object) -> object:
-    """Convert a part of a value. `step` is added to the path of an error."""
+    """Apply `normalize` to one field or list item of a request body.
+
+    `step` is its place in its parent, such as `.name`. It is put before the path in a validation error.
+    """
     try:
         return normalize(value)
     except ValidationError as error:

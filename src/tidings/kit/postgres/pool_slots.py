@@ -15,10 +15,11 @@ SlotHolder = tuple[TrafficClass, bool]
 
 
 class PoolSlots:
-    """Assigns database connections by priority, then round robin.
+    """A semaphore for a database pool, which serves kinds of work by priority, then round robin.
 
-    Unlike `FairSemaphore`, it reserves up to three slots for holders without a connection. A fair order alone
-    would not help: statements that wait for a lock keep their slots longer than others can wait.
+    A kind of work (a holder) is, for example, the short queries of one API key with one priority. Up to three
+    connections are reserved for holders that have none. A fair order alone would not be enough: one holder's
+    statements could occupy the whole pool while they wait for a lock, until the others time out.
     """
 
     def __init__(self, size: int) -> None:

@@ -81,7 +81,10 @@ class _Primary:
     connections: WeakSet[Connection] = field(default_factory=WeakSet)
 
     def register_connection(self, host: str, connection: Connection) -> None:
-        """Remember a new connection. Those to a former primary may never get a response, so they end."""
+        """Record a new connection to the primary at `host`, and close all connections to a former primary.
+
+        After a failover, queries on those old connections might never get a response.
+        """
         self.host = host
         for other in list(self.connections):
             if other.primary_id != connection.primary_id:
@@ -127,10 +130,10 @@ async def connect(
     writable: bool = True,
     **options: Any,  # noqa: ANN401 - the same
 ) -> Connection:
-    """Connect to a host of `url` that accepts writes, beginning with the last one that did.
+    """Connect to a PostgreSQL host of `url` that accepts writes, beginning with the last one that did.
 
-    Without `writable`, any host will do. `target_session_attrs` replaces both. `options` are those of
-    `asyncpg.connect`.
+    With `writable=False`, a read-only host will do too. If the URL or the environment sets libpq's
+    `target_session_attrs`, that decides instead of `writable`. `options` go to `asyncpg.connect`.
 
     Raises:
         ValueError: a parameter of the URL is not supported, or PostgreSQL rejects it.
@@ -166,9 +169,10 @@ async def _connect_to_host(url: str, *, writable: bool, **options: Any) -> Conne
 
 
 async def _require_writes(connection: Connection) -> None:
-    """Raise if the server is read-only.
+    """Raise if the connected PostgreSQL server is read-only, which is tested with a query.
 
-    `target_session_attrs=read-write` would trust a pooler, which describes the first server that it has met.
+    The option `target_session_attrs=read-write` is not enough: a connection pooler keeps reporting the state
+    of the first server that it connected to, even after a failover.
     """
     query = "begin; select where current_setting('transaction_read_only')::boolean"
     if await connection.execute(query) == "SELECT 1":
@@ -184,7 +188,11 @@ async def connected(
     check_seconds: float = FAILOVER_CHECK_SECONDS,
     **options: Any,  # noqa: ANN401 - those of `connect`
 ) -> AsyncIterator[asyncpg.Connection]:
-    """A connection for work without a time limit, such as a migration. After a failover, that work fails."""
+    """Open a PostgreSQL connection for a block of work without a time limit, such as a migration.
+
+    It checks for a new primary every `check_seconds`. After a failover the connection is closed, so that the
+    work fails instead of hanging.
+    """
 
     async def poll_for_new_primary() -> None:
         while True:
@@ -225,10 +233,12 @@ def _filter_url_parameters(parameters: dict[str, str]) -> dict[str, str]:
 
 
 def _system_tls_context(parameters: dict[str, str]) -> ssl.SSLContext | None:
-    """TLS with the system's authorities, if a certificate is to be verified and the URL names no authority.
+    """Build a TLS context that trusts the system's CAs, if the database URL's `parameters` need one.
 
-    asyncpg does not support channel binding, which detects a server in between. So does verifying the
-    certificate.
+    They do with `sslrootcert=system`, or if they ask for verification and there is no CA file.
+
+    This also replaces `channel_binding=require`, which asyncpg does not support, with `sslmode=verify-full`
+    in `parameters`. Both protect against a man in the middle.
     """
     if parameters.pop("channel_binding", None) == "require":
         parameters["sslmode"] = "verify-full"

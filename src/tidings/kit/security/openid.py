@@ -46,7 +46,11 @@ OpenIdClientId = Annotated[
 
 
 class OpenIdSettings(HttpSettings, frozen=True, kw_only=True):
-    """The provider that people sign in with. The gateway has the same fields, since a struct has one base."""
+    """The settings that name the OpenID Connect provider that people sign in with.
+
+    The gateway's settings repeat these fields, because a msgspec struct can inherit fields from only one
+    class.
+    """
 
     openid_issuer: OpenIdIssuer | None = None
     openid_client_id: OpenIdClientId | None = None

@@ -75,10 +75,13 @@ class Outbound:
         body: bytes | None = None,
         on_size: OnSize | None = None,
     ) -> Fetched:
-        """Send one request, and read at most `limit_bytes` of body (after decompression).
+        """Send one HTTP request, and read at most `limit_bytes` of the response body (after decompression).
 
-        It may take `seconds` in total, and connecting half of that. The time in `on_size` does not count.
-        With `on_size`, the body of an error is left out.
+        The request may take `seconds` in total, and connecting half of that.
+
+        `on_size` lets the caller reserve memory: it is awaited before each chunk is kept, with the smallest
+        and largest possible size of the body. The timeout is paused meanwhile. If `on_size` is given, only
+        the body of a successful response is kept.
 
         Raises:
             ForbiddenAddress, TooLarge, Unreachable: the message names the host and the reason.

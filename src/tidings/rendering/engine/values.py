@@ -85,7 +85,10 @@ class NullTracker:
         return bool(self._marked)
 
     def marked_variables(self, watched: ReadVariables) -> dict[str, Any]:
-        """Return the `watched` variables that contain nulls, with a `Null` marker in place of each null."""
+        """Return the variables in which a template may read a null, with a `Null` marker for each null.
+
+        `watched` names the variables and fields that the template reads.
+        """
         return {
             name: marked
             for name, marked in self._marked.items()
@@ -137,7 +140,10 @@ def _has_null_in_fields(marked: object, value: object, fields: set[str] | None) 
 
 
 def find_nulls(variables: Mapping[str, Any], encoded: bytes) -> NullTracker | None:
-    """The nulls in the variables; None if there are none, which their JSON shows quickly."""
+    """Return a tracker for the nulls in template variables; None if they contain no null.
+
+    `encoded` is the same variables as JSON. If it lacks the text `null`, the slower search is skipped.
+    """
     return (NullTracker(variables) or None) if b"null" in encoded else None
 
 
@@ -153,9 +159,10 @@ def with_null_defaults(source: str) -> str:
 
 
 def find_read_variables(sources: Sequence[str]) -> ReadVariables:
-    """The variables and fields that the sources can read, so that other nulls cost no second rendering.
+    """Find the variables and fields that template sources may read.
 
-    Other words in tags count as names too.
+    Only nulls in these need the extra rendering that detects printed nulls. The result may contain too many
+    names, because every word inside `{{ }}` or `{% %}` is taken for a variable.
     """
     watched: ReadVariables = {}
     for source in sources:

@@ -17,9 +17,10 @@ _LOOP = {"@index": "loop.index0", "@first": "loop.first", "@last": "loop.last"}
 
 @dataclass(frozen=True, slots=True)
 class ValuePath:
-    """The path to a template value, such as `order.total`. Its first `sure` steps always exist.
+    """The path to a template value, such as `order.total`, as a tuple of `steps`.
 
-    `counts`: the value is a number or key that the loop provides, which is printed the same everywhere.
+    `sure` is the number of leading steps that are known to exist, and so need no default. `counts` is true
+    for a loop's index or key, which needs no filter to be printed as Handlebars prints it.
     """
 
     steps: tuple[str, ...]
@@ -31,7 +32,10 @@ class ValuePath:
         return ValuePath((*self.steps, *steps), self.sure)
 
     def printed(self, filter_: str) -> str:
-        """The expression that prints the value with the filter, or nothing if the value is missing."""
+        """Build the template expression that prints this value, as empty text if the value is missing.
+
+        `filter_` names the template filter that converts the value to text.
+        """
         found = self.or_default(filter_)
         return found if self.counts or len(self.steps) > self.sure else f"{found}|{filter_}"
 

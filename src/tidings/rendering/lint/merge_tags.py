@@ -106,9 +106,9 @@ def _translate_merge_tag(tag: str) -> str:
 
 
 def _translate_condition(text: str) -> str:
-    """Translate the condition of Mailchimp's `*|IF:…|*`.
+    """Translate the condition of Mailchimp's `*|IF:…|*` into an expression of our template language.
 
-    It also works without a value, so that callers need not send a variable that is only tested.
+    The tested variable gets a default, so that rendering does not fail if a request leaves it out.
     """
     found = _COMPARISON.fullmatch(text)
     if found is None:

@@ -79,7 +79,11 @@ def _list_faults(validator: SchemaValidator, variables: Mapping[str, Any]) -> li
 def _bisect_invalid_lists(
     validator: SchemaValidator, variables: Mapping[str, Any]
 ) -> tuple[Mapping[str, Any] | None, Mapping[str, int]]:
-    """Halve long lists until a short invalid part remains. Return it, and the offset of each list."""
+    """Shorten long lists in invalid variables by bisection, so that listing the schema errors is cheap.
+
+    Returns the shortened variables, which are still invalid, or None if bisection finds no such part. Also
+    returns the index at which each remaining slice starts in its original list.
+    """
     part = dict(variables)
     offsets = dict[str, int]()
     while _cost_of_listing_faults(validator, part) > MAX_NAMED_CHECKS:
@@ -126,7 +130,11 @@ def _count_and_depth(variables: Mapping[str, Any], limit: int) -> tuple[int, int
 
 
 def _faults_for_error(error: jsonschema_rs.ValidationError, offsets: Mapping[str, int]) -> list[Fault]:
-    """Convert a validation error to faults with paths. `offsets` are the starts of the shortened lists."""
+    """Convert a JSON Schema error into `Fault`s, each with a variable's path and a message.
+
+    If only a slice of a long list was validated, `offsets` maps the list's name to the slice's first index,
+    so that paths refer to the whole list.
+    """
     steps = list(error.instance_path)
     match steps:
         case [str() as name, int() as number, *_]:

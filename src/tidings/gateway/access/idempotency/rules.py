@@ -18,13 +18,14 @@ class FirstCaller(msgspec.Struct, frozen=True, array_like=True):
 
 
 def may_see_response(caller: Principal, first: FirstCaller | None, *, holds_secret: bool) -> bool:
-    """Whether a stored response may be returned to `caller`.
+    """Whether the response stored for an idempotency key may be replayed to `caller`.
 
-    It takes a credential of the same kind with at least the same permissions. A response that contains a new
-    credential (`holds_secret`) also needs one that is valid for as long.
+    `first` describes the credential of the original request. The caller's credential must be of the same kind
+    and have at least its scopes. If the response contains a new credential (`holds_secret`), the caller's
+    must also expire no earlier, so that a replay cannot extend the caller's access.
 
-    Responses of builds before 1.0 may not name their first caller. Only the API key itself has all
-    permissions of the credentials made from it.
+    `first` may be None for responses stored before version 1.0. These are only replayed to the API key
+    itself, because it has every permission that a token or session created from it could have had.
     """
     if first is None:
         first = FirstCaller("api_key", frozenset(), None)

@@ -36,7 +36,7 @@ _Fields = dict[str, msgspec.Raw]
 
 
 class _User(msgspec.Struct):
-    """The only field of an exported user that the gateway reads."""
+    """Decodes only the id from the user in a data export, to look up the gateway's data about that user."""
 
     id: UUID
 
@@ -130,7 +130,8 @@ async def _stream_export_json(
 ) -> AsyncIterator[bytes]:
     """Stream a user's data export as JSON: the fields in `parts`, the notifications and their contents.
 
-    `paired` contains the exports of further users, which are nested in this one.
+    `page` is the first page of notifications, and `pages` yields the rest. `paired` streams the exports of
+    other users with the same address, which are nested in this export.
     """
     yield msgspec.json.encode(parts)[:-1]
     if paired is not None:

@@ -117,7 +117,7 @@ async def take_webhook(
     request: Request[Any, Any, Any],
     webhooks: NamedDependency[WebhookForwarder],
 ) -> ASGIResponse:
-    """Forward a webhook of a provider of this channel. Some gateways send theirs with GET."""
+    """Forward a provider's webhook to the service of its channel. Some providers use GET instead of POST."""
     return await webhooks.forward(channel, provider, request)
 
 

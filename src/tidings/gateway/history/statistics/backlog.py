@@ -86,7 +86,7 @@ _REASONS: Final = ",".join(reason for reason in Reason if reason is not Reason.Q
 
 
 def _count_statement(*, sandbox: bool) -> str:
-    """The statement that counts notifications sent with test keys, or the others.
+    """Build the SQL that counts due, unsent notifications: test ones with `sandbox`, otherwise live ones.
 
     It has no parameters, so PostgreSQL plans it once for each connection. Planning for all partitions takes
     ten times as long as counting.

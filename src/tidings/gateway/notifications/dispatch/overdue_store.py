@@ -33,7 +33,10 @@ where {WITH_BROKER} and {_DUE_AT} > now() - interval '{MAX_AGE}' order by {_DUE_
 
 @dataclass(frozen=True, slots=True)
 class ExpectedMessages:
-    """Counts the messages that one broker queue should hold: `overdue` at the `cutoff`, or due `later`."""
+    """How many messages one broker queue should hold according to the database, to detect lost messages.
+
+    `overdue` counts those that were due by the time `cutoff`, and `later` those that are due after it.
+    """
 
     channel: Channel
     priority: Priority
@@ -48,10 +51,11 @@ class ExpectedMessages:
 
 @dataclass(frozen=True, slots=True)
 class EmptyQueue:
-    """The result of an inspection that found a broker queue empty, so that overdue messages may be lost.
+    """A broker queue that was found empty although the database `expected` messages in it.
 
-    They are lost if their id is below `held_from`, the lowest id that a worker holds. If the queue
-    `has_delayed` messages, that only applies to notifications whose next attempt has a known time.
+    Overdue messages count as lost if their id is below `held_from`, the lowest id that a worker is
+    processing. `has_delayed` means that some messages are waiting for a retry. A notification whose retry
+    time is unknown could be among those, so it then does not count as lost.
     """
 
     expected: ExpectedMessages

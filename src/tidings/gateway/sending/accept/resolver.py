@@ -57,9 +57,10 @@ FAN_OUT_BATCH_SIZE = 200
 
 
 class _CheckedContent(NamedTuple):
-    """The channels of a request, each with the field that names it, its email options and its template.
+    """The validated channels, email options and template of a request to send a notification.
 
-    `by_template`: the template has chosen the channels.
+    `channels` maps each channel to the path of the request field that names it, for error messages.
+    `by_template` is true if the channels come from the template instead of the request.
     """
 
     channels: dict[Channel, str]
@@ -102,7 +103,10 @@ class RequestResolver:
         self._large_event = FairSemaphore(1)
 
     def new_quota(self) -> FanOutQuota:
-        """The fan-out quota of one HTTP request. Use it in a `with` block around all its notifications."""
+        """Create the limit on the number and size of notifications that one HTTP request builds in memory.
+
+        Use it in a `with` block around all notifications of the request.
+        """
         return FanOutQuota(self._large_event)
 
     async def resolve(
@@ -305,7 +309,11 @@ class RequestResolver:
         policy: DigestPolicy | None,
         recipients: Sequence[ResolvedRecipient],
     ) -> list[RequestWarning]:
-        """Warn if an email skips its digest, a channel lacks an address, or a fallback is always sent."""
+        """Collect warnings for a valid request that may not be delivered as the caller expects.
+
+        For example, its email options keep it out of a digest, the recipient has no address for a channel, or
+        the fallback channel would be used every time.
+        """
         skips = policy and Channel.EMAIL in policy.channels and not has_only_sender(content.email.parts)
         delivery_warnings = [SKIPS_DIGEST] if skips else []
         if request.to is not None or request.fallback is not None:
@@ -473,7 +481,10 @@ def _build_rows(
     send_at: datetime | None,
     group_id: UUID | None,
 ) -> list[NewRow]:
-    """The notifications to one recipient as they are stored, each with its links to the others."""
+    """Build the database rows for one recipient's notifications, one for each channel.
+
+    If the request has a fallback channel, its row is scheduled for later and linked to the first row.
+    """
     headers = trace_headers()
     rows = [
         NewRow(

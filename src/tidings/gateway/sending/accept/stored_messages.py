@@ -21,9 +21,10 @@ async def revalidate_message(
     key_senders: Sequence[str],
     fresh: bool = False,
 ) -> DeliveryMessage:
-    """Check a stored message like a new request, and set the `version` of its template that is sent.
+    """Validate a stored message like a new request, and return it ready to be sent again.
 
-    Without a `version`, that is the newest. `key_senders` are those of the caller.
+    The result uses the template's `version`, by default the newest. `key_senders` are the senders that the
+    caller's API key is restricted to. With `fresh`, the newest version is not taken from the cache.
 
     Raises:
         Forbidden: the caller cannot use the sender.

@@ -17,11 +17,13 @@ from tidings.kit.postgres.database import Connection
 async def deduplicate_addresses(
     connection: Connection, broadcast_id: UUID, due: Sequence[DueRecipient], present: Mapping[UUID, UUID]
 ) -> list[DueRecipient]:
-    """Reserve the addresses of `due` recipients, and return all who are not skipped as `same_address`.
+    """Reserve each due recipient's current address, so that a broadcast goes to an address only once.
 
-    `present` has the hash of the address of each user who can get the notification now. Other users hold no
-    address, but get a notification, for which the worker reports why it is not sent. The transaction of
-    `connection` must have locked the broadcast.
+    Returns `due` without the recipients who are skipped because another user has reserved their address.
+
+    `present` maps the users who can be reached now to the hashes of their addresses. The other users reserve
+    nothing but are still returned, so that a worker reports why their notification is not sent. The
+    transaction of `connection` must have locked the broadcast.
     """
     changed = [one for one in due if present.get(one.user_id) != one.address]
     if not changed:
@@ -44,10 +46,12 @@ async def deduplicate_addresses(
 async def release_unused_addresses(
     connection: Connection, broadcast_id: UUID, used: Mapping[UUID, UUID | None]
 ) -> None:
-    """Release addresses that a broadcast reserved but did not use. Skipped duplicates become due again.
+    """Release addresses that a broadcast reserved for one user each, but did not send to.
 
-    `used` maps each address to the one that its user's notification went to instead, if any. That other
-    address is then reserved, so that it gets no second notification.
+    Users who were skipped because they share such an address become due again.
+
+    The keys of `used` are the hashes of the addresses to release. Each value is the hash of the address that
+    the notification went to instead, or None. That address is reserved, so that it gets no second copy.
     """
     released = await connection.fetch(_RELEASE_ADDRESSES, broadcast_id, list(used))
     moved = {used[row["address"]]: row["user_id"] for row in released if used[row["address"]]}

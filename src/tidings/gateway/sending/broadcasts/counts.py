@@ -21,7 +21,7 @@ async def read_counts(connection: Connection, ids: Sequence[UUID]) -> Mapping[UU
 
 
 async def counts_of(connection: Connection, broadcast_id: UUID) -> Counts:
-    """The numbers of recipients of one broadcast."""
+    """Read how many recipients one broadcast has, by state and reason."""
     return (await read_counts(connection, [broadcast_id]))[broadcast_id]
 
 

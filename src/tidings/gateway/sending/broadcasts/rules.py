@@ -80,9 +80,10 @@ class DueRecipient(NamedTuple):
 def recipient_lister(
     request: NewBroadcast, started_at: datetime
 ) -> Callable[[AudienceMember], ListedRecipient]:
-    """Returns a function that decides when a user in the audience is due, or why the user is skipped.
+    """Build a function that decides when a broadcast is due for a user, or why the user is skipped.
 
-    A local time has only passed if it was before `started_at`, however long sending takes.
+    A send time in the user's time zone is compared with the broadcast's `started_at`, not with the current
+    time. So a slow broadcast does not skip more users as too late.
     """
     due_in = cache(partial(due_in_zone, request, started_at=started_at))
 
@@ -100,7 +101,7 @@ def recipient_lister(
 
 
 def hash_address(address_key: str) -> UUID:
-    """Hash an address for storage. The hash takes a third of the space that the key would take."""
+    """Hash a normalised address to 16 bytes, so that a broadcast can detect duplicates in less space."""
     return UUID(bytes=sha256(address_key.encode()).digest()[:16])
 
 
@@ -136,7 +137,7 @@ def count_untried(counts: Counts) -> int:
 
 
 def count_on_hold(counts: Counts) -> int:
-    """The number of notifications that are retried later."""
+    """Count a broadcast's notifications that wait to be tried again: those that are retrying or parked."""
     return sum(count for (status, _), count in counts.items() if status in {Status.RETRYING, Status.PARKED})
 
 
@@ -146,10 +147,11 @@ def count_unfinished(counts: Counts) -> int:
 
 
 def free_capacity(counts: Counts, *, in_quiet_hours: int, per_second: float) -> int:
-    """The number of notifications of a broadcast that can be created now.
+    """How many more notifications a broadcast may create now, to keep workers busy but the queue short.
 
-    `in_quiet_hours` counts those that wait for quiet hours to end, in all broadcasts on the channel.
-    `per_second` is the recent speed of the workers.
+    `per_second` is the recent speed of the workers. The result is 0 if too many notifications wait for a
+    retry, or for their recipients' quiet hours to end. `in_quiet_hours` counts the latter over all broadcasts
+    on the channel.
     """
     own_in_quiet_hours = counts.get((Status.PARKED, Reason.QUIET_HOURS), 0)
     troubled = count_on_hold(counts) - own_in_quiet_hours
@@ -202,7 +204,11 @@ def progress_of(
 
 
 def _can_estimate_end(counts: Counts) -> bool:
-    """Whether a broadcast's end can be estimated: recipients are left, and only quiet hours park any."""
+    """Whether the time at which a broadcast finishes can be estimated.
+
+    It must have recipients left to try. No notification may be parked (postponed), except for the recipient's
+    quiet hours, whose end is predictable.
+    """
     parked = {reason for (status, reason), count in counts.items() if status == Status.PARKED and count}
     return counts.get((PENDING, ""), 0) + count_untried(counts) > 0 and parked <= {Reason.QUIET_HOURS}
 

@@ -92,7 +92,10 @@ async def list_dead_letters(
 async def group_dead_letters(
     wanted: Filter, request: AuthenticatedRequest, dead_letters: Letters, limit: PageSize = 50
 ) -> DeadLetterGroups:
-    """The dead letters of a group share the reason, provider, template and, apart from ids, the detail."""
+    """Counts dead letters in groups with the same reason, provider, template and error detail.
+
+    Details that differ only in the ids that they contain count as the same.
+    """
     found = await dead_letters.groups(wanted, limit=limit + 1, only_tests=request.user.sandbox)
     return DeadLetterGroups(groups=found[:limit], more=len(found) > limit)
 

@@ -15,7 +15,10 @@ _QUARTER: Final = timedelta(minutes=15)
 
 
 def period_of(category: Category | None, contact: Contact | None) -> timedelta | Frequency:
-    """How often a user gets a category's digest: their choice, or the default. Without a digest, `now`."""
+    """How often a user gets a category's digest: the user's choice, or the category's default.
+
+    Returns `Frequency.NOW` (send immediately) if the category has no digest, or users cannot turn it off.
+    """
     if category is None or category.digest is None or category.required:
         return Frequency.NOW
     choice = contact.preferences.categories.get(category.id) if contact else None
@@ -25,7 +28,11 @@ def period_of(category: Category | None, contact: Contact | None) -> timedelta |
 def due_time(
     period: timedelta | Frequency, contact: Contact | None, start: datetime, earliest: datetime | None
 ) -> datetime:
-    """When a notification that has waited since `start` is due. A fallback has an `earliest` time."""
+    """When to send a notification that has been waiting for its digest since `start`.
+
+    `period` is a fixed wait, or a frequency such as daily in the user's time zone. The result is never before
+    `earliest`, which keeps a notification on a fallback channel from being sent too soon.
+    """
     earliest = earliest or start
     if isinstance(period, timedelta):
         return max(start + period, earliest)

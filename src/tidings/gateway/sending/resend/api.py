@@ -89,7 +89,7 @@ async def repeat_notification(
     resender: Resending,
     data: JSONBody[NewRepeat | None] = None,
 ) -> Response[Repeated]:
-    """Creates a new notification, which is checked and counted as such.
+    """Sends a notification again as a new one, which is validated and counts towards your rate limits.
 
     With an `Idempotency-Key`, it is safe to send the request again.
     """

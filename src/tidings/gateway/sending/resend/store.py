@@ -41,7 +41,10 @@ class ResendStore(SqlStore):
     """Reads whole notifications, and stores those that are sent again."""
 
     async def read(self, notification_id: UUID, *, only_tests: bool) -> StoredNotification | None:
-        """A whole notification; None if it does not exist, or if `only_tests` excludes it."""
+        """Read a stored notification with its variables; None if it does not exist.
+
+        With `only_tests`, only notifications that were sent with a test API key are found.
+        """
         row = await self._database.fetchrow(_READ, notification_id, only_tests)
         return None if row is None else msgspec.convert(dict(row), StoredNotification)
 

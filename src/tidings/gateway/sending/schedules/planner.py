@@ -81,11 +81,13 @@ class SchedulePlanner:
         return zone, _require_next_occurrence(stored.recurrence, zone)
 
     async def check_sender(self, stored: StoredSchedule, caller: Principal) -> None:
-        """Check that a caller who resumes a schedule could send its notifications.
+        """Check that a caller who resumes a schedule is allowed to use the sender of its notifications.
+
+        Nothing is checked unless the caller's API key is restricted to certain senders.
 
         Raises:
             Forbidden: `sender_not_allowed`.
-            Unprocessable: the caller is limited to senders, and the notification could not be delivered.
+            Unprocessable: the schedule's notification is no longer valid.
         """
         if caller.senders:
             owner = replace(caller, senders=tuple(stored.senders))

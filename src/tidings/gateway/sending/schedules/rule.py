@@ -224,7 +224,7 @@ def _normalize_month(text: str) -> str:
 
 
 def _index_by_prefix(text: str, names: Sequence[str], *, minimum: int) -> int | None:
-    """The index of the name that begins with `text`, if that is long enough to be unambiguous."""
+    """The index of the first name that `text` abbreviates with at least `minimum` characters, or None."""
     return next((n for n, name in enumerate(names) if len(text) >= minimum and name.startswith(text)), None)
 
 

@@ -70,7 +70,7 @@ class RetentionWorker:
         self.wakeup = Wakeup()
 
     async def delete(self) -> None:
-        """Create partitions, and delete everything that is old enough."""
+        """Delete all data past its retention period. Also create the coming weeks' table partitions."""
         steps: list[Step] = [self.make_partitions]
         if self._delete_after is not None:
             oldest = now() - self._delete_after

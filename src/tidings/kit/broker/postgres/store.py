@@ -129,7 +129,11 @@ async def next_due(connection: Connection, queue: str) -> float | None:
 
 
 async def seconds_until_work(connection: Connection, queues: Sequence[str], *, most: float) -> list[float]:
-    """For each queue, the seconds until a message is due; 0 while a consumer, which may die, holds one."""
+    """For each queue, the seconds until its next message is due, up to `most`.
+
+    A message that a consumer holds counts as due now, so that other consumers keep polling and can take it
+    over if that consumer dies.
+    """
     # Each half has its own index.
     rows = await connection.fetch(
         """
@@ -212,7 +216,7 @@ async def dead_letter(
 
 
 async def renew(connection: Connection, queue: str, owner: int) -> None:
-    """Renew the lease on everything that the owner has."""
+    """Extend the lease on all messages of `queue` that the consumer `owner` holds."""
     await connection.execute(
         """
         UPDATE broker.message SET leased_until = now() + make_interval(secs => $3)

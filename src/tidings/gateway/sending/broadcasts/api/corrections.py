@@ -86,9 +86,10 @@ async def retry_broadcast(
     broadcast_states: NamedDependency[BroadcastStates],
     dry_run: DryRunFlag = False,
 ) -> BroadcastRetry:
-    """Sends the current revision to the recipients who failed, unless they may have it or cannot get it.
+    """Sends the broadcast again, with its latest edits, to the recipients whose notification failed.
 
-    A finished broadcast runs again. You can safely repeat the request: no recipient gets the broadcast twice.
+    Recipients are left out if the notification may have arrived anyway, or if they cannot be reached. A
+    finished broadcast runs again. You can safely repeat the request: no recipient gets the broadcast twice.
     """
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if request.user.senders and (message := await broadcasts.message(found.id)):

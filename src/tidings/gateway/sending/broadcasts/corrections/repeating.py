@@ -42,9 +42,10 @@ Edited = Literal["text", "person"]
 
 
 class BroadcastClaim(NamedTuple):
-    """Links a resent notification to its broadcast and revision. With `again`, the user may get it twice.
+    """Names the broadcast, and the revision of its content, that a notification is sent again for.
 
-    `address` is the hash of the user's present address, if the broadcast goes once to each address.
+    `again` allows the send even if the broadcast already has another notification for the user or address.
+    `address` is the hash of the user's current address, if the broadcast goes only once to each address.
     """
 
     broadcast_id: UUID
@@ -54,14 +55,20 @@ class BroadcastClaim(NamedTuple):
 
 
 class Repeat(NamedTuple):
-    """A repeat or a replay that is about to be stored. It has a `claim` if it comes from a broadcast."""
+    """The new row for a notification that is sent again, or replayed from a dead letter, before it is stored.
+
+    If the original belongs to a broadcast, `claim` names that broadcast.
+    """
 
     row: NewRow
     claim: BroadcastClaim | None
 
 
 class _Broadcast(msgspec.Struct, frozen=True):
-    """A broadcast that can still be sent. Its speed allows the next notification at `next_at`."""
+    """The state and limits of a broadcast, read to decide whether its notifications may be sent again.
+
+    `next_at` is the earliest time at which its rate limit allows another notification.
+    """
 
     id: UUID
     status: BroadcastStatus
@@ -100,10 +107,14 @@ async def apply_current_revision(
     edited: Edited | None,
     again: bool,
 ) -> tuple[DeliveryMessage, BroadcastClaim]:
-    """Update a message to its broadcast's current revision. Also returns the claim for `admit_repeats`.
+    """Prepare a broadcast's message for being sent again, by applying the broadcast's latest edits.
+
+    Returns the message, and the `BroadcastClaim` that links it to the broadcast when it is stored. A message
+    that was itself `edited` as a dead letter keeps its own text. `again` allows a second copy to the user.
 
     Raises:
-        Conflict: `broadcast_ended`, `redacted_broadcast`, or `broadcast_changed` for edits of an old text.
+        Conflict: the broadcast was stopped, its content was deleted, or its edits make those of the dead
+            letter outdated.
         Unavailable: the user service is not responding.
     """
     broadcast = await _read_broadcast(database, broadcast_id)
@@ -124,7 +135,10 @@ async def apply_current_revision(
 
 
 async def predict_rejections(connection: Connection, broadcast_id: UUID, count: int) -> tuple[int, str]:
-    """How many of `count` repeats a broadcast would reject now, and the code of the error."""
+    """Predict how many of `count` notifications could not be resent now; also returns the error code.
+
+    Their broadcast rejects them if it is paused or stopped, or has used up its quota.
+    """
     try:
         allowed, error = await (await _read_broadcast(connection, broadcast_id)).remaining_repeats(
             connection, begin=False
@@ -136,7 +150,10 @@ async def predict_rejections(connection: Connection, broadcast_id: UUID, count: 
 
 
 async def lock_broadcasts_and_originals(connection: Connection, repeats: Sequence[Repeat]) -> None:
-    """Lock the broadcasts of repeats, then their originals. As in a retry, dead letters are locked last."""
+    """Lock the rows needed to resend broadcast notifications: the broadcasts, then the old notifications.
+
+    Lock any dead letters after this call. Retrying a broadcast uses the same order, which avoids deadlocks.
+    """
     origins = {one.row.replay_of: one.claim.broadcast_id for one in repeats if one.claim}
     if origins:
         await connection.execute(_LOCK_BROADCASTS, list(origins.values()))
@@ -146,9 +163,10 @@ async def lock_broadcasts_and_originals(connection: Connection, repeats: Sequenc
 async def admit_repeats(
     connection: Connection, broadcast_id: UUID, repeats: Sequence[Repeat]
 ) -> list[NewRow | Conflict]:
-    """Check repeats against their broadcast's state and limits; returns a row or an error for each.
+    """Decide which notifications of a broadcast may be sent again, and charge them to its limits.
 
-    Call `lock_broadcasts_and_originals` first.
+    Returns, for each of `repeats`, the notification row to insert or the reason for rejecting it. Call
+    `lock_broadcasts_and_originals` first.
     """
     try:
         broadcast = await _read_broadcast(connection, broadcast_id)

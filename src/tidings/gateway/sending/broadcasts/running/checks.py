@@ -41,7 +41,10 @@ class RunningChecks:
         self._single_person = Batcher(self._fetch_person_batch)
 
     async def fetch_address(self, message: DeliveryMessage, user_id: UUID) -> UUID | None:
-        """The hash of a reachable user's address. Concurrent calls for one broadcast share a request."""
+        """Fetch the hash of the address that a user would get `message` at; None if the user cannot get it.
+
+        Concurrent calls for one broadcast share a request to the user service.
+        """
         return await self._single.submit((message, user_id))
 
     async def _fetch_address_batch(self, wanted: list[tuple[DeliveryMessage, UUID]]) -> list[UUID | None]:
@@ -97,7 +100,10 @@ class RunningChecks:
             raise _users_unavailable_error(error) from error
 
     async def _category_of(self, message: DeliveryMessage) -> str | PauseReason:
-        """The id of the category of a broadcast's message, unless its template cannot be sent."""
+        """Look up the category id of a broadcast's message, or return a reason to pause the broadcast.
+
+        It must pause if its template version is missing, or treats the recipients' details as secret.
+        """
         if message.content is not None:
             return message.content.category
         template = await self._templates.fetch_version(message.template_id, message.template_version)
