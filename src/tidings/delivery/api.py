@@ -55,7 +55,7 @@ async def show_content(
 async def dry_run(
     data: JSONBody[NewChannelDryRun], dry_runs: NamedDependency[ChannelDryRuns[object, object]]
 ) -> ChannelDryRun:
-    """For the gateway's dry runs."""
+    """Predict a message's first delivery attempt without sending it, for the gateway's dry runs."""
     return await dry_runs.predict(data.message, data.at, data.contact)
 
 
@@ -67,11 +67,11 @@ async def dry_run(
     opt=READS_ONLY,
 )
 async def forecast(data: JSONBody[NewForecast], forecasts: NamedDependency[Forecasts]) -> Forecast:
-    """For the gateway's dry runs of broadcasts."""
+    """Warn if a planned broadcast would exceed this channel's sending limits, for the gateway's dry runs."""
     return await forecasts.predict(data)
 
 
 @get("/providers", guards=[requires("metrics:read"), only_services], include_in_schema=False)
 async def read_channel_providers(channel_providers: NamedDependency[ChannelProviders]) -> ChannelStates:
-    """For the gateway, which shows this at `GET /v1/providers`."""
+    """Return the health of this channel's providers, which the gateway shows at `GET /v1/providers`."""
     return await channel_providers.read()

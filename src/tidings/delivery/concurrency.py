@@ -84,7 +84,10 @@ class ConcurrencyLimit:
 
 
 async def in_small_groups(items: Sequence[T]) -> AsyncIterator[Sequence[T]]:
-    """The items, a few at a time. The tasks that are created for a group start before the next one."""
+    """Yield the items a few at a time, and let the event loop run after each group.
+
+    Tasks that the caller creates for one group therefore start before it gets the next group.
+    """
     for start in range(0, len(items), GROUP_SIZE):
         yield items[start : start + GROUP_SIZE]
         await asyncio.sleep(0)

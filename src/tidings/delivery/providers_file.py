@@ -124,10 +124,11 @@ def read_providers(
     domains: type[DomainConfig] | None = None,
     only: Mapping[str, ProviderConfig] = MappingProxyType({}),
 ) -> Providers:
-    """Read a file with `[providers.NAME]` tables of the given `kinds`, and a table `[lanes]`.
+    """Read the TOML file that configures a channel's providers and the order in which they are tried.
 
-    With a class for `domains`, the file can also contain `[domains."NAME"]` tables. If it contains only
-    those, the providers are `only`.
+    `kinds` are the allowed types of its `[providers.NAME]` tables, and `[lanes]` sets the order for each
+    priority. If `domains` is given, it is the type of optional `[domains."NAME"]` tables for sender domains.
+    A file with nothing but domains uses the providers passed in `only`.
 
     `${NAME}` in a value is replaced by that environment variable, so the file itself needs no secret.
 
@@ -202,7 +203,11 @@ def _join_domain_name(name: str, table: Mapping[str, Any]) -> str:
 
 
 def _check_domain_providers(table_name: str, allowed: Sequence[str] | None, providers: Providers) -> None:
-    """Check that a domain allows a known provider in each lane. Otherwise messages could never be sent."""
+    """Check the providers that are `allowed` to send from an email domain; None allows all.
+
+    Raises `ValueError` if one is unknown, or if a priority uses none of them, because the domain's messages
+    of that priority could never be sent.
+    """
     if allowed is None:
         return
     unknown = [name for name in allowed if name not in providers.configs]

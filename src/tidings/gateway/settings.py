@@ -50,7 +50,7 @@ GatewayCacheUrl = Annotated[
 
 
 class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
-    """Where the gateway keeps, sends and asks."""
+    """Settings of the gateway (the public API), such as its broker, limits and the URLs of other services."""
 
     port: Port = 8000
     broker_url: BrokerUrl

@@ -68,7 +68,10 @@ class Wakeup:
         self.start_interval(seconds)
 
     def start_interval(self, seconds: float) -> None:
-        """Schedule the next periodic run. Unlike `wake_in`, this does not report the job as due."""
+        """Schedule the job's next periodic run in `seconds`, unless an earlier run is scheduled.
+
+        Unlike `wake_in`, this does not mean that work is waiting, so status reports do not show that time.
+        """
         loop = asyncio.get_running_loop()
         if (at := loop.time() + seconds) < self._at:
             self._stop_timer()
@@ -173,7 +176,10 @@ class Jobs:
 
     @asynccontextmanager
     async def running(self, *, loops: bool = True) -> AsyncIterator[None]:
-        """Run all jobs while the block runs; without `loops`, only on request. Then flush them."""
+        """Run the background jobs during the block. At its end, store the work that they buffer in memory.
+
+        If `loops` is false, jobs only run when `run` or `drain` is called.
+        """
         works = []
         if loops:
             works = [self._run_job_forever(job) for job in self._jobs.values()]
@@ -199,9 +205,9 @@ class Jobs:
             await self._run_until_idle(self._jobs[name])
 
     async def drain(self) -> None:
-        """Run the jobs that are due or woken until none is left, and flush. Their errors are raised.
+        """Run background jobs until none is due or woken, and store the work that they buffer in memory.
 
-        Jobs that only have an interval need `run`.
+        Errors of jobs are raised. Purely periodic jobs are not started; use `run` for them.
         """
         idle: set[str] = set()
         while True:
@@ -220,7 +226,10 @@ class Jobs:
                 return
 
     async def read_states(self) -> list[JobState]:
-        """The state of each job that is not endless. This runs the `due` queries, but starts no job."""
+        """Report whether each background job is running and when it is next due, without starting any.
+
+        Jobs that permanently listen on a connection (`endless`) are left out.
+        """
         rows_due = {}
         if self._poll:
             [(_, *times)] = await self._poll.database.fetch(self._statement, limit=POLL_TIMEOUT)

@@ -68,13 +68,15 @@ return answers
 
 
 class LedgerStep(msgspec.Struct):
-    """One operation of the ledger's Lua script, on the field `target` of the Redis hash `key`.
+    """One change to the ledger (the record of sends), in the field `target` of the Redis hash `key`.
 
-    The `text` of a `claim` is the provider, and that of `record`, `finish` and `write` the new entry.
-    `finish` records the end of a claim, whose expiry stays. `forget` deletes a claim of this worker. `write`
-    and `forget` do not replace entries that may be newer. `bar` only writes if the hash has no other field.
-    In a cluster, a step may run although its call fails. If it found an unconfirmed send, `earlier_send`
-    keeps that reply, which a retry would not get.
+    `claim` reserves the send for this worker, through the provider named in `text`. `forget` deletes this
+    worker's claim. The other verbs store `text` as the entry: `record` always, `finish` without extending the
+    expiry, and `bar` only if the hash has no other field. `write` and `forget` may arrive late, after an
+    outage, so they do not replace entries that may be newer.
+
+    In Redis Cluster, a step may run although its call fails. If it found a previous send with an unknown
+    outcome, `earlier_send` keeps that reply, which a retry would not get.
     """
 
     verb: Literal["claim", "record", "finish", "write", "forget", "bar"]
@@ -94,10 +96,10 @@ class LedgerScript:
         self._script = PerKeyScript(redis, _APPLY.replace("@CONSTANTS@", constants))
 
     async def __call__(self, steps: Sequence[LedgerStep]) -> tuple[list[bytes], int]:
-        """Apply the steps in their order.
+        """Apply `steps` in order to the ledger, the record of sends in Redis.
 
-        Returns the response to each step, and the number of calls that Redis remembers. The response is
-        empty, unless a claim has met an earlier entry or a cancel.
+        Returns a reply for each step, and Redis's count of this worker's calls. If that count does not grow,
+        Redis may have lost data. A reply is empty unless the step met an earlier send, claim or cancellation.
         """
         *replies, calls = await self._run_steps(steps)
         if any(replies):

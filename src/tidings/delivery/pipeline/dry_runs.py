@@ -45,7 +45,10 @@ class ChannelDryRuns(Generic[Content, Target]):
     async def _predict_routing(
         self, prepared: PreparedSends[Content, Target], trace: Trace
     ) -> Outcome | None:
-        """The outcome before any provider is called; None if one would be called for at least one device."""
+        """Predict whether routing would delay or reject a message before any provider is called.
+
+        Returns that outcome, or None if a provider would be called for at least one address or device.
+        """
         outcomes: list[Outcome] = []
         for outbound in prepared.outbound_messages.values():
             target_trace = Trace()

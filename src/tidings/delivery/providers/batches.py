@@ -40,9 +40,10 @@ class _BatchMember:
 
 
 class BatchProvider(HttpProvider[Content, Target]):
-    """A provider whose batch call takes a JSON array of the bodies of single requests.
+    """Base class for HTTP providers that accept several messages in one request, as a JSON array.
 
-    Subclasses write that request, and split its response. If they are `idempotent`, each batch has a new key.
+    Subclasses build that request and split its response. If the provider supports idempotency keys
+    (`idempotent`), each batch gets a new key.
     """
 
     max_reply_bytes: ClassVar[int] = 1024 * 1024
@@ -89,10 +90,10 @@ class BatchProvider(HttpProvider[Content, Target]):
     async def _send_batch(
         self, batch: Sequence[_BatchMember], record_and_claim: RecordAndClaim, *, has_slot: bool
     ) -> None:
-        """Claim the messages of a batch, send them in one request, and record the responses.
+        """Claim the right to send a batch's messages, send them in one request, and record the responses.
 
-        Without `has_slot`, wait for the rate limit first. The pipeline only reserves a slot for the first
-        batch of a list.
+        `has_slot`: the request is already counted against the provider's rate limit, which is only true for
+        the first of several batches. Otherwise this waits for the rate limit first.
         """
         first = batch[0].send
         if not has_slot:
@@ -174,9 +175,11 @@ class BatchProvider(HttpProvider[Content, Target]):
         return replace(response, of_batch=of_one)
 
     def _refusal_from_reply(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
-        """Convert an HTTP error to `Refused`. With a 5xx, an idempotent provider may have the message.
+        """Convert a provider's HTTP error response to a `Refused` result.
 
-        The retry must then keep its idempotency key, and so join no batch.
+        After a 5xx, a provider that supports idempotency keys may have accepted the message anyway. The
+        result says so, because the retry must then reuse its key to avoid a duplicate, and so cannot join a
+        batch.
         """
         in_doubt = self.idempotent and reply.status >= HTTPStatus.INTERNAL_SERVER_ERROR
         return replace(super()._refusal_from_reply(reply, verdict), may_have_arrived=in_doubt)

@@ -132,7 +132,11 @@ class Breaker:
         return CallPermit(self, self.generation)
 
     def release_permit(self, permit: CallPermit, response: ProviderResponse | None) -> None:
-        """End a call, and record its response. With a revoked permit, it can only extend the cooldown."""
+        """End a provider call that the breaker permitted, and count its response as a success or a failure.
+
+        If the breaker has opened since the call began, the response is outdated and does not count. A rate
+        limit's `retry_after` in it can still keep the breaker open for longer.
+        """
         if permit.is_revoked:
             if (
                 isinstance(response, Refused)

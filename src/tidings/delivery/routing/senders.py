@@ -46,11 +46,14 @@ class RejectedSenders:
         self._by_sender: dict[str, _Refusals] = {}
 
     def paused(self) -> list[str]:
-        """The senders that are paused or probed."""
+        """The senders that are paused after repeated rejections, or await a successful trial message."""
         return [sender for sender in list(self._by_sender) if self.is_paused(sender)]
 
     def is_paused(self, sender: str) -> bool:
-        """Whether the sender is paused or probed."""
+        """Whether a sender is paused because the provider kept rejecting it.
+
+        This stays true after the pause, while a single message tests whether the provider accepts it again.
+        """
         found = self._find_refusals(sender)
         return found is not None and found.pause > 0
 

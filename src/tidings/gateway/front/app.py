@@ -33,9 +33,10 @@ async def open_front(
     sending: SendingParts,
     document: Callable[[], dict[str, Any]],
 ) -> AsyncIterator[Parts]:
-    """Set up forwarding, inbox streams, API pages and the diagnosis for the duration of the block.
+    """Set up the parts that make the gateway the entry point to the other services, while the block runs.
 
-    `document` describes the gateway's own routes.
+    They forward requests and webhooks, stream inbox counts, export user data, serve the API reference and
+    collect diagnostic findings. `document` returns the OpenAPI description of the gateway's own routes.
     """
     settings = connections.settings
     database = connections.database

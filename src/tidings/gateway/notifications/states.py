@@ -71,13 +71,14 @@ class NotificationStates:
     async def locking(
         self, ids: Iterable[UUID], lock_seconds: float | None
     ) -> AsyncIterator[tuple[Connection, Locked]]:
-        """Open a `transaction` that locks notifications and their fallbacks, and yield it with their rows.
+        """Lock notifications in a new transaction; yields its connection and their rows, with priorities.
 
-        The rows include the priority. Most notifications have no fallback, so this does not look for
-        fallbacks first, as `lock` does. If it finds one, it starts again and locks both in the order of ids.
+        Their fallbacks (substitute notifications on another channel) are locked too. Fallbacks are rare, so
+        they are not looked up first. If one appears, the transaction restarts and locks all rows in the order
+        of ids, which prevents deadlocks.
 
-        A wait longer than `lock_seconds` raises `LockNotAvailableError`. With 0, it leaves out notifications
-        that are locked, or whose fallback is.
+        A wait longer than `lock_seconds` raises `LockNotAvailableError`. With 0, a notification is left out
+        if another transaction has locked it or its fallback.
         """
         span = span_of(ids)
         waits = lock_seconds != 0
@@ -97,9 +98,10 @@ class NotificationStates:
     async def advance(
         self, connection: Connection, progress: StateTransitions, labels: Mapping[UUID, str]
     ) -> None:
-        """Apply status reports to locked notifications, and store their events. Repeating it is harmless.
+        """Store the state changes and timeline events in `progress`, whose notifications must be locked.
 
-        A notification that changes its state also gets its `labels` for the results, which saves an update.
+        Repeating it is harmless. `labels`, such as category and sender, group notifications in the delivery
+        statistics. They are written together with a state change, which saves a second update.
         """
         await timeline.add_reports(connection, progress)
         if progress.moves:
@@ -143,9 +145,10 @@ class NotificationStates:
 async def mark_queued(
     database: Database, ids: Sequence[UUID], *, at: Sequence[datetime], waits: bool = True
 ) -> list[UUID]:
-    """Set published notifications to `queued`. The broker got each at its time in `at`, or soon after.
+    """Set notifications to `queued` after they were published to the broker.
 
-    Without `waits`, it skips those that another transaction has locked, and returns their ids.
+    `at` contains the time of queueing for each id; the broker got the message then or soon after. If `waits`
+    is false, rows that another transaction has locked are skipped, and their ids are returned.
     """
     _, first, last = span_of(ids)
     statement = _MARK_QUEUED.format("" if waits else "skip locked")

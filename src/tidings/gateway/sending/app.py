@@ -64,7 +64,11 @@ class SendingParts(Parts):
 def build_sending(
     connections: Connections, access: AccessParts, notifications: NotificationParts, ledger: CancelLedger
 ) -> SendingParts:
-    """Build all parts that send. `ledger` decides the cancels of notifications that a worker may have."""
+    """Build the gateway's components that accept, schedule, broadcast, cancel and resend notifications.
+
+    `ledger`, the record of sends, decides whether a notification can still be cancelled after a worker may
+    have received it.
+    """
     settings = connections.settings
     database = connections.database
     store = notifications.store
@@ -146,7 +150,10 @@ def _build_schedule_job(
 def _digest_and_time_zone_jobs(
     connections: Connections, notifications: NotificationParts, reconciler: DigestReconciler
 ) -> list[Job]:
-    """The jobs of digests, and the job that follows users' time zones, for digests and schedules."""
+    """Build the background jobs that send, update and reschedule digests.
+
+    One of them polls for users whose time zone has changed, and moves their digests and schedules.
+    """
     database = connections.database
     users = UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
     templates = TemplatesClient(connections.services(connections.settings.look_up_seconds)["templates"])

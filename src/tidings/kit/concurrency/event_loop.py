@@ -52,7 +52,10 @@ class _ThreadedDnsLoop(uvloop.Loop):
         port: int | None = None,
         **options: Any,  # noqa: ANN401 - uvloop checks them
     ) -> tuple[asyncio.Transport, P]:
-        """Try each address of the host. For this, uvloop would not call `getaddrinfo`."""
+        """Open a connection: resolve the host with this loop's `getaddrinfo`, and try each address in turn.
+
+        The override is needed because uvloop's own method would bypass `getaddrinfo`.
+        """
         connect: Callable[..., Awaitable[tuple[Any, P]]] = super().create_connection
         if not host or ":" in host or host.replace(".", "").isdigit():  # there is no name to look up
             return await connect(protocol_factory, host, port, **options)

@@ -114,11 +114,11 @@ def worst(findings: Iterable[Finding]) -> Severity:
 
 
 def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
-    """Merge equal findings of several services into one, and sort them by area, the worst first.
+    """Merge equal diagnostic findings of several services, and sort them by area, the worst first.
 
     A service only knows its own settings, so its finding that they are fine is left out if another service
-    found a problem. If a finding comes from the process that responded for its service, it names no
-    processes, and neither does the merged finding.
+    found a problem. A merged finding only lists the affected processes if all its sources do, because a
+    finding without that list stands for its whole service.
     """
     seen: dict[Finding, list[Finding]] = {}
     for one in findings:

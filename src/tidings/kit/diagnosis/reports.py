@@ -38,12 +38,14 @@ log = structlog.get_logger(__name__)
 
 
 class ProcessReport(msgspec.Struct, frozen=True, kw_only=True):
-    """The settings and findings of one process. Processes of the previous and the next release also read it.
+    """The settings and diagnostic findings that one process publishes for `tidings doctor`.
 
-    `process` is its host and pid. `uses` contains addresses without logins, by setting. `findings` stay
-    undecoded, so that a code from a later release does not make the report unreadable. With `failed_start`,
-    the process ended because of a setting. Formats before the fifth report no `data_format`. `lacks` lists
-    the `OPTIONAL_SETTINGS` that the service has, but that are not set.
+    Processes of the previous and the next release also read it. So `findings` stay undecoded, and an unknown
+    finding code does not make the whole report unreadable.
+
+    `process` is the host and pid. `uses` maps settings to their URLs, without logins. `failed_start` is the
+    settings error that ended the process, if any. `data_format` is the version of its stored data and
+    messages, or 0 for versions before 5. `lacks` lists the service's `OPTIONAL_SETTINGS` that are not set.
     """
 
     schema: int = 1
@@ -63,7 +65,10 @@ class ProcessReport(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_of_earlier_release(self) -> bool:
-        """Whether the process runs with an earlier data format. A build may set any version number."""
+        """Whether the reporting process runs an older release than this one.
+
+        It compares the versions of their data formats, because a build may set any release number.
+        """
         return self.failed_start is None and self.data_format < DATA_FORMAT
 
     def problems(self) -> Iterable[Finding]:
@@ -81,10 +86,11 @@ class _WorkerReport(msgspec.Struct, frozen=True):
 
 
 async def find_outdated(redis: Redis) -> list[str]:
-    """The processes that are older than the previous release, and so must not run beside this one.
+    """Name the processes that are older than the previous release, and so incompatible with this one.
 
-    The third format differs from the fourth only by its version. Its workers, and those of the second, are
-    also recognised by their reports about providers, which lack `reserved_for`. The first leaves no reports.
+    They report no version of their data format, so two other signs are used: the release number 0.1.0, and a
+    worker's provider health report without the field `reserved_for`. The very oldest builds publish no
+    reports, and are not found.
     """
     reports = await process_reports(redis).read()
     found = {one.name for one in reports if one.is_of_earlier_release and one.release.startswith("0.1.0")}

@@ -70,9 +70,10 @@ def normal_phone(text: str, country: str | None = None) -> str:
 
 
 def candidate_numbers(text: str, countries: Iterable[str]) -> list[str]:
-    """The mobile numbers that a network may mean, which can leave out the plus sign or the country's code.
+    """List the international mobile numbers that `text`, as reported by a phone network, may stand for.
 
-    `countries` are those in which the number is expected.
+    Networks can leave out the plus sign or the country code, so several readings are possible. `countries`
+    are those in which the number is expected.
     """
     text = bare_phone(text)
     expected = list(countries)

@@ -109,7 +109,10 @@ def operation_id_of(handler: HTTPRouteHandler, _method: object, _path: object) -
 
 
 def complete_descriptions(app: Litestar) -> None:
-    """Add the guards' credentials and the common errors to each operation, and remove invented examples."""
+    """Complete the OpenAPI description of each route with its required credentials and common errors.
+
+    It also turns off Litestar's generated examples, which are random and change with each start.
+    """
     for route in app.routes:
         if isinstance(route, HTTPRoute):
             for handler, _ in route.route_handler_map.values():

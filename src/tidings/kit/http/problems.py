@@ -71,9 +71,9 @@ def render_problem(request: Request[Any, Any, Any], error: Exception) -> Respons
 
 
 def error_responses(specific: Mapping[int, str | None]) -> dict[int, ResponseSpec]:
-    """The error responses of an operation for its OpenAPI description: `specific` and those of all.
+    """Build a route's OpenAPI error responses: the common 400, 401 and 403, and those in `specific`.
 
-    None leaves out one of the latter.
+    `specific` maps a status to its description, or to None to leave out a common response.
     """
     common = {
         400: "`malformed_request`",
@@ -116,7 +116,10 @@ def _merge_response_specs(own: ResponseSpec | None, common: ResponseSpec) -> Res
 
 
 def _error_examples(status: HTTPStatus, description: str) -> list[Example]:
-    """One example for each code that `description` names before a colon."""
+    """Build an OpenAPI example response for each error code in `description`.
+
+    `description` lists the codes, optionally followed by a colon and an explanation.
+    """
     codes, _, explained = description.partition(":")
     return [
         Example(
@@ -187,7 +190,10 @@ def field_fault(field: str, message: str, kind: object, path: str) -> FieldFault
 
 
 def _type_and_path_of(key: str, request: Request[Any, Any, Any], *, in_body: bool) -> tuple[object, str]:
-    """The type of the operation's body or parameter, and the path to `key` in it."""
+    """Find the declared type of the request body or parameter whose field `key` failed validation.
+
+    Also returns the field's path within that type, which is empty for a parameter.
+    """
     handler = request.scope["route_handler"]
     name, path = ("data", key) if in_body else (key, "")
     for takes in (handler, *handler.resolve_dependencies().values()):

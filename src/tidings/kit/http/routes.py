@@ -70,9 +70,11 @@ class Routes:
     def add_dry_run(
         self, of: HTTPRouteHandler, answer: ResponseSpec | None = None, *, name: str, summary: str, text: str
     ) -> None:
-        """Add `POST <path>/dry-run` with the function and the options of a route. See `is_dry_run`.
+        """Add `POST <path>/dry-run`, which previews a request to the route `of` without changing anything.
 
-        It responds with 200, and with `answer` if that is another type. `name` is its operation id.
+        Both routes share their options and handler, which tells them apart with `is_dry_run`. The new route
+        responds with 200. `answer` describes that response if its type differs, and `name` is the OpenAPI
+        operation id.
         """
         path, options = self._declared[of]
         responses = options["responses"]

@@ -98,7 +98,11 @@ def _discard_attempt(attempt: asyncio.Task[Connection]) -> None:
 
 
 def _combine_errors(errors: Mapping[str, BaseException]) -> Exception:
-    """One error for all hosts. A rejection keeps its type, because callers decide by it whether to wait."""
+    """Combine the connection errors of all database hosts into one exception.
+
+    A rejection, such as a wrong password, keeps its exception type, so that callers can tell it from an
+    outage that is worth waiting for.
+    """
     message = "; ".join(f"{name}: {str(error) or type(error).__name__}" for name, error in errors.items())
     for error in errors.values():
         if isinstance(error, asyncpg.PostgresError) and not isinstance(error, asyncpg.CannotConnectNowError):

@@ -166,7 +166,10 @@ def fails_over(redis: Redis) -> bool:
 
 
 def _parse_cache_url(url: str) -> tuple[str, list[Address], str, dict[str, Any]]:
-    """The word after `+` in the scheme, the servers, the primary's name, and the options of connections."""
+    """Split a Redis URL into its mode, servers, Sentinel primary name and connection options.
+
+    The mode is `sentinel` or `cluster`, as in `redis+cluster://`. For a plain URL, only the options are set.
+    """
     scheme, _, kind = url.partition("://")[0].partition("+")
     if not kind:
         return "", [], "", dict(parse_url(url))
@@ -195,9 +198,10 @@ async def _delete_key(key: str, connection: Connection) -> None:
 
 
 class _DedicatedClient(Redis):
-    """A client that sends each command straight to one connection, and stays closed after `aclose`.
+    """A Redis client that sends all commands over its own connection, and stays closed after `aclose`.
 
-    The library's own way needs twice the CPU time, and a task that delays each command.
+    It replaces redis-py's single-connection mode, which needs twice the CPU time and an extra asyncio task
+    that delays each command.
     """
 
     def __init__(self, pool: ConnectionPool) -> None:

@@ -75,15 +75,19 @@ class WrappedValuesNeeded(Exception):
 
 
 class _Joined(Cell):
-    """The result of `"20" + "5"` for two variables: it prints as 205, but is 25 in calculations."""
+    """The result of `+` for two template variables that contain digits as text, such as "20" and "5".
+
+    They may be parts of a phone number or amounts, so it prints as 205, but is 25 in calculations.
+    """
 
     __slots__ = ()
 
 
 class _Concatenated(Cell):
-    """The result of `"20" + "5"` in a template version that was published before 1.0: the text "205".
+    """The result of `+` for two numeric strings in a template version that was published before release 1.0.
 
-    It only counts as the sum, 25, where a text cannot be used, such as beside a number.
+    Such templates joined strings, and must keep their output, so `"20" + "5"` is the text "205". It only
+    counts as the sum, 25, where text cannot be used, such as in arithmetic with a number.
     """
 
     __slots__ = ()
@@ -98,9 +102,10 @@ class _Concatenated(Cell):
 
 
 def exact_number(value: object) -> int | Fraction | None:
-    """A number, numeric string or cell as an exact number, or None.
+    """Convert a number, numeric string or spreadsheet cell to an int or `Fraction`, or return None.
 
-    `007` is a code; `1e+999` is too large.
+    Strings with leading zeros (`007`) count as identifiers, and give None. Values too large for a float
+    (`1e+999`) also give None.
     """
     if isinstance(value, Cell):
         return exact_number(value.reading.get("number"))
@@ -121,12 +126,18 @@ def coerce_to_number(value: object = None) -> object:
 
 
 def may_have_zeros(encoded: bytes) -> bool:
-    """Whether JSON may contain a string such as `"0.00"`, which conditions must treat as false."""
+    """Whether a template's JSON-encoded variables may contain a zero as a string, such as `"0.00"`.
+
+    If so, the template needs conditions that treat such strings as false.
+    """
     return _ZERO.search(encoded) is not None
 
 
 def unwrap_for_filter(value: object, use: str) -> object:
-    """Convert a `Cell` or `Null` to the plain value that the filter or test `use` needs. Others stay."""
+    """Convert a spreadsheet `Cell` or a `Null` marker to a plain value for a template filter or test.
+
+    `use` is the name of that filter or test, and decides the type. Other values are returned unchanged.
+    """
     if use in {"default", "d"}:  # `default(none)`, which asks for null
         return None if is_null(value) else value
     if isinstance(value, Null):
@@ -158,7 +169,10 @@ def _unwrap_nested(value: object, use: str, depth: int) -> object:
 
 
 def _is_wrapped(value: object, depth: int = 0) -> bool:
-    """Whether a value is a `Cell` or `Null` wrapper, or contains one within `depth` levels."""
+    """Whether a template value is a spreadsheet `Cell` or a `Null` marker, instead of a plain value.
+
+    Lists and dicts are searched for one, down to `depth` levels.
+    """
     if depth and isinstance(value, dict | list):
         return any(
             _is_wrapped(one, depth - 1) for one in (value.values() if isinstance(value, dict) else value)
@@ -172,9 +186,10 @@ def is_null(value: object) -> bool:
 
 
 def _default(value: object = None, other: object = "", lax: bool = False) -> object:  # noqa: FBT001, FBT002 - as the engine calls `default`
-    """The `default` filter: return `other` if the value is missing or null, or with `lax` if it is false.
+    """The template filter `default`: return `other` if `value` is missing or null.
 
-    For `lax`, an imported spreadsheet cell counts as its text, so `0.00` is not replaced.
+    With `lax`, false values such as an empty string are replaced too. A value imported from a spreadsheet is
+    judged by its text, so a cell that shows `0.00` is kept.
     """
     if is_null(value) or (lax and not unwrap_for_filter(value, "text")):
         return NO_DEFAULT if other is None else other
@@ -199,7 +214,12 @@ def _count_for_pluralize(value: object = None) -> object:
 
 
 def _add_variables(left: object, right: object, location: str, *, carriers: bool) -> object:
-    """The result of `+` for two variables, which may be amounts or the parts of a phone number."""
+    """Evaluate `left + right` for two template variables.
+
+    Two strings of digits may be parts of a phone number or amounts, so the result keeps both readings: "20"
+    and "5" print as 205, but are 25 in calculations. `carriers` says whether the template was compiled to
+    support such values. If not, `WrappedValuesNeeded` is raised to have it compiled again.
+    """
     first, second = (
         exact_number(one if isinstance(one, _Joined) else str(one)) if isinstance(one, str | Cell) else None
         for one in (left, right)
@@ -223,10 +243,10 @@ def _add_variables_before_1_0(left: object, right: object, location: str, *, car
 
 
 def _slice_wrapped(wrapped: Cell | Null, text: str, items: list[str]) -> object:
-    """The result of `value[a:b]` for an imported spreadsheet cell or a null marker.
+    """Evaluate a template's `value[a:b]` for an imported spreadsheet cell or a null marker.
 
-    A cell with tags keeps both its sliced `text` and its sliced `items`, because the template may later print
-    it or loop over it.
+    `text` and `items` are the value sliced as a string and as a list. A cell that contains a list keeps both,
+    because the template may later print it or loop over it.
     """
     if isinstance(wrapped, Null):
         return Cell(str(wrapped), {"tags": []})
@@ -279,7 +299,11 @@ def _operate(left: Any, right: Any, sign: str, location: str = "", *, quoted: bo
 
 
 def _is_concatenated_beside_text(*values: object) -> bool:
-    """Whether all operands are strings or cells, and one is the result of a `+` from before 1.0."""
+    """Whether a template operator should treat its operands as text, because one is a joined string.
+
+    That is the case if one is a `_Concatenated` ("205" from `"20" + "5"` in a template from before release
+    1.0), and all others are strings or spreadsheet cells.
+    """
     return _Concatenated in map(type, values) and all(isinstance(one, str | Cell) for one in values)
 
 
@@ -321,7 +345,10 @@ def _operands_stay_strings(left: str, sign: str, right: str, *, quoted: bool) ->
 
 
 def _is_in_list(value: object, values: object) -> bool:
-    """Whether a list contains a value after coercion, as `[7]` does `"7"`. Keys must match, as in `a[b]`."""
+    """Whether a template's `value in values` is true after type coercion, as for `"7" in [7]`.
+
+    Only lists and tuples are searched. The keys of a mapping are not coerced, just as in a look-up `a[b]`.
+    """
     if not isinstance(values, list | tuple):
         return False
     if _is_wrapped(value) or not {Cell, Null}.isdisjoint(map(type, values)):

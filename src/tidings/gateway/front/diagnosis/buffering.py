@@ -36,7 +36,10 @@ routes = Routes(include_in_schema=False)
 
 @routes.get(PROBE_PATH)
 async def send_probe() -> Stream:
-    """Two comments with a pause between them, and with the headers of the real stream."""
+    """Stream two server-sent comments with a pause between them, to detect a proxy that buffers responses.
+
+    The headers are those of the real inbox stream, so that a proxy treats both alike.
+    """
     return Stream(_probe_chunks(), media_type=EVENT_STREAM, headers=HEADERS)
 
 

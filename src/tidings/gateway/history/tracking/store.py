@@ -21,10 +21,11 @@ class TimedSend(msgspec.Struct, frozen=True):
 
 
 class TrackingStore:
-    """Stores status events in timelines, and updates the states of their notifications.
+    """Stores status events in the timelines of their notifications, and updates the notifications' states.
 
-    After a commit, `on_marked` gets the ids of the notifications whose time of queueing it has also stored,
-    so that the dispatcher need not set them to `queued`.
+    A worker's event can arrive before the publisher has marked its notification as `queued`. This store then
+    records the time of queueing itself, and passes the ids to `on_marked` after the commit, so that the
+    publisher can skip its own update.
     """
 
     def __init__(
@@ -36,10 +37,12 @@ class TrackingStore:
     async def track(
         self, events: Sequence[StatusEvent], lock_seconds: float | None = None
     ) -> tuple[list[TimedSend], Locked]:
-        """Store events in timelines and update states. Repeating it is harmless.
+        """Store status events in timelines, and update the notifications' states. Repeating it is harmless.
 
-        Returns the notifications that were sent, except for those that had waited for quiet hours, and all
-        whose events were stored. `lock_seconds` is explained at `NotificationStates.locking`.
+        Returns the latencies of newly sent notifications, and the rows of all whose events were stored. Sends
+        that waited for quiet hours report no latency, because their delay was intended.
+
+        `lock_seconds` limits the wait for row locks. With 0, notifications locked by others are skipped.
         """
         ids = (event.notification_id for event in events)
         async with self._states.locking(ids, lock_seconds) as (connection, locked):

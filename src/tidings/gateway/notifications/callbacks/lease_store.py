@@ -63,12 +63,13 @@ class AttemptOutcome(NamedTuple):
 
 
 def failures_after(failures: int, outcomes: Iterable[AttemptOutcome]) -> int:
-    """Update a callback endpoint's count of consecutive `failures` with `outcomes`, in order of arrival.
+    """Return a callback endpoint's count of consecutive `failures` after `outcomes`, in order of arrival.
 
-    A failure does not count if a later request has already succeeded, because timeouts arrive together even
-    if successes lay between their requests. A failed retry does not count while the count is 0: the endpoint
-    has accepted other events, so this event is the cause. A rejected retry never counts, or a few events
-    could make the pauses of a healthy endpoint long.
+    A success resets the count. A high count pauses the endpoint, so three kinds of failure are ignored. The
+    first is a failure after a later request has succeeded: timeouts arrive together, even if successes lay
+    between their requests. The second is a failed retry while the count is 0: the endpoint has accepted other
+    events, so this event is the cause. The third is a retry that is rejected with a status such as 400:
+    otherwise a few bad events could pause a healthy endpoint for long.
     """
     for one in outcomes:
         rejected = one.result.attempt.status_code in REJECTIONS
@@ -139,7 +140,8 @@ class LeaseStore:
     async def settle(self, connection: Connection, outcomes: Mapping[UUID, Sequence[AttemptOutcome]]) -> None:
         """Store the outcomes of callback attempts, and update each endpoint's failure count.
 
-        Endpoints without outcomes are locked too. Repeating it is harmless.
+        Every endpoint in `outcomes` stays locked for the rest of the transaction, even if its list is empty.
+        Repeating the call is harmless.
         """
         if not outcomes:
             return
@@ -158,7 +160,10 @@ class LeaseStore:
             await self._record_failures(connection, key, failures_after(failures, some), some)
 
     async def take_over(self, order: CallbackOrder) -> None:
-        """Make a callback due now that a build before 1.0 has leased and published to the broker."""
+        """Make a callback that was left in the broker due now in the database, so that it is still posted.
+
+        Builds before 1.0 queued callbacks in the broker. Gateways now read them from the database.
+        """
         await self._database.execute(
             _TAKE_OVER, order.delivery_id, order.attempt, now(), limit=BACKGROUND_TIMEOUT
         )

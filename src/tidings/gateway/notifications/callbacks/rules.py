@@ -84,7 +84,9 @@ EXEMPTION = "To allow a receiver in your own network, add its host:port to TIDIN
 
 
 def check_address(url: str, hosts: frozenset[str]) -> None:
-    """Check the URL of an endpoint. `hosts` are exact `host:port` that may have any address.
+    """Check that a callback URL is safe to post to.
+
+    `hosts` lists trusted `host:port` values, which may have private addresses and use plain http.
 
     Raises:
         Unprocessable: the address is not public, uses http and is not in `hosts`, or contains a password.

@@ -18,11 +18,12 @@ from tidings.kit.postgres.database import Connection
 
 
 class BusinessKeyClaim(NamedTuple):
-    """The claim of a notification to be the only one with its owner's `dedupe_key` `until` a time.
+    """A notification's request to reserve its owner's `dedupe_key`, so that duplicates are not sent.
 
-    `request_key` is the idempotency key of its request, and `batch_keys` are those of its whole batch. They
-    stay the same if the batch is sent again. `batch_keys` is None for an event (a request that can have
-    several recipients). `address` is the one that the request names.
+    The reservation ends at `until`. `address` is the recipient's address, if the request gave one.
+    `request_key` is the request's idempotency key. `batch_keys` are the idempotency keys of its whole batch,
+    and stay the same if the batch is sent again. `batch_keys` is None for the kind of request that can notify
+    several recipients.
     """
 
     owner: str
@@ -77,10 +78,10 @@ class _HeldKey:
 async def claim_business_keys(
     connection: Connection, claims: Sequence[BusinessKeyClaim]
 ) -> dict[UUID, DedupeHolder]:
-    """Claim the `dedupe_key` of new notifications; maps each duplicate to the notification that has its key.
+    """Reserve the `dedupe_key` of new notifications; maps each duplicate's id to the earlier notification.
 
-    The idempotency key of a duplicate request, which is claimed already, then refers to the earlier
-    notification. That of an event (a request that can have several recipients) does not change.
+    A duplicate's idempotency key is redirected to the earlier notification, so that a retry of the request
+    returns that one. Requests that can have several recipients are not redirected.
     """
     # Of two claims to one key, the earlier wins. Keys are locked in sorted order, which prevents deadlocks.
     first: dict[tuple[str, str], BusinessKeyClaim] = {}

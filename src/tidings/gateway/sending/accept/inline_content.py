@@ -47,7 +47,10 @@ def edited_content(content: InlineContent, old: MessageContent, channel: Channel
 
 
 def content_faults(content: InlineContent, channels: Mapping[Channel, str]) -> Iterator[FieldFault]:
-    """Why content could not be sent on these channels, each with the field of the request that names it."""
+    """Yield a validation error for each part of a request's own content that is missing or invalid.
+
+    `channels` maps each channel that needs content to the request field that selected the channel.
+    """
     for channel, field in channels.items():
         if content.on(channel) is None:
             message = f"This part is missing: {field} is {channel}"

@@ -187,7 +187,10 @@ def _read_submissions(batch: Batch, caller: Principal, usage: RateLimitUsage) ->
 
 
 def _share_email_options(email: EmailOptions | None, submissions: Sequence[Submission]) -> None:
-    """Check the email options of the defaults once, so that their attachments are stored once."""
+    """Validate a batch's default `email` options once, for all notifications that use them unchanged.
+
+    These notifications share the result, so that the attachments are stored only once.
+    """
     sharing = [one for one in submissions if one.request.email is email]
     if email and sharing:
         shared_email = resolve_email_options(

@@ -116,9 +116,10 @@ async def peek_due(connection: Connection, broadcast_id: UUID, *, limit: int) ->
 async def find_recipients_without_details(
     connection: Connection, broadcast_id: UUID, user_ids: Sequence[UUID]
 ) -> list[str]:
-    """Find the recipients among `user_ids` who have no stored values for the template variable `person`.
+    """Find the broadcast recipients among `user_ids` whose user details must be fetched before sending.
 
-    The values are missing if a recipient is retried, or if an edit has added the variable.
+    Templates read these details as the variable `person`. None are stored if the recipient is being retried,
+    or if the broadcast only began to use `person` after an edit.
     """
     rows = await connection.fetch(_WITHOUT_DETAILS, broadcast_id, [str(one) for one in user_ids])
     return [row["user_id"] for row in rows]
@@ -127,9 +128,10 @@ async def find_recipients_without_details(
 async def take_due(
     connection: Connection, broadcast_id: UUID, *, limit: int, round_number: int
 ) -> list[DueRecipient]:
-    """Take the next recipients who are due, in the transaction that creates their notifications.
+    """Return a broadcast's next due recipients, and mark them as no longer due.
 
-    `round_number` is the broadcast's `round`.
+    Call it in the transaction that creates their notifications. `round_number` is stored with each recipient.
+    It identifies the broadcast's current period of sending, and grows with each pause.
     """
     await connection.execute(BY_KEY)
     return [DueRecipient(*row) for row in await connection.fetch(_TAKE, broadcast_id, limit, round_number)]

@@ -15,11 +15,17 @@ routes = Routes(CLAIMS_PATH, guards=[requires("sends:claim"), only_services], in
 async def exchange_claims(
     data: JSONBody[ClaimsRequest], claim_store: NamedDependency[ClaimStore]
 ) -> ClaimsResponse:
-    """For workers: end claims, make new ones, and read those of earlier deliveries."""
+    """Grant or deny a worker's claims: its exclusive rights to make sends, which prevent duplicates.
+
+    The same call records the worker's finished sends, and returns the earlier claims that it asks for.
+    """
     return await claim_store.exchange(data)
 
 
 @routes.get(HALTED_PATH)
 async def list_halted_broadcasts(claim_store: NamedDependency[ClaimStore]) -> list[str]:
-    """For workers: the request ids of the broadcasts about whose sends Redis cannot decide alone."""
+    """List the request ids of paused or stopped broadcasts that still have notifications to cancel.
+
+    Workers need the list because Redis does not yet show all these notifications as cancelled.
+    """
     return await claim_store.list_halted_broadcasts()

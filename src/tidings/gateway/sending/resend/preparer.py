@@ -64,10 +64,12 @@ class ResendPreparer:
     async def prepare_message(
         self, original: OriginalMessage, senders: Sequence[str], *, again: bool, to_current: bool, fresh: bool
     ) -> tuple[DeliveryMessage, BroadcastClaim | None]:
-        """The updated message to resend, still with its old id, and its claim for `admit_repeats`, if any.
+        """Update a stored message for resending, and validate it like a new request.
 
-        It raises the errors of `_without_removed_events`, `apply_current_revision`, `revalidate_message`
-        and `_choose_address`.
+        Returns the message, still with its old id, and the link to its broadcast, if any, with which
+        `admit_repeats` later checks the broadcast's limits. It raises an API error if the message can no
+        longer be sent, for example because its user was removed from its topics or its address may not
+        change.
         """
         message = await _without_removed_events(self.database, original.message)
         claim = None
@@ -85,12 +87,14 @@ class ResendPreparer:
 async def _choose_address(
     finder: RecipientFinder, message: DeliveryMessage, used: str | None, *, to_current_address: bool
 ) -> DeliveryMessage:
-    """Set the address to which a message is resent. `used` is that of its last attempt, if recorded.
+    """Set the address to which a message is resent. `used` is the address of its last attempt, if recorded.
 
-    Secrets stay with their address. Otherwise a person who may edit users could redirect a code.
+    A message with secret values, such as a sign-in code, keeps its address. Otherwise a person who may edit
+    users could redirect the code.
 
     Raises:
-        Unprocessable: `secret_address` or `user_taken_over`.
+        Unprocessable: `to_current_address` would redirect secret values (`secret_address`), or it is not set
+            and the user record may now belong to another person (`user_taken_over`).
     """
     if not to_current_address and CHANNELS[message.channel].single_kind is None:
         contact = (await finder.contacts([message.user_id])).get(message.user_id)
@@ -115,7 +119,10 @@ async def _choose_address(
 def build_resend_row(
     old: DeliveryMessage, owner: str, replay_of: UUID | None, *, sandbox: bool
 ) -> tuple[NewRow, dict[UUID, UUID]]:
-    """The row that sends a message again, and the new ids of its files. `sandbox`: a test key sends it."""
+    """Build the database row of a new notification that sends the message `old` again.
+
+    Also returns the new id for each attachment's old id. `sandbox`: the caller uses a test API key.
+    """
     new, copies = with_own_files(old)
     new = replace(new, notification_id=new_id(), accepted_at=now(), sandbox=old.sandbox or sandbox)
     body = msgspec.json.encode(new)
@@ -124,9 +131,10 @@ def build_resend_row(
 
 
 async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list[NewRow | Conflict]:
-    """Store repeats; returns each row as it is stored, or the error of its broadcast.
+    """Store new notifications that send earlier ones again; returns the stored row or an error for each.
 
-    Call `lock_broadcasts_and_originals` first.
+    An error means that the original belongs to a broadcast whose state or limits forbid the resend. Call
+    `lock_broadcasts_and_originals` first.
     """
     outcomes: list[NewRow | Conflict] = [one.row for one in repeats]
     origins = [one.claim.broadcast_id if one.claim else None for one in repeats]
@@ -143,12 +151,12 @@ async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list
 
 
 async def _without_removed_events(database: Database, message: DeliveryMessage) -> DeliveryMessage:
-    """Rebuild a digest without the events of topics that its user was removed from.
+    """Rebuild a digest for resending, without the entries of topics that its user was removed from.
 
-    A worker judges mutes and addresses, as at each attempt.
+    Muted topics and addresses are not checked here, because the worker checks them at each attempt.
 
     Raises:
-        Conflict: `removed_from_topic`.
+        Conflict: no entry is left (`removed_from_topic`).
     """
     if not message.has_events:
         return message
@@ -168,7 +176,10 @@ async def _without_removed_events(database: Database, message: DeliveryMessage) 
 
 
 async def _move_events_to_copies(connection: Connection, rows: Sequence[NewRow]) -> None:
-    """Link events to the new copies of their digests, in the transaction that stores the copies."""
+    """For each resent digest in `rows`, link the notifications that it summarises to the new digest.
+
+    Call it in the transaction that stores `rows`.
+    """
     moves = {
         event.id: row.message.notification_id
         for row in rows

@@ -128,9 +128,10 @@ def _cancellation_events(ids: Sequence[UUID]) -> list[StatusEvent]:
 
 @dataclass(frozen=True)
 class _ErasureBatch:
-    """The ids of an erased user's notifications and dead letters to process next, selected without a lock.
+    """The ids of an erased user's notifications and dead letters to cancel or redact next.
 
-    The `barred` notifications are cancelled in the ledger, so no worker can send them.
+    The rows are not locked yet. `barred` lists published notifications that are already marked as cancelled
+    in the ledger (the record that workers check before a send), so no worker can send them.
     """
 
     scheduled: list[UUID]

@@ -105,10 +105,10 @@ class BundleTracker:
     async def start_bundle(
         self, original: ReceivedMessage, bundle: Delivery, members: Sequence[Delivery], *, returns: int
     ) -> None:
-        """Start handlers for the messages in a bundle, unless this consumer has started them before.
+        """Start a handler for each message in a bundle, unless this consumer has started them before.
 
-        `returns` counts the bundle's redeliveries. After more than one, its messages are published separately
-        instead.
+        `returns` counts the bundle's redeliveries. After more than one, its messages are republished
+        separately instead, so that a message that crashes consumers is dead-lettered alone.
         """
         known = self._pending.get(bundle.message.id)
         if known is not None:
@@ -133,10 +133,10 @@ class BundleTracker:
         return asyncio.create_task(self._settle_if_complete(pending)) if is_complete else None
 
     async def _settle_if_complete(self, pending: _PendingBundle) -> bool:
-        """Acknowledge or requeue a bundle at RabbitMQ, if handlers have finished all the messages in it.
+        """Acknowledge or requeue a bundle (several messages sent as one) if all its messages are handled.
 
-        This always returns True, so that the caller need not keep the settlements. If the connection is lost,
-        they stay in `pending` until the bundle is redelivered.
+        It always returns True, which tells the caller that no retry is needed: if the connection is lost, the
+        handlers' results stay in `pending`, and are applied when RabbitMQ redelivers the bundle.
         """
         is_complete = len(pending.settled) == pending.members
         if is_complete and await self._settler.settle(pending.original, pending.settled):

@@ -79,7 +79,10 @@ class BroadcastEditor:
     async def _build_revision(
         self, row: _EditableBroadcast, new: NewBroadcast, version: int | None, caller: Principal
     ) -> tuple[Any, Any] | None:
-        """The message and the warnings of a new revision, as they are stored; None if nothing differs."""
+        """Validate an edit of a broadcast, and return its new message and warnings, ready to be stored.
+
+        Returns None if the edit does not change the message.
+        """
         old = row.message
         if new.notification.channel is not old.channel:
             text = f"The channel cannot change. Use {old.channel}, or send another broadcast"

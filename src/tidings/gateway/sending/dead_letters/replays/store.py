@@ -48,9 +48,9 @@ Outcomes = dict[str | None, int]
 
 @dataclass(frozen=True, slots=True)
 class Replay:
-    """A dead letter that becomes the notification of `row`.
+    """A prepared replay of a dead letter. `row` is the new notification that will send it again.
 
-    `copies` maps the old ids of its files to new ones.
+    The new notification gets its own attachments: `copies` maps their old ids to the new ones.
     """
 
     letter_id: UUID
@@ -62,9 +62,10 @@ class Replay:
 
 @dataclass(frozen=True, slots=True)
 class ReplayTerms:
-    """How dead letters are replayed, and for whom. With `sandbox`, only those of test keys are found.
+    """The options of a dead letter replay, and the permissions of the caller who requested it.
 
-    `senders` are the only ones that the caller can use; none means all.
+    With `sandbox`, only dead letters of test API keys can be replayed. `senders` lists the sender identities
+    that the caller may use; an empty list allows all.
     """
 
     actor: str
@@ -77,7 +78,7 @@ class ReplayTerms:
 
 @dataclass(frozen=True, slots=True)
 class ClaimedSlice:
-    """Some dead letters of a job, claimed by this gateway for a while."""
+    """A batch of a replay job's dead letters, which this gateway has reserved for a limited time."""
 
     job_id: UUID
     terms: ReplayTerms
@@ -85,7 +86,7 @@ class ClaimedSlice:
 
 
 class ReplayStore:
-    """Replays and replay jobs."""
+    """SQL for sending dead letters again, either singly or through background jobs that replay many."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
@@ -136,15 +137,16 @@ class ReplayStore:
             return None if row is None else (await self._with_counts(connection, [row]))[0]
 
     async def jobs(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[Job]:
-        """Jobs, newest first, from the one that follows `before`."""
+        """List a page of replay jobs, newest first. `before` is the id of the previous page's last job."""
         async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_JOBS, before, limit, only_tests)
             return await self._with_counts(connection, rows)
 
     async def _with_counts(self, connection: Connection, rows: Sequence[asyncpg.Record]) -> list[Job]:
-        """The jobs with their counts.
+        """Convert rows to replay jobs, each with the number of its dead letters by outcome.
 
-        Counts of finished jobs never change, and counting a million dead letters takes a tenth of a second.
+        The counts of finished jobs are cached, because they never change, and counting a million dead letters
+        takes a tenth of a second.
         """
         found: dict[UUID, Outcomes] = {row["id"]: self._finished.get(row["id"], {}) for row in rows}
         unknown = [job_id for job_id in found if job_id not in self._finished]
@@ -191,12 +193,13 @@ class ReplayStore:
         return ClaimedSlice(job["id"], ReplayTerms(**terms), [row["dead_letter_id"] for row in rows])
 
     async def commit(self, replay: Replay, *, actor: str) -> list[Replay]:
-        """Store the replay of one dead letter, and return it in a list.
+        """Store the new notification that replays one dead letter, with an entry in the audit log.
 
-        The list is empty if the dead letter was edited or replayed since it was read.
+        Returns a list with the stored replay, or an empty list if the dead letter was edited or replayed
+        since it was read.
 
         Raises:
-            Conflict: its broadcast rejects it.
+            Conflict: the dead letter belongs to a broadcast whose state or limits forbid the replay.
         """
         limit = BACKGROUND_TIMEOUT if replay.row.message.is_digest else DATABASE_TIMEOUT  # its events move
         async with self._database.transaction(limit=limit) as connection:
@@ -249,7 +252,11 @@ def _job_from_row(row: asyncpg.Record, outcomes: Outcomes) -> Job:
 async def _commit_replays(
     connection: Connection, replays: Sequence[Replay]
 ) -> tuple[list[Replay], dict[UUID, Conflict]]:
-    """Commit the replays whose dead letters have not changed, except those that their broadcasts reject."""
+    """Store the new notifications of replays, skipping dead letters that changed since they were read.
+
+    Returns the stored replays, and an error for each dead letter that belongs to a broadcast whose state or
+    limits forbid the replay.
+    """
     await lock_broadcasts_and_originals(connection, [Repeat(one.row, one.claim) for one in replays])
     locked = await connection.fetch(_LOCK_LETTERS, [one.letter_id for one in replays])
     revisions = {row["id"]: row["revision"] for row in locked}
