@@ -35,9 +35,9 @@ class OutboundMessage(Generic[Content, Target]):
     `unsubscribe_url` is the link for one-click unsubscribing (RFC 8058); None if recipients cannot turn off
     the category.
 
-    A copy is a cc or bcc recipient. If `only_copy` is set, the message is sent to that copy alone. `copies`
-    has such a message for each copy, or the reason why it gets none. The copies in `apart` are not among the
-    recipients of this message.
+    A cc or bcc recipient may need a separate message. `copies` maps each such recipient to that message, or
+    to the reason why they get none. In a separate message, `only_copy` names its sole recipient. `apart`
+    lists the cc and bcc recipients who are left out when the main message is sent.
     """
 
     message: DeliveryMessage
@@ -72,10 +72,11 @@ BeforeBody = Callable[[], Awaitable[None]]
 
 @dataclass(slots=True, eq=False)
 class Send(Generic[Content, Target]):
-    """A message on its way to one provider. It ends with one response, or when its claim is denied.
+    """One attempt to hand a message to a provider, until it responds or the right to send is denied.
 
-    `in_batch`: it shares a request with others, so its own idempotency key does not protect it. A provider
-    that sends it alone clears this before the claim. `context` contains its span and the ids for log lines.
+    `in_batch`: the message shares a request with others, so the provider cannot deduplicate it by its own
+    idempotency key. A provider that sends it alone clears the flag before it claims the right to send.
+    `context` contains the tracing span and the ids for log lines.
     """
 
     outbound: OutboundMessage[Content, Target]
@@ -86,12 +87,15 @@ class Send(Generic[Content, Target]):
         """Start measuring the provider's latency now, so that a wait in its own queue does not count."""
 
     def fail(self, error: Exception) -> None:
-        """End this send, and no other, because of a bug. Outside the pipeline, the error is raised."""
+        """Report an unexpected exception in this send, so that the other sends of its batch can continue.
+
+        The delivery pipeline overrides this method to do so. The default just raises the error.
+        """
         raise error
 
     @property
     def is_stopped(self) -> bool:
-        """Whether the ledger claim is certain to be denied, so that the provider need not connect."""
+        """Whether permission to send is certain to be denied, so that the provider need not even connect."""
         return False
 
     @property
@@ -117,7 +121,10 @@ call it at the same time, with sends of any list.
 
 
 class _ClaimDenied(Exception):
-    """Stops a provider that is about to send a body. Only an exception gets out of the libraries it uses."""
+    """Aborts a send just before its body is transmitted, because the worker was denied the right to send it.
+
+    The check runs in a callback within the provider's client library, which only an exception can interrupt.
+    """
 
 
 class Provider(ABC, Generic[Content, Target]):
@@ -165,7 +172,11 @@ class Provider(ABC, Generic[Content, Target]):
                     tasks.create_task(self._send_alone(send, record_and_claim), context=send.context)
 
     async def _send_alone(self, send: Send[Content, Target], record_and_claim: RecordAndClaim) -> None:
-        """Call `send` for one message: claim it just before its body, and record the response."""
+        """Send one message with the provider's `send` method, and record the response.
+
+        To prevent duplicates, the exclusive right to send it is claimed just before its body is transmitted.
+        If the claim is denied, nothing is sent.
+        """
 
         async def before_body() -> None:
             if not all(await record_and_claim((), [send])):
@@ -190,7 +201,10 @@ class Provider(ABC, Generic[Content, Target]):
 
 
 class MessageSender(Protocol):
-    """The sender of a message, if providers can reject one sender and accept others."""
+    """The identity that a message is sent from, such as an email's From address.
+
+    Routing needs it, because a provider may reject one sender and accept others.
+    """
 
     @property
     def id(self) -> str | None:
@@ -267,7 +281,10 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         """The composed message as the API shows it. `outbound` is None if there is no address or device."""
 
     async def load_files(self, _message: DeliveryMessage, content: Content, /) -> Content | Failed | Retry:
-        """Load the content's attachments, if any. They may use memory until the current task ends."""
+        """Return the content with its attachments loaded, or a failure or retry if they cannot be loaded.
+
+        Memory that is reserved for them stays reserved until the current asyncio task ends.
+        """
         return content
 
     def has_large_files(self, _content: Content, /) -> bool:
@@ -312,7 +329,10 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         return template.when_ambiguous
 
     def sender(self, _content: Content, /) -> MessageSender | None:
-        """The sender of a composed message, if providers can reject one sender and accept others."""
+        """The identity that a message is sent from, so that routing can avoid providers that reject it.
+
+        None on channels whose providers do not distinguish senders.
+        """
         return None
 
     def unreachable_targets(self, _contact: Contact, /) -> Mapping[str, Failed]:
@@ -342,7 +362,10 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         outbound_messages: Mapping[str, OutboundMessage[Content, Target]],
         outcomes: Mapping[str, Outcome],
     ) -> None:
-        """A hook that gets the outcome for each target after an attempt. It may be called twice."""
+        """A hook that lets a channel act on the outcome for each address or device after a delivery attempt.
+
+        It must be idempotent, because the broker may deliver the same message twice.
+        """
 
     async def recipient_refused(self, outbound: OutboundMessage[Content, Target], refused: Refused) -> None:
         """Store that the address or device no longer works."""

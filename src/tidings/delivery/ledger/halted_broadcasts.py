@@ -21,9 +21,10 @@ WAIT_SECONDS: Final = 0.1
 
 
 class HaltedBroadcasts:
-    """Caches the `request_ids` of paused and stopped broadcasts whose notifications are not cancelled yet.
+    """Tells a worker which broadcasts are paused or stopped, so that it does not send their queued messages.
 
-    The gateway is only polled while `bulk` messages are sent.
+    It caches their `request_ids` until the gateway has cancelled their notifications. The gateway is only
+    polled while the worker sends messages of the priority `bulk`, which broadcasts use.
     """
 
     def __init__(self, gateway: ServiceHttp | None) -> None:

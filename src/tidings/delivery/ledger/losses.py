@@ -106,15 +106,19 @@ class LedgerLossDetector:
         return max(lost_at, absent_since) if absent_since + RECONNECT_TIME < now() else None
 
     async def deregister_worker(self) -> None:
-        """Remove this worker's registration from Redis when it stops and has no entries to restore."""
+        """Remove this worker from the list in Redis of workers that must restore send records after a loss.
+
+        Call it at shutdown if the worker has no records to restore, so that other workers do not wait for it.
+        """
         for presence_key in await primaries_by_presence_key(self._redis):
             await self._redis.hdel(losses_key(presence_key), self._field)
 
     async def _update_loss_record(self, presence_key: str, server: dict[str, Any]) -> list[datetime]:
-        """Compare a primary's run id and evictions with those stored on it, and register this worker there.
+        """Record on a Redis primary whether it has restarted or evicted keys, and that this worker uses it.
 
-        Returns four times: when its data began, when it last changed its process or evicted keys, when it
-        last lost data, and since when a worker has not reconnected.
+        `server` is its INFO output, which is compared with the values stored at the last check. Returns four
+        times: the start of its data, its last restart, failover or eviction, its last unrecoverable loss, and
+        since when a registered worker has failed to reconnect (1970 if none has).
         """
         # Workers of release 1.0 only wrote the presence key, so a missing hash beside it is not a loss.
         may_inherit = self._began_at is None

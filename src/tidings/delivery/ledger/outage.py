@@ -14,10 +14,10 @@ CONNECTION_ERRORS = (RedisConnectionError, OSError)
 
 
 class RedisOutageTracker:
-    """Tracks whether Redis is down, and whether claims still wait for it, for up to `timeout` seconds.
+    """Tracks Redis outages, so that sends can wait out a short one of up to `timeout` seconds.
 
-    `can_fail_over`: a replica can take over, as with Sentinel or a cluster. The default of `timeout` is then
-    `FAILOVER_SECONDS`, and otherwise `REDIS_TIMEOUT`.
+    Sends need Redis to prevent duplicates. `can_fail_over`: a replica can take over, as with Sentinel or a
+    cluster. The default `timeout` then allows for a failover; otherwise it is that of one Redis call.
     """
 
     def __init__(self, timeout: float | None, *, can_fail_over: bool) -> None:
@@ -33,7 +33,11 @@ class RedisOutageTracker:
         return self._down_since is not None and monotonic() - self._down_since < self._timeout
 
     def record_failure(self, error: BaseException) -> None:
-        """Decide from a failed call whether later calls skip Redis, and whether claims wait for it."""
+        """Update the outage state after a Redis call has failed.
+
+        The kind of error decides whether later calls fail without trying Redis, and whether sends wait for
+        Redis to return.
+        """
         is_timeout = isinstance(error, _TIMEOUT_ERRORS)
         # A full Redis rejects writes for a long time, but still responds to reads. Do not wait for it.
         is_down = self._can_fail_over if is_timeout else isinstance(error, CONNECTION_ERRORS)

@@ -79,17 +79,22 @@ class DeliveryConsumer:
         }
 
     def _slot_wait_seconds(self, limit: int, wanted: int, free: int) -> float:
-        """Seconds that a batch of messages waits for `wanted` slots, before it starts with the `free` ones.
+        """Seconds that a batch waits for `wanted` concurrency slots, before a part starts in the `free` ones.
 
-        The sends to a quick provider end before the next list is prepared, which would delay their records. A
-        slow provider gets further messages while it works on half of them. Smaller parts cost more CPU time.
+        Waiting avoids small parts, which cost more CPU time. With fast providers, the batch also waits for
+        sends in progress, because preparing it would delay the recording of their results. With slow
+        providers, it waits for at most half of all `limit` slots, to keep the providers busy.
         """
         if self.dispatcher.ledger_batcher.providers_are_slow:
             return max(0, min(wanted, limit // 2) - free) * 2 * SLOT_WAIT_SECONDS
         return max((wanted - free) * SLOT_WAIT_SECONDS, (limit - free) * YIELD_SECONDS)
 
     async def __call__(self, deliveries: Sequence[Delivery], settle: Settle) -> None:
-        """Deliver a list of messages. Each is settled after its report, without waiting long for others."""
+        """Deliver a batch of broker messages concurrently.
+
+        Each message is acknowledged, delayed or rejected once its status events are published, without
+        waiting for the whole batch.
+        """
         groups: dict[tuple[Priority, bool], list[DeliveryJob]] = defaultdict(list)
         for delivery in deliveries:
             # The calls for a list of one are logged with the ids of its message.
@@ -149,9 +154,10 @@ class DeliveryConsumer:
     def _expire_or_park_jobs(
         self, jobs: list[DeliveryJob], finish: FinishJob, at: datetime, *, gives_up: bool
     ) -> list[DeliveryJob]:
-        """End the deliveries that expired while no provider was available. Returns those that still wait.
+        """Expire the overdue messages among those that wait for a provider; returns those that still wait.
 
-        With `gives_up`, all messages return to the broker with a delay instead.
+        `gives_up` means that the worker has waited for as long as it may. All messages then return to the
+        broker with a delay instead, without using up an attempt.
         """
         routes = self.routes.by_lane[jobs[0].message.priority].values()
         waiting = []
@@ -236,10 +242,12 @@ class DeliveryConsumer:
             settle(delivery, settlement)
 
     def _return_to_broker(self, job: DeliveryJob, settle: Settle) -> None:
-        """Return a message to the broker, unless it is settled, because this worker stops.
+        """Return an unfinished message to the broker at shutdown, so that another worker delivers it.
 
-        A requeued message keeps its order, which paced destinations need, but looks as if its worker had
-        died. If Redis then loses its data, as in a reboot, nobody could tell that it was never sent.
+        Normally it goes to the end of its queue without the redelivered flag. With the flag, it would count
+        as possibly sent if Redis lost its record of sends, as in a reboot. It is requeued in place, with the
+        flag, if it may really have been sent, or if its channel must keep the order of messages to each
+        destination.
         """
         delivery = job.delivery
         if job.trace.has_claimed or delivery.redelivered or self.pipeline.channel.pacer is not None:

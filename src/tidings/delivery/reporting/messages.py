@@ -64,5 +64,8 @@ class DeliveryKind(Enum):
 
     @property
     def is_first(self) -> bool:
-        """Whether this is the message's first delivery. Its notification may have been published twice."""
+        """Whether the broker delivers this message for the first time, not as a retry or redelivery.
+
+        This does not rule out a duplicate: the gateway may have published the notification in two messages.
+        """
         return self is DeliveryKind.FIRST or self is DeliveryKind.REPUBLISHED

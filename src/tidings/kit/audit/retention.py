@@ -21,7 +21,10 @@ log = structlog.get_logger(__name__)
 
 
 def audit_retention(database: Database, days: int) -> Job:
-    """The job that deletes entries older than `days`; 0 keeps all. Each is deleted and reported only once."""
+    """Build the background job that deletes audit log entries older than `days`; 0 keeps all.
+
+    Several processes can run it at once: each entry is deleted and counted only once.
+    """
 
     async def delete_expired_entries() -> bool:
         if not days:

@@ -8,9 +8,10 @@ from time import monotonic
 
 
 class DeadlineTimer:
-    """Calls `on_deadline` when the time of the last `set` has passed, unless `clear` comes first.
+    """A timeout that is cheap to extend: calls `on_deadline` when it expires, unless it was cleared.
 
-    A later deadline reuses the timer of the event loop, which costs much more than this class.
+    Creating an event loop timer is expensive. So a postponed deadline keeps the existing timer, which
+    reschedules itself if it fires too early.
     """
 
     def __init__(self, on_deadline: Callable[[], None]) -> None:

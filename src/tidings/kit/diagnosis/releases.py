@@ -34,7 +34,11 @@ class UpgradeGate:
             raise upgrade_in_progress(feature)
 
     async def refresh(self) -> None:
-        """Check whether an earlier release runs. Without Redis the gate opens, so it rejects nothing."""
+        """Block or unblock new features, depending on whether a process of an earlier release is running.
+
+        Processes report their release in Redis. If Redis is absent or stays unreachable, features are
+        unblocked, so that its outage does not cause rejected requests.
+        """
         try:
             reports = await process_reports(self._redis).read() if self._redis else []
             self._failed_polls = 0

@@ -42,7 +42,10 @@ def add_validation_hint(message: str, kind: object, path: str) -> str:
 
 
 def _paths_with_field(kind: object, name: str) -> list[str]:
-    """The objects within a `kind` that have a field `name`, such as `content.email`, as near as possible."""
+    """Find where a misplaced field `name` belongs in the request type `kind`, for a hint in the error.
+
+    Returns the paths of the least deeply nested objects that have the field, such as `content.email`.
+    """
     level = [("", one) for one in _flatten_union(inspect.type_info(kind))]
     for _ in range(DEEPEST_HINT):
         level = [

@@ -25,11 +25,11 @@ def collaborator(scope: Scope, kind: type[Collaborator]) -> Collaborator:
 
 
 def link_collaborators(handlers: Iterable[HTTPRouteHandler]) -> dict[type, str]:
-    """Set up dependency injection by type. Returns the required types, each with a handler that uses it.
+    """Inject the service's object of type X into each `NamedDependency[X]` parameter of the handlers.
 
-    A `NamedDependency[X]` is a collaborator unless the `dependencies` of the route have its name.
-    `NamedDependency[X | None]` is None if no X is provided. If the application had these dependencies,
-    Litestar would compare them all for each handler.
+    Returns the types that the service must provide, each with a handler that needs it. `X | None` is
+    optional. Parameters that the route's own `dependencies` supply are skipped. Dependencies are set per
+    handler for speed: if they were set on the application, Litestar would compare them all for each handler.
 
     Raises:
         TypeError: a handler and one of its dependencies use one name for different types.
@@ -68,7 +68,10 @@ def check_collaborators(required: Mapping[type, str], provided: Mapping[type, ob
 
 
 def _collaborators_of(handler: HTTPRouteHandler) -> Iterator[tuple[str, type, bool]]:
-    """The collaborators of a handler and of its dependencies: name, type, and whether it is optional."""
+    """Yield the parameters to inject by type into a route handler and its dependency functions.
+
+    Each item is the parameter's name, its type, and whether it is optional.
+    """
     own: dict[str, Any] = {}
     for layer in handler.ownership_layers:
         own |= layer.dependencies or {}

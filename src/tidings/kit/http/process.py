@@ -247,9 +247,10 @@ class _Server(uvicorn.Server):
             self._shared.listening.set()
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        """Stop listening, respond to the requests of all connections that exist, and end.
+        """Shut down gracefully: stop listening, and serve the requests on all existing connections.
 
-        The system resets connections that were not accepted. A proxy would report these requests as failed.
+        Connections in the listen backlog are accepted first. Otherwise the operating system would reset them,
+        and a proxy would report their requests as failed.
         """
         listeners = [_duplicate_socket(listener) for server in self.servers for listener in server.sockets]
         for server in self.servers:
@@ -296,7 +297,7 @@ class _Server(uvicorn.Server):
 
 
 def _duplicate_socket(listener: socket.socket) -> socket.socket:
-    """The same listening socket, which stays open when the event loop closes its own."""
+    """Duplicate a listening socket, to accept waiting connections after the event loop has closed it."""
     return socket.socket(fileno=os.dup(listener.fileno()))
 
 

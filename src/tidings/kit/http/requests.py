@@ -27,9 +27,9 @@ _TRACE = (CORRELATION_ID, b"traceparent")
 
 
 def log_requests(app: ASGIApp) -> ASGIApp:
-    """Middleware that binds the ids, adds `X-Correlation-ID` to the response, logs and measures.
+    """Middleware that logs and times each request, and puts its correlation id in logs and the response.
 
-    HEAD is supported wherever GET is (RFC 9110, section 9.3.2).
+    It also serves HEAD requests as GET without the body (RFC 9110, section 9.3.2).
     """
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:

@@ -18,18 +18,22 @@ _SENT = re.compile(r"New[A-Z]")
 
 
 class StructSchemas(OpenAPISchemaPlugin):
-    """Completes Litestar's schemas of structs.
+    """A Litestar plugin that corrects the OpenAPI schemas of msgspec structs.
 
-    To Litestar, a field with a default is optional. That is right in requests. Responses contain the defaults
-    too, unless the struct omits them, so there these fields are required.
+    Litestar marks a field with a default as optional. Responses always contain such fields, unless the struct
+    omits defaults, so the plugin marks them as required there.
 
-    Fields that a struct names in `shown_first` come first, and those in `undescribed` are left out. Of each
-    group of fields in `needs_one_of`, a value must have at least one. `also_takes` maps a field with a union
-    to a further type, which is read by other means.
+    A struct can adjust its schema with class attributes. `shown_first` lists the fields to put first, and
+    `undescribed` those to hide. `needs_one_of` lists groups of fields, each of which needs at least one field
+    set. `also_takes` adds a type to a field's union, for input that the API parses outside of the struct.
     """
 
     def is_plugin_supported_field(self, field_definition: FieldDefinition) -> bool:
-        """Whether it is a struct with a schema to complete."""
+        """Whether this plugin adjusts the type's OpenAPI schema.
+
+        It does for structs in responses, and for structs with schema options, such as the order of their
+        fields.
+        """
         if field_definition.is_union or not field_definition.is_subclass_of(msgspec.Struct):
             return False
         kind = field_definition.annotation
@@ -40,7 +44,10 @@ class StructSchemas(OpenAPISchemaPlugin):
         field_definition: FieldDefinition,
         schema_creator: Any,  # noqa: ANN401 - Litestar does not export its type
     ) -> Schema:
-        """Litestar's schema of the struct, completed."""
+        """Build a struct's OpenAPI schema with Litestar, then adjust its required fields, order and types.
+
+        Fields that the struct lists in `undescribed` are removed.
+        """
         theirs: Any = next(
             plugin
             for plugin in schema_creator.plugins

@@ -51,7 +51,8 @@ class Connection(asyncpg.Connection):
     async def identify_server(self) -> None:
         """Read the server's start time into `primary_id`, by which restarts and failovers are detected.
 
-        COPY needs one round trip, and leaves no prepared statement with a pooler.
+        The query runs as COPY, which needs only one round trip and leaves no prepared statement behind in a
+        connection pooler's session.
         """
 
         async def receive(data: bytes) -> None:
@@ -69,7 +70,10 @@ class Connection(asyncpg.Connection):
                     tcp.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
     def disconnect(self) -> None:
-        """End the connection while another task may use it. With `terminate`, it could get any error."""
+        """Close the connection immediately, in a way that is safe while another task uses it.
+
+        After asyncpg's own `terminate`, that task could fail with an arbitrary error.
+        """
         if not self.is_closed() and not self._transport.is_closing():  # type: ignore[attr-defined] # its stubs lack it
             self._protocol.abort()  # type: ignore[attr-defined] # the same
             self._cleanup()  # type: ignore[attr-defined] # the same
@@ -82,8 +86,9 @@ class Connection(asyncpg.Connection):
     async def abandon(self) -> None:
         """Cancel the statement in the server, and close the connection, even if the server hangs.
 
-        No response is read: PostgreSQL confirms a commit if its wait for a synchronous replica is cancelled.
-        With `close`, a statement that loses its connection meanwhile would also seem to have succeeded.
+        The response is deliberately not read, because it could be a false success: PostgreSQL confirms an
+        unreplicated commit if its wait for the replica is cancelled. The connection is terminated, because
+        with a graceful `close`, a statement that loses its connection would also seem to have succeeded.
         """
         try:
             if not self.is_closed():

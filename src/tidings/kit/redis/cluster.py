@@ -37,10 +37,12 @@ class _NotSent(exceptions.ConnectionError):
 
 
 class Cluster(Redis):
-    """Sends each command to the primary of its first key. Simultaneous commands to a node share a round trip.
+    """A Redis Cluster client that sends each command to the primary that holds its first key.
 
-    A command is only repeated if it has not run. `new_servers` grows whenever a node has restarted or was
-    replaced, so that its latest writes may be lost. `MGET` then deletes the key `deleting` before it reads.
+    Simultaneous commands to a node share a round trip. A command is only retried if it has not run.
+
+    `new_servers` counts restarts and failovers of nodes, which may lose recent writes. `deleting` names a key
+    whose value must not survive them, such as a cache's generation marker. The next `MGET` deletes it first.
     """
 
     def __init__(
@@ -86,12 +88,11 @@ class Cluster(Redis):
         command: Callable[[list[int]], Sequence[Any]],
         into: list[Any] | None = None,
     ) -> list[Any]:
-        """Send one command for each hash slot of `keys`, and return the reply for each key.
+        """Run a multi-key Redis command once for each hash slot of `keys`, and return the reply for each key.
 
-        `command` gets the positions of its keys.
-
-        While a slot is moving, each key gets its own command, because one of the two nodes can then run it.
-        `into` has an item for each key. It gets the replies that arrive, even if another slot fails.
+        `command` builds the command from the indexes in `keys` of one slot's keys. While a slot migrates, its
+        keys may be on two nodes, so each key gets its own command. To keep the replies that arrived even if
+        another slot fails, pass a list as long as `keys` as `into`.
         """
         replies: list[Any] = into or [None] * len(keys)
 
@@ -129,7 +130,11 @@ class Cluster(Redis):
                 await node.aclose(close_connection_pool)
 
     async def _get_across_slots(self, keys: Sequence[str]) -> list[Any]:
-        """Run `MGET` for keys of any hash slots. After a failover, delete the key `deleting` first."""
+        """Run `MGET` for keys that may be in different hash slots.
+
+        After a node's restart or failover, cached values may be stale. So the client first deletes the key
+        that marks the cache as valid, if it was given one (`deleting`).
+        """
         while True:
             known = self.new_servers
             if self._deleting and self._deleted_at != known:
@@ -271,7 +276,10 @@ async def _send_batch(node: Redis, batch: list[Sequence[Command]]) -> list[Any]:
 
 
 async def _gather_all(calls: Sequence[Awaitable[Any]]) -> list[Any]:
-    """The results of all calls. An error is only raised after all have ended, so that none arrives late."""
+    """Await all calls concurrently, and return their results.
+
+    An error is only raised once all calls have ended, so that no command still runs when the caller goes on.
+    """
     results = await asyncio.gather(*calls, return_exceptions=True)
     if errors := [one for one in results if isinstance(one, BaseException)]:
         # A node that rejects a command must not hide one that is down.

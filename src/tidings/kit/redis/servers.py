@@ -86,7 +86,10 @@ class FailoverRetry(Retry):
 
 
 def count_rejection(error: ResponseError) -> None:
-    """Count a rejected command for the doctor, unless the client only has to load a script or try again."""
+    """Count a command that Redis rejected, so that `tidings doctor` can report the problem.
+
+    NOSCRIPT and TRYAGAIN do not count, because the client only has to load a script or retry.
+    """
     if not isinstance(error, NoScriptError | TryAgainError):
         REDIS_CALLS.failed(redis_reason(error), outage=_is_replica_error(error))
 

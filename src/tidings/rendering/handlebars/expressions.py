@@ -68,7 +68,9 @@ def parse_tag(text: str, line: int) -> Call:
 
 
 def translate_output(call: Call, scope: NameScope, line: int, filter_: str) -> str:
-    """Translate a Handlebars tag that prints a value. `filter_` prints it as the original service does.
+    """Translate a Handlebars output tag, such as `{{name}}`, into an expression for a Tidings template.
+
+    `filter_` names the template filter that formats values like the service from which the template comes.
 
     Raises:
         ConvertError: the tag has no equivalent.

@@ -43,11 +43,11 @@ _READ = name_set("alt hidden href style")
 
 
 def text_from_html(html: str) -> tuple[str, bool]:
-    """Convert an HTML template to a text template. Also return whether that is right for all values.
+    """Convert an HTML template to a plain text template; returns it and whether the conversion is exact.
 
-    Paragraphs are separated, list items have a dash or their number, links become `label (url)`, and images
-    become their `alt`. Expressions and statements do not change. They must not contain signs that trim white
-    space.
+    It is exact if the text matches the HTML for all values of the variables. Paragraphs are separated, list
+    items get a dash or their number, links become `label (url)`, and images become their `alt`. `{{ … }}` and
+    `{% … %}` are copied unchanged, and must not use white space control such as `{%-`.
     """
     at = 0
     html = _FIRST_BREAK.sub(r"\1", html)  # as browsers do
@@ -82,7 +82,8 @@ def text_from_rendered_html(html: str) -> str:
 class _Table:
     """Tracks the columns of an HTML table while it is converted to plain text.
 
-    `headed` are the columns with a heading, and `last` is the last of them. `marks` stand for empty cells.
+    `headed` are the columns with a heading, and `last` is the last of them. `marks` collects placeholders for
+    empty cells. They are written before the next cell with text, so that it stays in its column.
     """
 
     headed: set[int] = field(default_factory=set)
@@ -93,7 +94,10 @@ class _Table:
 
 @dataclass(slots=True, eq=False)
 class _Element:
-    """An open HTML element, with the styles that its content inherits. `selectors`: see `StyleSheet`."""
+    """An HTML element whose end tag has not been read yet, with the styles that its content inherits.
+
+    `selectors` is a bit set of the parts of CSS selectors that its children may match next.
+    """
 
     name: str
     computed: ComputedStyle
@@ -166,7 +170,10 @@ class _HtmlConverter:
             self._write(_escape_braces(text))
 
     def _write(self, text: str) -> None:
-        """Write text to the output. If the font has changed, digits are separated from those before them."""
+        """Append text to the plain text output.
+
+        Adjacent digits in different fonts are separated, so that a price of 19 with a small 99 is not 1999.
+        """
         if self._lettering != self._open[-1].lettering:
             self._lettering = self._open[-1].lettering
             self._out.request_gap(Gap.EDGE)
@@ -188,7 +195,10 @@ class _HtmlConverter:
             self._write(tag)
 
     def handle_statements(self, source: str) -> None:
-        """Copy only the `{% … %}` tags of a comment or other invisible markup to the output."""
+        """Copy the `{% … %}` statements in invisible HTML, such as a comment, to the text template.
+
+        A branch or loop that starts there also applies to the visible text after it.
+        """
         for tag in filter(is_statement, TAGS.findall(source)):
             self.handle_template_tag(tag)
 
@@ -343,7 +353,10 @@ class _HtmlConverter:
 
 
 def _text_varies(head: str, attributes: Mapping[str, str], sheet: StyleSheet) -> bool:
-    """Whether the template tags in a start tag can change its style, or choose between its attributes."""
+    """Whether template variables in an HTML start tag may change the plain text of its element.
+
+    They may if they affect its CSS style, or decide which attributes it has.
+    """
     if "" in attributes and ("{{" in head or not _READ.isdisjoint(attributes)):
         return True
     chosen = (name for name, value in attributes.items() if "" in attributes or "{" in value)

@@ -32,10 +32,10 @@ log = structlog.get_logger(__name__)
 
 
 class Charge(msgspec.Struct, frozen=True):
-    """An amount to count against a limit, under `key`. 0 only reads the counter; a negative one is a refund.
+    """An amount to add to the rate limit counter `key`. 0 only reads it; a negative amount is a refund.
 
-    Charges made together are only counted if all limits permit them. A charge marked as `alone` is counted
-    whatever the limits after it say.
+    A list of charges is only counted if all its limits permit it. A charge with `alone` is counted even if a
+    later one in the list is rejected: a rejected request still counts against the request rate.
     """
 
     limit: Limit

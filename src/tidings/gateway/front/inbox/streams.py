@@ -24,10 +24,11 @@ STREAMS = Gauge("tidings_inbox_streams", "Open streams of inbox counts")
 
 
 def open_count_stream(caller: Principal, part: InboxPart, feed: CountFeed, permission: Permission) -> Stream:
-    """Server-sent events with the counts now and after each change, until the token expires.
+    """Stream a user's inbox counts as server-sent events, now and on each change, until their token expires.
 
     Raises:
-        Unavailable, TooManyRequests: as for `admit`.
+        Unavailable: there is no inbox service.
+        TooManyRequests: the user has too many open streams.
     """
     feed.admit(part.owner)
     left = (caller.ends_at - now()).total_seconds() if caller.ends_at else 0.0

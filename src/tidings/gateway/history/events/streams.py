@@ -34,7 +34,11 @@ _IN_FEED = re.compile(r"([0-9]{1,18})-([0-9]{1,18})", re.ASCII)
 
 
 class TimelineCursor(msgspec.Struct):
-    """The reader's position in one notification: the greatest event number, and whether it was queued."""
+    """How much of a notification's timeline a streaming client has received, so that it can resume.
+
+    `number` is that of the last stored event it got. `queued` says whether it got the step "queued", which
+    has no number.
+    """
 
     number: int = -1
     queued: bool = False
@@ -78,9 +82,10 @@ async def follow_one(
     *,
     to_the_end: bool,
 ) -> AsyncGenerator[bytes, None]:
-    """Stream the events of an existing notification: first the past ones, then each new one.
+    """Stream a notification's timeline as server-sent events: first the past events, then each new one.
 
-    The stream ends when the notification is finished, or never if it is followed `to_the_end`.
+    The stream ends when the notification is finished. With `to_the_end`, it stays open until its time limit,
+    for later events such as a bounce.
     """
     deadline = monotonic() + STREAM_SECONDS
     with feed.subscribed(lambda step: step.notification_id == notification_id, permission) as subscription:

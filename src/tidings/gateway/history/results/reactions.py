@@ -40,9 +40,11 @@ def _encode_labels(labels: ResultLabels) -> str:
 async def add_reactions(
     connection: Connection, remarks: Sequence[StatusEvent], labels: Mapping[UUID, str]
 ) -> None:
-    """Record the complaints, displays and clicks in `remarks` on their notifications, for the statistics.
+    """Flag notifications as complained about, displayed or clicked, for the delivery statistics.
 
-    It also stores the `labels` by which they are grouped. The transaction must have locked the notifications.
+    `remarks` are the status events that may report these reactions. `labels` are stored too: the values by
+    which statistics group a notification, such as its category. The transaction must have locked the
+    notifications.
     """
     bits = dict.fromkeys(labels, 0)
     for event in remarks:
@@ -57,7 +59,10 @@ class Unsubscriptions(SqlStore):
     """Marks the notifications whose link was used to unsubscribe."""
 
     async def add(self, notification_id: UUID) -> None:
-        """Mark a notification, if it still exists. Repeating it changes nothing."""
+        """Record that a notification's link was used to unsubscribe, if the notification still exists.
+
+        Repeating the call changes nothing.
+        """
         columns = [notification_id], [BITS[Reaction.UNSUBSCRIBED]], [None]
         await self._database.execute(_ADD, *columns, notification_id, notification_id)
 

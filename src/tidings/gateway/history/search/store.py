@@ -39,7 +39,11 @@ NOTIFICATION = Resource("notification", code="unknown_notification")
 
 
 class SearchStore(SqlStore):
-    """Reads notifications. If they have secrets, only a caller who `reads_users` sees their recipients."""
+    """Reads and searches stored notifications.
+
+    If a notification contains secrets, such as a login code, its recipient is hidden unless the caller has
+    permission to read users (`reads_users`).
+    """
 
     async def notification(self, notification_id: UUID, *, reads_users: bool = False) -> Notification | None:
         """A notification with its timeline, both read at the same time."""

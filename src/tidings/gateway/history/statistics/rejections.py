@@ -118,7 +118,10 @@ def _invalid_fields_per_row(rows: Sequence[asyncpg.Record], draft: Template) -> 
 
 
 def _invalid_fields(row: asyncpg.Record, draft: Template) -> Iterator[str]:
-    """The fields because of which the request would be rejected. Deleted secrets are never at fault."""
+    """The paths of a stored notification's variables that are missing or invalid for a template draft.
+
+    Schema errors in secret values are ignored, because the real values may have been deleted.
+    """
     variables: dict[str, Any] = row["variables"]
     missing = [name for name in draft.variables.get(row["channel"], ()) if name not in variables]
     yield from (f"{ROOT}.{name}" for name in missing)

@@ -67,7 +67,10 @@ class StatusReportHandler:
         return Acknowledge()
 
     async def _store_reports(self, reports: list[_Events], lock_seconds: float = 0) -> list[_Events]:
-        """Store status reports; returns each report's events whose notifications were locked or unknown."""
+        """Store the status events that workers have reported; returns those not stored, for each report.
+
+        An event is not stored if its notification is unknown, or is locked by another transaction.
+        """
         events = [event for report in reports for event in report]
         sends, stored = await self._store.track(events, lock_seconds)
         for sent in sends:

@@ -50,18 +50,20 @@ class PublishWindow:
         return max(0, self.min_size + sum(count for _, count in self._taken) - len(self.published))
 
     def samples(self) -> dict[UUID, int]:
-        """Pick published notifications whose states show how far the workers are, with their positions.
+        """Pick a few published notifications whose states will show how far workers have consumed the queue.
 
-        The first samples lie close together, so that slow progress shows.
+        Maps each id to its position in publishing order: 1, 4, 9, … and the last. The positions are dense at
+        the front, so that even slow progress is detected.
         """
         length = len(self.published)
         positions = (min(root * root, length) for root in range(1, isqrt(length) + 2))
         return {self.published[position - 1]: position for position in positions if position}
 
     def advance(self, untried: Container[UUID]) -> int:
-        """Slide the window past the last sample that a worker has tried; returns the number of freed slots.
+        """Stop counting consumed notifications against the publishing limit; returns how many there were.
 
-        A queue keeps its order. So a message that hangs, or that the broker has lost, keeps no slot.
+        Only a sample is checked, and `untried` are the sampled ids that no worker has tried. Queues are FIFO,
+        so everything up to the last tried sample counts as consumed, even a message that hangs or was lost.
         """
         count = max((position for one, position in self.samples().items() if one not in untried), default=0)
         if count:
@@ -70,7 +72,11 @@ class PublishWindow:
         return count
 
     def widen(self) -> None:
-        """Briefly free `min_size` slots of a stalled window, as if workers had taken all its messages."""
+        """Temporarily raise the limit on published notifications, so that `min_size` more can be published.
+
+        This ends a stall in which the broker's queue is empty but its messages still count against the limit,
+        because workers' reports are late or messages were lost.
+        """
         self._taken = deque([(monotonic(), len(self.published))])
 
 
@@ -122,7 +128,11 @@ class QueueBacklog:
         queue.swept += len(ids)
 
     def swept_sources(self) -> list[str]:
-        """The sources whose queues still contain notifications from an earlier sweep of the table."""
+        """The sources that the next database scan for due notifications can skip.
+
+        A source is a combination of API key, template and sender. It is skipped while notifications that an
+        earlier scan loaded for it are still unpublished.
+        """
         return [source for source, queue in self._queues.items() if source and queue.swept]
 
     def full_windows(self) -> list[PublishWindow]:

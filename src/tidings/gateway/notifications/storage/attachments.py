@@ -104,7 +104,7 @@ class AttachmentStore(SqlStore):
 async def read_attachment(
     attachment_id: FromPath[UUID], attachments: NamedDependency[AttachmentStore]
 ) -> Stream:
-    """For our own services: a file that a request contained, byte for byte."""
+    """Streams the bytes of a stored attachment, so that a worker can add it to an email. Internal only."""
     size = ATTACHMENT.found(await attachments.read_size(attachment_id), attachment_id)
     # The length lets a worker notice a response that breaks off.
     return Stream(attachments.read_slices(attachment_id, size), headers={"Content-Length": str(size)})

@@ -32,13 +32,17 @@ _LEFT_OUT = {
 
 
 class NewRow(msgspec.Struct, frozen=True, kw_only=True):
-    """A notification that is about to be stored. `body` is the `message` as the broker gets it.
+    """A notification that is about to be stored. `body` is its `message`, encoded for the broker.
 
-    `send_at` is when it is due, unless that is now. `replay_of` is the notification that it repeats, and
-    `schedule_id` or `broadcast_id` what has created it. If a request has several channels, `group_id` is the
-    id of its first notification. An event always has one. A fallback is not sent if `fallback_of` gets as far
-    as `fallback_unless`, and `fallback_id` is the link in the other direction. With `shared_part`, `body`
-    only has what that part lacks (short_rows.py). Rows with the same `digest_key` wait for one digest.
+    `send_at` is when it is due; None means now. `replay_of` is the notification that it repeats, and
+    `schedule_id` or `broadcast_id` is its origin. `group_id` links the notifications of a request with
+    several channels, or with a recipient list, topic or actor. It is the id of the first one.
+
+    A fallback is a backup notification on another channel. It is not sent if the main notification
+    (`fallback_of`) reaches the stage `fallback_unless`. The main one links back with `fallback_id`.
+
+    `shared_part` is the id of the message fields that a broadcast stores once; `body` then omits them. Rows
+    with the same `digest_key` wait to be combined into one digest.
     """
 
     message: DeliveryMessage
@@ -71,11 +75,12 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ResolvedRecipient(msgspec.Struct, frozen=True):
-    """A user that a request is for. An unknown entry of a list has an empty `user_id`, and is left out.
+    """One recipient of a send request, with the notifications to store for them.
 
-    `index` is their position in `to`. `named` has the addresses that the request names and, only in a dry
-    run, the contact that it would store. `rows` has their notification on each channel: the first is on the
-    request's own channel, a fallback is last. `claim` is their claim to the business key.
+    `user_id` is empty for an unknown user in a recipient list, who gets nothing. `index` is the position in
+    that list. `named` holds the addresses given in the request and, in a dry run, the contact that would be
+    stored. `rows` holds one notification per channel: the main channel first, a fallback last. `claim`
+    reserves the request's `dedupe_key` for this recipient.
     """
 
     user_id: str
@@ -100,11 +105,12 @@ def leave_out(
 
 
 class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """A request with its recipients, channels, content and times found and checked, ready to be committed.
+    """A validated send request with its recipients, channels, content and times, ready to be committed.
 
-    Only an event can have several `recipients`, or none, and users who are `left_out`. If it was resolved for
-    no one, `unsent` has the row that records it. `files` go with the emails. With `keeps_response`, the
-    response does not follow from the request, so it is stored.
+    Only a request with a recipient list, topic or actor (`is_event`) can have several `recipients` or none,
+    and excluded users (`left_out`). Without recipients, `unsent` holds a placeholder row that records the
+    request. `files` are email attachments. `keeps_response`: the API response is stored for retries, because
+    it cannot be rebuilt from the request.
     """
 
     owner: str
@@ -148,7 +154,10 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def claims(self) -> list[BusinessKeyClaim]:
-        """The claims to the request's `dedupe_key`: one for each recipient, or none."""
+        """The reservations of the request's `dedupe_key`, by which later requests are detected as duplicates.
+
+        There is one for each recipient, or none if the request has no such key.
+        """
         return [one.claim for one in self.recipients if one.claim]
 
     def without(self, user_ids: Collection[str], reason: LeftOutReason) -> Self:
@@ -182,9 +191,10 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
 class AcceptReceipt(msgspec.Struct, frozen=True):
     """The result of committing a request: its new notification, or the earlier one for its idempotency key.
 
-    `fresh`: no earlier request had the key. `deduplicated`: the notification belongs to another request,
-    which had the business key, and `other_recipient`: that request was for another user or address.
-    `response` is the stored one. `stored` is a fresh event as it was committed, without its duplicates.
+    `fresh`: no earlier request had this idempotency key. `deduplicated`: another request had the same
+    `dedupe_key`, and the notification is that request's. `other_recipient`: it went to another user or
+    address. `response` is the API response that is stored for retries. `stored` is set for a new request with
+    a recipient list, topic or actor: the request as committed, without deduplicated recipients.
     """
 
     notification_id: UUID

@@ -71,10 +71,11 @@ def _encode_unshared_fields(message: DeliveryMessage, common: DeliveryMessage) -
 async def stored_traces(
     connection: Connection, events: Sequence[StatusEvent], parts: Mapping[UUID, int]
 ) -> list[StoredTrace]:
-    """Prepare each event's trace (the worker's decisions) for storage, storing a broadcast's usual one once.
+    """Prepare the trace (the worker's log of decisions) of each status event for storage.
 
-    `parts` maps locked notifications of broadcasts to the ids of their shared data. A trace is only shared
-    once two recipients have it, and without the subject, so it is never personal.
+    To save space, a broadcast's most common trace is stored once, in a row that its notifications share.
+    `parts` maps their ids to the id of that row; the caller must have locked these notifications. To keep
+    personal data out, a trace is only shared once two recipients have it, and without the subject line.
     """
     split = {
         index: (parts[event.notification_id], *_without_subject(event))

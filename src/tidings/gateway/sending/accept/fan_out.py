@@ -123,10 +123,10 @@ class FanOut:
         return copies
 
     async def build_unsent_message(self) -> DeliveryMessage:
-        """The placeholder message that records the event if all its recipients were left out.
+        """Build a placeholder that is stored but never sent, to record a request with no recipients left.
 
         Raises:
-            Unprocessable: the times do not fit.
+            Unprocessable: the request's send time or expiry is invalid.
         """
         await self._resolve_send_time(None, {})
         return replace(self._common[0], notification_id=self.group_id)

@@ -55,8 +55,9 @@ class TemplateChecks:
     ) -> CheckedTemplate:
         """Check variables against a `version` of a template, by default the newest.
 
-        `channels` maps each channel to the field of the request that names it, for errors. With `may_lack`,
-        the template needs no content for them.
+        The template must have content for all `channels`; with `may_lack`, channels without content are
+        skipped. `channels` maps each to the request field to name in errors. `fresh` bypasses the cache of
+        newest versions. Without it, the request passes unchecked if the template cannot be loaded.
 
         Raises:
             Unprocessable: the notification could never be delivered.
@@ -117,7 +118,10 @@ class TemplateChecks:
             raise _templates_unavailable_error(error) from error
 
     async def current_secret_paths(self, template_id: str, variables: Mapping[str, Any]) -> list[list[str]]:
-        """The paths of the values that a template marks as secret; all paths if the template is not known."""
+        """The paths of the `variables` that the newest version of a template marks as secret.
+
+        If the template cannot be loaded, all variables count as secret, so that no secret is revealed.
+        """
         template = await self.newest(template_id)
         return all_paths(variables) if template is None else secret_paths(template.schema, variables)
 

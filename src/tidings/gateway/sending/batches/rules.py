@@ -40,10 +40,10 @@ _OVERRIDDEN_DEFAULTS = {
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """A batch that is valid as a whole. Its `items` and `defaults` are decoded JSON.
+    """A request with many notifications, whose outer structure is valid. Its items are not validated yet.
 
-    `email` is the default for `email`. All notifications that get this default share the one object.
-    `keys` are the idempotency keys of all items.
+    `items` and their `defaults` are decoded JSON. `email` holds the default email options, parsed once and
+    shared by the items that use them. `keys` are the idempotency keys of all items.
     """
 
     items: list[Any]
@@ -71,7 +71,10 @@ class Batch:
 
     @property
     def order_matters(self) -> bool:
-        """Whether two items have a common key, or name a user whom one of them may store."""
+        """Whether the items depend on each other, and so must be accepted in order instead of concurrently.
+
+        They do if two share a `request_id` or `dedupe_key`, or name a user whom an item may create or update.
+        """
         names: Counter[tuple[str, str]] = Counter()
         stored = set()
         for item in self.items:

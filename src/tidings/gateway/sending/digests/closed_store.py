@@ -28,10 +28,11 @@ _UNSENT: Final = [status for status in SETTLED if status not in {Status.SENT, St
 
 @dataclass(frozen=True, slots=True)
 class ClosedDigest:
-    """A digest that has been built, with the notifications in it (`events`) that can still be sent.
+    """A digest (several notifications combined into one) that has stopped collecting and has been built.
 
-    `has_removed`: other events are left out, because the user was removed from their topic. `is_unfit`: a
-    worker has found that the events cannot be sent as a digest.
+    `events` are its notifications that can still be sent. `has_removed`: others are left out, because the
+    user was removed from their topic. `is_unfit`: a worker could not send them as a digest, so they must be
+    sent separately.
     """
 
     id: UUID
@@ -61,9 +62,10 @@ async def next_changes(database: Database) -> list[asyncpg.Record]:
 async def take_primary_outcomes(
     connection: Connection, changes: Sequence[asyncpg.Record]
 ) -> list[PrimaryNotification]:
-    """Delete `changes` from the queue of digest state changes, and return the outcomes that decide fallbacks.
+    """Mark these state changes of digests as processed, and return the outcomes of notifications in them.
 
-    There is one outcome for each notification in those digests that has a fallback.
+    Only notifications with a fallback (a backup on another channel) are included. Their outcomes decide
+    whether the fallbacks are sent.
     """
     await connection.execute(_FORGET_CHANGES, [one["number"] for one in changes])
     rows = await connection.fetch(_FIRSTS, list({one["digest_id"] for one in changes}))
@@ -78,7 +80,11 @@ async def take_primary_outcomes(
 
 
 def _event_outcome(digest: asyncpg.Record, *, is_removed: bool) -> tuple[Status, Reason | None]:
-    """The state that an event of a digest would have if it were sent alone."""
+    """Derive the status and reason of one notification from the digest into which it was combined.
+
+    It shares the digest's outcome, unless it was removed (cancelled) or was left out when the digest was
+    rebuilt (suppressed).
+    """
     if is_removed:
         return Status.CANCELLED, None
     if digest["is_replaced"]:  # the event was left behind, for example because it is muted
@@ -92,9 +98,10 @@ async def find_outdated(database: Database, user_ids: Sequence[str]) -> list[UUI
 
 
 async def withdraw(connection: Connection, digest_id: UUID) -> ClosedDigest | None:
-    """Delete the content of a locked, outdated digest, and return the digest so that it can be rebuilt.
+    """Delete an outdated digest's content so that it cannot be sent, and return the digest for rebuilding.
 
-    None if it is not finished yet, or needs no replacement.
+    The caller must have locked its row. Returns None if the digest has not reached a final state, or needs no
+    replacement.
     """
     state = await connection.fetchrow(_STATE, digest_id)
     if state and not Status(state["status"]).settled:

@@ -24,9 +24,10 @@ from tidings.kit.postgres.database import Connection, Database
 
 @dataclass(frozen=True, slots=True)
 class DigestReconciler:
-    """Rebuilds outdated digests, and decides the fallbacks of their events.
+    """Reacts to state changes of digests (several notifications combined into one).
 
-    Every step can be repeated, by several gateways at once.
+    It rebuilds digests whose content is outdated, and decides whether the notifications in a digest need
+    their fallback on another channel. Every step is safe to repeat, also by several gateways at once.
     """
 
     database: Database
@@ -82,7 +83,8 @@ async def _rebuild_digest(
 ) -> list[NewRow]:
     """Replace the outdated digest `old` with new digests or single notifications, and return their rows.
 
-    Events that the user must no longer get, such as muted ones, keep the id of the old digest.
+    Notifications that the user must no longer get, such as those of muted topics, stay linked to the old
+    digest and are not sent.
     """
     wanted = [
         one if old.has_address else replace(one, address=None)  # a replay may go `to_current_address`

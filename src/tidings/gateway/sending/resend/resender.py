@@ -114,7 +114,10 @@ class Resender:
 
 
 def _without_address(content: NotificationContent) -> NotificationContent:
-    """The content without the recipient's address, which would tell whose account its secrets open."""
+    """Mask the recipient's address in the `To` header of a notification's content.
+
+    Otherwise a reader who sees a secret in it, such as a login code, would know whose account it opens.
+    """
     headers = [
         msgspec.structs.replace(one, value=_LOCAL_PART.sub(HIDDEN, one.value)) if one.name == "To" else one
         for one in content.headers

@@ -30,10 +30,11 @@ BY_REQUEST = "It was paused by request"
 
 @dataclass(frozen=True, slots=True)
 class StoredSchedule:
-    """A schedule, its recipient, and what its next occurrences are calculated from.
+    """A recurring notification as stored, with its recipient and the data to calculate its send times.
 
-    A schedule without a `planned` occurrence is paused or has ended. Schedules of builds before 1.0 can lack
-    `began_at`. `senders` are those to which its API key is limited.
+    `planned` is the next occurrence; None if the schedule is paused or has ended. `began_at` is its start in
+    UTC, which builds before 1.0 did not always store. `senders` are the sender identities to which the API
+    key that created it is limited.
     """
 
     schedule: Schedule

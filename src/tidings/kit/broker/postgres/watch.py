@@ -28,7 +28,10 @@ class Subscriber:
 
 
 class QueueWatcher:
-    """Wakes idle consumers, and shows other processes that they exist. The first consumer connects it."""
+    """Watches the queues in PostgreSQL over one connection, and wakes idle consumers when they have work.
+
+    It also makes these consumers visible to other processes. It connects when the first consumer is added.
+    """
 
     def __init__(self, url: str) -> None:
         self._url = url

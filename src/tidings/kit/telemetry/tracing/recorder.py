@@ -54,7 +54,7 @@ def open_recorder(service: str) -> Iterator[None]:
 
 
 class _Recorder:
-    """Starts spans, with the ids from `kit/telemetry/logs`."""
+    """Starts OpenTelemetry spans from W3C `traceparent` values: one is the parent, several become links."""
 
     def __init__(self, service: str, processor: SpanProcessor) -> None:
         self._service = service

@@ -80,7 +80,10 @@ class SessionManager:
         )
 
     async def _check_session(self, token: str) -> Principal | None:
-        """The caller whose session this is; None if the session or the secret behind it has ended."""
+        """Authenticate a console session token, and return its caller.
+
+        None if the session has ended, or the API key secret that was used to sign in is no longer valid.
+        """
         signed_in = await self._find_session(token)
         if signed_in is None:
             return None
