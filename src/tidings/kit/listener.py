@@ -25,12 +25,13 @@ _LOST: Final = (
 
 
 def has_listeners_sql(name: str) -> str:
-    """SQL for whether a listener with this name is connected, so that a writer has to `NOTIFY`.
+    """An SQL expression for whether a `LISTEN` connection with this name exists, so that `NOTIFY` is needed.
 
-    Writers otherwise skip it, because PostgreSQL runs commits with a `NOTIFY` one at a time.
+    Writers otherwise skip `NOTIFY`, because PostgreSQL runs commits that contain one serially.
 
-    Listeners of all releases show their name in PostgreSQL. A new one waits for the lock, and so for the
-    writers that have not seen it.
+    Listeners are found by their `application_name`, which all releases set. The expression also takes a
+    shared advisory lock. A new listener waits for that lock, so that it does not miss the commits of writers
+    that checked before it connected.
     """
     return f"""case when pg_try_advisory_xact_lock_shared(hashtext('{name}')) then exists (
         select from pg_stat_get_activity(null) where application_name = '{name}'

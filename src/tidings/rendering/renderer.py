@@ -162,7 +162,10 @@ class _SourceVariant(NamedTuple):
         return source if self.needs is None else add_coercion(source, self.needs)
 
     def with_needs(self, **needs: bool) -> "_SourceVariant":
-        """A copy of this variant with more flags of `CoercionNeeds` set."""
+        """A copy of these template rewrites that also handles the special values named in `needs`.
+
+        For example, `cells=True` adds the rewrite for values that were imported from a spreadsheet.
+        """
         return _SourceVariant(self.nulls, (self.needs or CoercionNeeds())._replace(**needs))
 
 
@@ -277,9 +280,10 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
         return text
 
     def _render_variant(self, form: _CompiledForm, field_name: str, variant: _SourceVariant) -> str:
-        """Render a field.
+        """Render one field of a template, such as the subject, with the source rewrites in `variant`.
 
-        If an operator turns out to need `Cell` values, render it again with them enabled.
+        If an operator meets a value imported from a spreadsheet (`Cell`), the field is rendered again with
+        the rewrite that supports such values.
         """
         try:
             return self.engine.render(

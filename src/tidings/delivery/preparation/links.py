@@ -27,10 +27,12 @@ class RecipientLinks:
         *,
         named: Collection[str],
     ) -> dict[str, str]:
-        """Build a message's signed `unsubscribe_url`, and the preferences and mute links if `named`.
+        """Build a message's signed unsubscribe, preferences and mute links, by template variable name.
 
-        If recipients cannot turn off the category, `unsubscribe_url` leads to the preferences, and there is
-        no `mute_url`.
+        `unsubscribe_url` is always built. `named` contains the names of the other links that are wanted:
+        `preferences_url`, or `mute_url` for a message with a topic. If recipients cannot turn off the
+        category, `unsubscribe_url` and `preferences_url` both lead to the preferences, and there is no
+        `mute_url`.
         """
         brand = None if sender == DEFAULT_SENDER and category.sender is None else sender
         secret = self._secret

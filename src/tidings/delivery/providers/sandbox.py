@@ -24,10 +24,11 @@ _BETWEEN_RECEIPTS = timedelta(milliseconds=1)
 
 
 class SandboxProvider(Provider[Content, Target]):
-    """Accepts every message. A channel with magic recipients overrides `_refusal` or `_receipts`.
+    """A provider for test notifications, which accepts messages without sending them.
 
-    With `publish`, it also reports receipts. They are processed like real ones, except that they do not
-    change the suppression list.
+    Subclasses override `_refusal` or `_receipts` to simulate failures for reserved test recipients. If
+    `publish` is given, it is called with simulated delivery receipts. These are processed like real ones,
+    except that they never put an address on the suppression list.
     """
 
     name = SANDBOX

@@ -109,9 +109,10 @@ def _event_label(event: WebhookEvent | Unrecognised | None) -> str:
 async def take_webhook(
     name: FromPath[str], request: Request[Any, Any, Any], webhooks: NamedDependency[ProviderWebhooks]
 ) -> Response[bytes]:
-    """Process a provider's request. The response is sent once its receipts are durable.
+    """Receives a provider's webhook with delivery receipts, and responds once they are stored durably.
 
-    It is a 200, because Mailgun retries after any other successful status. Some gateways use GET.
+    The status is 200, because Mailgun retries after any other successful status. GET is accepted too, because
+    some SMS providers use it.
     """
     query = request.scope["query_string"].decode("latin-1")
     response = await webhooks.take(name, WebhookRequest(request.headers, await request.body(), query))

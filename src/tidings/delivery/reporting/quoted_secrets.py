@@ -41,7 +41,8 @@ Report = TypeVar("Report", Receipt, StatusEvent)
 class SecretRedactor:
     """Removes a message's secrets, such as one-time codes, from the delivery reports that quote them.
 
-    Fingerprints are stored with the first of the `keys`, and recognised with each.
+    It recognises secrets by keyed hashes, which it stores in Redis. New hashes use the first of `keys`. All
+    keys are tried for matching, so that they can be rotated.
     """
 
     def __init__(self, redis: Redis, keys: Sequence[str]) -> None:
@@ -66,7 +67,11 @@ class SecretRedactor:
             await self._redis.set(_redis_key(notification_id), fingerprints, ex=KEPT_SECONDS)
 
     async def redact(self, reports: Sequence[Report]) -> list[Report]:
-        """The reports with dots instead of secrets. If in doubt, words like codes and links are hidden."""
+        """Return the delivery reports with dots in place of the message secrets that they quote.
+
+        If the secrets are unknown, as when Redis is down, every word that looks like a code or link is
+        hidden.
+        """
         ids = list({one.notification_id for one in reports if one.detail})
         found: Sequence[object] = [_UNKNOWN] * len(ids)
         with unless_redis_fails("quoted_secrets_unavailable"):
@@ -105,7 +110,10 @@ class SecretRedactor:
 
 
 def _split_into_pieces(texts: Iterable[str]) -> Iterator[str]:
-    """Every run of 8 characters in the texts, and shorter texts as a whole."""
+    """Split secrets into overlapping pieces of up to 8 characters, so that partial quotes are recognised.
+
+    In long texts, only the words that look like codes or links are used.
+    """
     for text in texts:
         for part in (
             [text] if len(text) <= LONGEST_VALUE else filter(_looks_like_secret, set(_WORD.findall(text)))

@@ -30,9 +30,10 @@ current_source: ContextVar[str | None] = ContextVar("current_source", default=No
 
 
 class ReturnTimes:
-    """Spreads the times at which parked messages return.
+    """Staggers the delays of messages that go back to the broker, so that they do not all return together.
 
-    Each source has its own times, so that a message does not wait for another source's backlog.
+    Each combination of API key, template and sender is staggered separately, so that its messages do not wait
+    for the backlog of another.
     """
 
     def __init__(self, clock: Callable[[], float] = monotonic) -> None:
@@ -50,10 +51,11 @@ class ReturnTimes:
 
 
 class ProviderBulkhead:
-    """Limits one provider's concurrent sends: three quarters of a lane's slots if there are others.
+    """Limits a provider to `slots` concurrent sends, so that it cannot occupy a whole worker if it hangs.
 
     While the provider responds, further messages wait for a slot. While it is unresponsive, they are
-    rejected. So other providers can use the remaining slots, long before the calls that hang have timed out.
+    rejected. So other providers can use the worker's remaining capacity, long before the calls that hang have
+    timed out.
     """
 
     def __init__(self, slots: int, clock: Callable[[], float] = monotonic) -> None:
@@ -73,7 +75,11 @@ class ProviderBulkhead:
         return not self._free and self._seconds_until_unresponsive() <= 0
 
     async def enter(self, *, can_park: bool = False) -> bool:
-        """Acquire a slot, until `leave`. False if the provider is unresponsive, or slow with `can_park`."""
+        """Wait for a slot to call the provider; returns whether one was acquired. Release it with `leave`.
+
+        The wait ends with False if the provider is unresponsive. If the message can wait in the broker
+        instead (`can_park`), it also ends if the provider is merely slow.
+        """
         if self._free:
             self._take_slot()
             return True
@@ -105,9 +111,9 @@ class ProviderBulkhead:
                 waiter.set_result(None)
 
     def reserve_return_time(self, interval: float) -> float:
-        """Seconds for which to park a message, so that all return at the provider's pace.
+        """Seconds to delay a message in the broker, so that such messages return at the provider's pace.
 
-        `interval` is the time between two messages in its budget.
+        `interval` is the least time between two sends that the provider's rate limit allows.
         """
         return self._return_times.reserve(max(interval, self._turnover_seconds() / self.slots))
 

@@ -31,10 +31,12 @@ RESUME_SECONDS: Final = 0.02
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class InFlightSend(Send[Any, Any]):
-    """A send in progress, with its ledger claim and its breaker permit. Only a test email has no `claim`.
+    """One message on its way to a provider, with the future that receives its result.
 
-    `prepare_record` turns the provider's response into the one that is recorded. `result` is that response,
-    the outcome that stopped the claim, or None if the provider was paused before the send was claimed.
+    `claim` is the exclusive right to send it, from the ledger; only a test email has none. `permit` is the
+    circuit breaker's permission to call the provider. `prepare_record` turns the provider's response into the
+    one that is recorded. `result` receives that response, or the outcome that prevented the send, or None if
+    the provider was paused before the send was claimed.
     """
 
     provider: Provider[Any, Any]
@@ -62,7 +64,10 @@ class InFlightSend(Send[Any, Any]):
 
     @property
     def is_given_up(self) -> bool:
-        """Whether the send has ended, was cancelled, or has lost its permit while it waited."""
+        """Whether this send must no longer be made.
+
+        It has a result already, was cancelled, or the provider's circuit breaker opened while it waited.
+        """
         return self.result.done() or (
             not self.is_claimed and self.permit is not None and self.permit.is_revoked
         )
@@ -99,9 +104,10 @@ class _LedgerBatch:
 
 
 class LedgerBatcher:
-    """Batches a worker's ledger writes. One Redis call records finished sends and claims the next ones.
+    """Batches a worker's writes to the ledger, the record in Redis that prevents duplicate sends.
 
-    Providers call it as their `RecordAndClaim`. If a caller is cancelled, its sends are still recorded.
+    Provider adapters call this object between sends. One Redis call then records the finished sends and
+    claims the next ones. If a caller is cancelled, its sends are still recorded.
     """
 
     def __init__(self, arbiter: ClaimArbiter) -> None:
@@ -121,7 +127,10 @@ class LedgerBatcher:
         responses: Sequence[tuple[Send[Any, Any], ProviderResponse]],
         following: Sequence[Send[Any, Any]],
     ) -> Sequence[bool]:
-        """Record the responses, and claim the following sends. Returns which of these may be sent."""
+        """Record the provider's `responses` in the ledger, and claim the sends in `following`.
+
+        Returns a flag for each send in `following`: whether it may go to the provider.
+        """
         sends = cast("Sequence[InFlightSend]", following)
         batch = self._batch
         at = monotonic()
@@ -221,9 +230,9 @@ class LedgerBatcher:
 
 
 async def _recheck_send(send: InFlightSend, claim: SendClaim) -> None:
-    """Check recipient, limits and expiry again after a wait, and end the send if they now forbid it.
+    """After a wait, end a send if the recipient's consent, a limit or its expiry now forbids it.
 
-    A send that is claimed already, such as a repeated request, is not checked.
+    A send that is already claimed in the ledger, as when a call to the provider is repeated, is not checked.
     """
     if send.is_claimed or send.result.done():
         return
@@ -235,9 +244,9 @@ async def _recheck_send(send: InFlightSend, claim: SendClaim) -> None:
 def _collect_claim_requests(
     sends: Sequence[InFlightSend], changes: list[EntryChange]
 ) -> list[tuple[InFlightSend, SendClaim, SendClaimRequest]]:
-    """List the claims that these sends need, and end the sends that are stopped.
+    """List the ledger claims to request for these sends, and end the sends that must no longer be made.
 
-    If an existing claim only has to be updated, that update is added to `changes`.
+    If a send's ledger entry only needs an update, the update is appended to `changes` instead.
     """
     requests = []
     for send in sends:

@@ -41,10 +41,10 @@ class LockedNotification(msgspec.Struct, frozen=True, gc=False):
 
 
 class StateTransitions:
-    """Computes the changes of state that a batch of status reports causes in locked notifications.
+    """Computes the state changes that a batch of status reports causes in locked notification rows.
 
-    `events` are the reports for the timelines, without those about unknown notifications. `moves` are those
-    that change a state, in the right order for each notification.
+    `events` are all reports about known notifications, to be added to their histories. `moves` are the
+    reports that change a state, in the order in which to apply them.
     """
 
     def __init__(self, locked: Mapping[UUID, LockedNotification], reports: Sequence[StatusEvent]) -> None:
@@ -79,9 +79,9 @@ class StateTransitions:
 
 
 def reason_of(event: StatusEvent) -> Reason | None:
-    """The reason code to store with an event's state; None for an informational event, such as a click.
+    """The reason code to store for a status report; None for an informational one, such as a click.
 
-    Otherwise the stored reason would depend on which report came first.
+    Informational reports arrive in any order, so storing their codes would make the result depend on timing.
     """
     return None if event.reason in REMARKS else event.reason
 

@@ -130,7 +130,7 @@ async def redact_dead_letter_rows(
 
 
 async def redact_destinations(connection: Connection, user_id: UUID) -> None:
-    """Remove an erased user from the callbacks about their destinations."""
+    """Remove an erased user's id and details from stored callbacks about their chat rooms or webhooks."""
     changed = []
     for row in await connection.fetch(_CALLBACKS_OF_DESTINATIONS, str(user_id)):
         callback = msgspec.json.decode(row["body"])

@@ -36,7 +36,7 @@ async def list_entries(
     cursor: Cursor = None,
     limit: PageSize = 50,
 ) -> AuditEntries:
-    """For the gateway, which shows the changes in this service at `GET /v1/audit-log`."""
+    """Lists this service's audit log entries. The gateway includes them in `GET /v1/audit-log`."""
     wanted = build_audit_filter(
         actor=actor, action=action, subject=subject, since=since, correlation_id=correlation_id
     )

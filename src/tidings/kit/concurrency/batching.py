@@ -20,18 +20,20 @@ ISOLATION_SECONDS = 10
 
 
 class Batcher(Generic[I, O]):
-    """Combines many concurrent calls into a few batched ones.
+    """Combines many concurrent calls into a few calls of `flush`, each with a batch of items.
 
     If no batch is running, a call starts one immediately, so there is no extra delay. Under load, a batch
     contains all items that arrived during the last one, up to `max_size`. `flush` returns one result per
     item, in order. An exception among the results is raised only to that item's caller; an exception raised
-    by `flush`, to all callers. With a `pause`, in seconds, a batch of several items is followed by a pause,
-    so that the next one is larger. Use it only for work that no caller waits for. `size` returns how many
-    things an item contains, which count as several items.
+    by `flush`, to all callers.
 
-    Items wait in a `FairQueue`. With `isolating`, `flush` must be safe to repeat: if it fails for the items
-    of several traffic classes, each class is flushed again alone, so that only the one with the cause fails.
-    That class continues in a queue of its own, which no other class waits for.
+    After a batch that has several items but is not full, the batcher sleeps for `pause` seconds, so that the
+    next batch is larger. For this rule, an item counts as `size(item)` items. Set `pause` only for work that
+    no caller waits for.
+
+    Items are queued fairly by traffic class, such as one API key with one priority. With `isolating`, a
+    failed batch of several classes is flushed again class by class, so `flush` must be safe to repeat. Only
+    the class that caused the error fails. It continues in its own queue, where it delays no other class.
     """
 
     def __init__(
@@ -73,7 +75,10 @@ class Batcher(Generic[I, O]):
         return queue is not None and (queue._running is not None or monotonic() < queue._isolated_until)  # noqa: SLF001 - the same class
 
     async def wait_for_items(self, count: int, seconds: float) -> None:
-        """Wait for at most `seconds` until `count` more items are added. Call this at the end of `flush`."""
+        """Wait for at most `seconds` until `count` more items are added, so that the next batch is larger.
+
+        Call this at the end of the batcher's `flush` callback: the next batch starts when that returns.
+        """
         self._missing = count
         self._has_enough_items.clear()
         await is_set_within(self._has_enough_items, seconds)

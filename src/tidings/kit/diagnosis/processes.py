@@ -22,8 +22,9 @@ def check_processes(
 ) -> Iterable[Finding]:
     """Compare the status reports of all processes, to find mixed releases, differing settings and problems.
 
-    `responders` names the process of each service that was asked over HTTP, whose findings are known.
-    Processes of the services in `many_databases` may each have another database.
+    `responders` maps each service to the process that was already diagnosed over HTTP, whose problems are not
+    reported again. The processes of a service must share one database, unless the service is in
+    `many_databases`.
     """
     running = [one for one in reports if one.failed_start is None]
     counts = Counter(one.service for one in running)

@@ -44,9 +44,10 @@ class PrimaryTracker:
 
 
 class PrimaryConnection(Connection):
-    """A connection that leaves its server as soon as another one is the primary.
+    """A Redis connection that switches to the new primary as soon as Sentinel reports a failover.
 
-    The library's own stays until a write is rejected, so two processes could decide on different servers.
+    The Sentinel connection of redis-py stays with the old server until a write is rejected. Two processes
+    could then write to different servers, and make conflicting decisions.
     """
 
     def __init__(self, *, primary: PrimaryTracker, **options: Any) -> None:  # noqa: ANN401 - as the library has it

@@ -55,7 +55,12 @@ class _BracketLevel:
 
 
 def _rate_ambiguity(code: str, names: dict[str, int]) -> int:
-    """Rate how unclear it is whether an expression's `+` adds or joins, from `_CERTAIN` to `_SUM_AS_TEXT`."""
+    """Rate the risk that a `+` in a template expression may either add numbers or concatenate strings.
+
+    The ratings rise from `_CERTAIN` (no doubt), through `_VARIABLE` (a value of unknown type) and `_SUM` (an
+    ambiguous `+`), to `_SUM_AS_TEXT` (its result passed to a conversion filter such as `string`). `names`
+    contains the ratings of the variables that the template has assigned.
+    """
     levels = [_BracketLevel()]
     for word in _TOKEN.findall(code):
         level = levels[-1]

@@ -42,7 +42,8 @@ _KEY = re.compile(r"[.#]?[\w-]++")
 class Gap(IntEnum):
     """The white space between an HTML element and its neighbour, as plain text must show it.
 
-    `EDGE` only separates digits, as small cents from their price. `MARGIN` does not separate punctuation.
+    `EDGE` becomes a space only between digits, so that a price of 19 with a superscript 99 does not read
+    1999. `MARGIN` is a CSS margin or padding, and becomes a space unless it would detach punctuation.
     """
 
     NONE = 0
@@ -54,9 +55,11 @@ class Gap(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class ComputedStyle:
-    """The CSS properties of an element that affect its plain text. `between` is the gap between children.
+    """The CSS properties of an HTML element that affect its conversion to plain text.
 
-    `lettering` is its own size and position of text. Digits with the same lettering read as one number.
+    `between` is the white space between its children. `lettering` joins the element's own `font-size`,
+    `position` and `vertical-align`. Adjacent digits are written as one number only if their `lettering` is
+    the same, which keeps superscript cents apart from a price.
     """
 
     hidden: bool
@@ -129,7 +132,11 @@ class StyleSheet:
         return {"class": ".", "id": "#"}.get(attribute) in self._signs
 
     def match_element(self, name: str, given: Mapping[str, str], inherited: int) -> tuple[str, int]:
-        """Return the CSS declarations that match an element, and the selector bits for its children."""
+        """Return the CSS declarations that apply to an HTML element, and a bit mask for its children.
+
+        The mask records how far selectors such as `div p` have matched. Pass it as `inherited` for each
+        child.
+        """
         classes = given.get("class", "")
         own_id = given.get("id", "")
         key = (name, classes, own_id, inherited)
@@ -181,7 +188,7 @@ def _relevant_declarations(style: str) -> str:
 
 
 def _strip_comments_and_tags(css: str) -> str:
-    """CSS without comments and statements, and with a number in place of each expression."""
+    """Make templated CSS parsable: drop comments, and replace `{{ }}` with `1` and other tags with `;`."""
     return _COMMENT.sub("", TAGS.sub(lambda tag: "1" if tag[0].startswith("{{") else ";", css))
 
 

@@ -51,12 +51,12 @@ _BY_ATTRIBUTE: Final = frozenset({"groupby", "rejectattr", "selectattr"})
 
 @dataclass(slots=True)
 class VariableUse:
-    """A place where a source reads a value. `path` leads to the value, from the variable on.
+    """A place where a template reads a variable. `path` is the variable's name, then the fields accessed.
 
-    `example` is a value of the type that the source expects: True if the source only tests the value, None if
-    nothing tells the type. `optional`: the source works without the variable. `always_printed`: the source
-    prints the variable in any case, whatever its value is. At this place, the value may be missing if it
-    `has_fallback`, and null if it `is_tested`.
+    `example` is a value of the expected type: True if the value is only a condition, None if the type is
+    unknown. `optional` means that the template renders without the variable, and `always_printed` that it
+    prints the variable whatever its value. `has_fallback` means that this place tolerates a missing value, as
+    with `default`. `is_tested` means that this place is a condition, and so tolerates null.
     """
 
     path: Path
@@ -83,10 +83,10 @@ _UNKNOWN: Final = Operand()
 
 
 class ExpressionReader:
-    """Reads the inside of one tag from left to right, and collects the `uses` of variables in it.
+    """Parses the code in one template tag (`{{ }}` or `{% %}`), and lists the variables it reads in `uses`.
 
-    `names` are those that the source gives to values itself, with the path of the value, or None if the value
-    is not the caller's.
+    `names` are the template's local names, such as loop variables. Each maps to the path of the input
+    variable that it stands for, or to None if its value does not come from the input.
     """
 
     def __init__(self, code: str, names: Mapping[str, Path | None]) -> None:
@@ -108,9 +108,10 @@ class ExpressionReader:
         return part
 
     def read_names_until(self, end: str) -> list[str]:
-        """Consume tokens up to and including `end`, and return the names among them.
+        """Consume tokens up to and including `end`, and return the identifiers among them.
 
-        Before a bracket, they are parameters, whose defaults are read as expressions.
+        If `end` is `)`, the tokens are a parameter list. Default values are then read as expressions, and
+        their identifiers are not returned.
         """
         names = list[str]()
         while (part := self.next()) not in {"", end}:
@@ -125,10 +126,10 @@ class ExpressionReader:
         return self.uses[-1]
 
     def read_expression(self, *, tested: bool = False, ends: Collection[str] = ()) -> Operand:
-        """Read an expression up to a comma, a closing bracket or one of the words `ends`.
+        """Parse a template expression up to a comma, a closing bracket or a keyword in `ends`.
 
-        Of `a or b` the result is `a`; what is calculated is unknown. `tested`: only whether the value is true
-        counts.
+        Returns the variable or literal that it stands for: `a` for `a or b`, and an unknown operand for a
+        calculation. Set `tested` if the expression is a condition, as in an `if`.
         """
         value = _UNKNOWN
         left = _UNKNOWN
@@ -274,7 +275,10 @@ def _access_member(use: VariableUse | None, key: object) -> Operand:
 
 
 def _infer_examples(left: Operand, operator: str, right: Operand) -> None:
-    """Take examples for variables from the other operands of a comparison or calculation."""
+    """Infer an example value for a template variable from the literal that it is compared or combined with.
+
+    For example, `count > 3` shows that `count` is a number.
+    """
     for one, other in ((left, right), (right, left))[: 1 if operator == "in" else 2]:
         if one.use and (one.use.example is None or one.use.example is True):
             one.use.example = _example_for_operand(operator, other.literal)

@@ -93,9 +93,10 @@ def _merge_provider_reports(
 
 
 def _severity_rank(report: ProviderReport) -> tuple[int, bool, int]:
-    """Sorts the worst state first.
+    """The sort key that puts the worst of the workers' reports on a provider first.
 
-    If the reasons are equal, a paused provider comes before one that is probed.
+    Reports are ranked by the reason for pausing the provider. For equal reasons, an open circuit breaker
+    comes before a half-open one.
     """
     reason = _WORST_FIRST.index(report.reason) if report.reason in _WORST_FIRST else len(_WORST_FIRST)
     return reason, report.state is BreakerState.HALF_OPEN, len(report.reserved_for)

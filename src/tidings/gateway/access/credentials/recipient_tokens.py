@@ -47,11 +47,11 @@ class RecipientClaimsBuilder:
     async def claims(
         self, wanted: NewAccessToken, recipient: str | TokenRecipient, caller: Principal
     ) -> dict[str, Any]:
-        """The claims that identify the user and what the token opens.
+        """Build the JWT claims of a token that opens a user's inbox, and optionally their preferences.
 
         Raises:
             Forbidden: the caller may not read and send notifications, or not change these preferences.
-            Unprocessable: there are scopes, too, or the user is invalid or unknown.
+            Unprocessable: the request also asks for `scopes`, or the user is invalid or unknown.
             Unavailable: the user service is not responding.
         """
         if wanted.scopes is not None:
@@ -75,7 +75,8 @@ class RecipientClaimsBuilder:
     ) -> tuple[TokenRecipient, FoundRecipient]:
         """Find or create the user for whom an inbox token is requested.
 
-        Also returns `given`, corrected if its `user_id` turns out to be an `external_id`.
+        Returns the request's identifier (`given`) and the user. If the caller put an external id in
+        `user_id`, the returned identifier has it in `external_id` instead.
         """
         names = (given.external_id, given.email, given.phone, given.user_id)
         if sum(one is not None for one in names) != 1:
@@ -110,7 +111,8 @@ class RecipientClaimsBuilder:
 def recipient_warnings(wanted: NewAccessToken, claims: Mapping[str, Any]) -> list[RequestWarning]:
     """Warn if an inbox token is requested for a new `external_id` that looks like an address.
 
-    The text still counts as an id: people who can choose their id must not open the inbox of any address.
+    The caller probably meant the user with that address. The text is still treated as an id: otherwise, users
+    who can choose their own id could enter another person's address and read that inbox.
     """
     given = wanted.recipient
     kind = kind_of(given) if isinstance(given, str) and _PLACEHOLDER_CLAIM in claims else None
@@ -178,8 +180,8 @@ class RecipientTokenVerifier:
     async def _resolve_user_id(self, claims: Mapping[str, Any]) -> UUID:
         """The id of the user whose inbox a token opens.
 
-        If the user was only stored for tokens, the `external_id` is looked up again, because it may have
-        passed to a user with an address.
+        A token may have been issued for a placeholder user, who has only an `external_id`. That `external_id`
+        is looked up again, because it may since have been assigned to a user with an address.
         """
         user_id = None
         if _PLACEHOLDER_CLAIM in claims:

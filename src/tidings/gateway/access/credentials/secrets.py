@@ -47,9 +47,10 @@ def digest_of(key: str) -> bytes:
 
 
 class DigestSealer:
-    """Encrypts the digest of an API key for use in an access token, whose payload others can read.
+    """Encrypts the hash (digest) of an API key for use in an access token, whose payload is readable.
 
-    With the bare digest, they could guess a bootstrap key that a person has made up.
+    An operator may have chosen the installation's first API key by hand. With the unencrypted hash, a token's
+    holder could guess such a key offline.
     """
 
     def __init__(self, secrets: Sequence[str]) -> None:

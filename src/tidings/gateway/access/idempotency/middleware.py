@@ -65,7 +65,7 @@ class IdempotencyMiddleware:
         return self._replay_response(caller, key, fingerprint, found)
 
     async def run_and_store_response(self, app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
-        """Run `app`, and hold back its response to a claimed request until the response is stored."""
+        """Run the ASGI `app`. With an idempotency key, the response is stored before it is sent."""
         try:
             await app(scope, receive, self._storing_send(scope, send))
         finally:

@@ -13,9 +13,11 @@ _REMEDY: Final = "If you expect them, set TIDINGS_OUTBOX_API_KEY to the key that
 
 
 def outbox_callbacks_check(database: Database) -> DiagnosticCheck:
-    """The diagnostic check that warns if only other API keys than an outbox's have callback endpoints.
+    """Build the check that warns if an outbox relay gets no callbacks because it may use the wrong API key.
 
-    The check only warns for a day after the set-up, because the endpoint may be another application's.
+    The relay sends notifications from an application's outbox table, and callbacks only go to endpoints of
+    the sending key. The check warns if that key has no endpoint while another key has one. The endpoint may
+    be another application's, so the warning ends a day after it and the relay's key were both created.
     """
 
     async def examine() -> Iterable[Finding]:

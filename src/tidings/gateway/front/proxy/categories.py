@@ -19,8 +19,8 @@ _STORES: Final = re.compile(r"(POST|PUT) /v1/templates(/[^/]+(/(draft|publish|ro
 class TemplateCategories:
     """Adds a warning to the response if a template is saved with an unknown category.
 
-    `users` must not be the client that checks notifications: it would remember a category as unknown that is
-    added right after its template.
+    Give it its own user service client (`users`), because clients cache that a category is unknown. With a
+    shared cache, new notifications would miss a category that is created right after its template.
     """
 
     def __init__(self, users: UsersClient) -> None:

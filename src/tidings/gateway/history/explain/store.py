@@ -26,10 +26,12 @@ EventId = tuple[int, str, str | None, str | None]
 
 @dataclass(frozen=True, slots=True)
 class ExplanationFacts:
-    """Facts about a notification that are not in its timeline. `traces` are the decisions of its events.
+    """Stored facts that help to explain what happened to a notification, beyond its status history.
 
-    `caller` is the name of the API key or service that sent it. Until `dispatch_at`, it is not published
-    again. `is_held`: it waits for a digest, or has waited for one. Only a digest has an `event_count`.
+    `traces` maps each status event to the worker's decisions that led to it. `caller` is the name of the API
+    key or service that sent the notification. `dispatch_at` is the earliest time to publish it to the broker
+    again. `is_held` is true if it waits, or has waited, to be combined into a digest. If it is a digest
+    itself, `event_count` is the number of notifications in it.
     """
 
     caller: str

@@ -78,7 +78,10 @@ async def put_callback_endpoint(
     request: AuthenticatedRequest,
     callbacks: NamedDependency[Callbacks],
 ) -> Response[PutCallbackEndpoint]:
-    """Call this whenever your application starts: however many processes do, there is only one endpoint."""
+    """Creates the callback endpoint with this name, or updates it if it exists.
+
+    You can call this whenever your application starts, from any number of processes. You get one endpoint.
+    """
     check_address(data.url, callbacks.policy.hosts)
     until = now() + callbacks.policy.overlap
     found = await callbacks.endpoints.put(request.user.owner, name, data, old_until=until)
@@ -151,7 +154,10 @@ async def change_callback_endpoint(
 async def resume_callback_endpoint(
     endpoint_id: IdInPath, request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackEndpoint:
-    """Sends new events to a suspended or disabled endpoint again. `recover` also sends missed events."""
+    """Sends new events to a suspended or disabled endpoint again.
+
+    To get the events that it has missed, also call `POST /v1/callback-endpoints/{endpoint_id}/recover`.
+    """
     resumed = CallbackEndpointPatch(enabled=True)
     return await _update_endpoint(
         endpoint_id, resumed, request.user, callbacks, action="callback_endpoint.resumed"

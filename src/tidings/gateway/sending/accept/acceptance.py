@@ -58,12 +58,13 @@ Outcome = tuple[Accepted, bool] | Exception
 
 @dataclass(slots=True, eq=False)
 class Submission:
-    """A request to notify on its way through `RequestAcceptor`, with the results of the steps so far.
+    """A notification request that is being accepted, with the results of the steps so far.
 
-    It ends with a `receipt`, which is the result of its commit, or with an `error`. `log_ids` are added to
-    log lines about it. `batch_keys` are the idempotency keys of its batch, and `shared_email` the checked
-    options that it shares with others. `body` is the JSON of a small request. A request for several people
-    needs a `quota`.
+    It ends with a `receipt`, the result of storing it, or with an `error`. `log_ids` are added to log lines
+    about it. In a batch, `batch_keys` are the batch's idempotency keys, and `shared_email` the validated
+    email options that the requests share. `body` is the raw JSON of a small request, kept to recognise a
+    retry that a build before 1.0 hashed differently. A request for several users needs a `quota`, which
+    limits the notifications that it holds in memory.
     """
 
     request: NewNotification
@@ -101,9 +102,9 @@ class Submission:
         return None
 
     def rate_limit_charge(self) -> tuple[RateLimitUsage, str | None, Sequence[Channel]]:
-        """The usage, recipient and channels to charge to the rate limits.
+        """The arguments for rate limiting this request: the caller's counter, the user id and the channels.
 
-        The recipient is None before the look-up, or if there are several.
+        The user id is None if the recipient still has to be looked up, or if there are several recipients.
         """
         if self.resolved is None:
             user_id = self.request.user_id if self.request.is_explicit else None
@@ -113,7 +114,10 @@ class Submission:
         return self.usage, user_id, self.resolved.channels
 
     def set_key_and_fingerprint(self, digests: msgspec.Raw | None = None) -> None:
-        """Set the idempotency key and the fingerprint. `digests` are those of shared email options.
+        """Set the request's idempotency key, and the hash that tells a retry from a different request.
+
+        If a batch shares email options such as attachments, pass their hashes as `digests`, so that they are
+        not hashed again for each request.
 
         Raises:
             ProblemError: the request has no channel or no key, or cannot be stored.
@@ -129,10 +133,11 @@ Respond = Callable[[Mapping[Submission, Outcome]], Awaitable[None]]
 
 
 class RequestAcceptor:
-    """Rate-limits, resolves and commits requests, and passes due notifications to the dispatcher.
+    """Rate-limits requests, builds and stores their notifications, and queues those that are due.
 
-    Requests that take a step together share its round trips. Each has its own outcome, and a common key goes
-    to the earliest. `removals` cancels committed events for followers who were removed meanwhile.
+    Concurrent requests share round trips, but each succeeds or fails alone. If several have the same
+    idempotency key, the earliest wins. `removals` cancels the notifications of users who were removed from a
+    topic while a request to its followers was being accepted.
 
     Wherever requests wait, higher priorities go first, and callers are served round robin
     (`kit/concurrency/fair_queuing.py`).
@@ -181,11 +186,13 @@ class RequestAcceptor:
         return await self._finish_requests(submissions)
 
     async def accept_and_respond(self, submissions: Sequence[Submission], respond: Respond) -> int:
-        """Accept requests of one traffic class together, and return how many had to wait for a look-up.
+        """Accept requests of one API key and priority together, and pass each outcome to `respond`.
 
-        Those that take too long finish after this has returned.
-        One task resolves the requests in order, because a task for each costs as much as resolving. If it
-        has to wait for one request, the remaining requests get a task each, and share their look-ups.
+        Returns how many requests had to wait for a look-up, such as that of a recipient. Requests with slow
+        look-ups finish in the background, after this has returned.
+
+        One task builds the notifications of all requests in order, because a task per request would double
+        the cost. If that task has to wait, the remaining requests get a task each, and share their look-ups.
         """
         current_traffic_class.set(submissions[0].traffic_class)
         await self._admit_requests(submissions)
@@ -242,9 +249,10 @@ class RequestAcceptor:
         await self._charge_rate_limits(submissions)
 
     async def _find_repeated_requests(self, submissions: Sequence[Submission]) -> None:
-        """Look up idempotency keys early, for the requests whose recipients need a look-up.
+        """Recognise retried requests by their idempotency keys, before their recipients are looked up.
 
-        Resolving a repeated request could store an erased user again, or need a service.
+        For a retry, that look-up could recreate a user who was erased since, or fail because a service is
+        down. Requests for a single user id skip this early check.
         """
         named = [one for one in submissions if not one.request.is_for_one_id and one.is_pending]
         if named:
@@ -340,7 +348,11 @@ class RequestAcceptor:
             one.receipt = receipt
 
     async def _charge_rate_limits(self, submissions: Sequence[Submission]) -> None:
-        """Charge each request once, and its notifications as soon as the recipient is known."""
+        """Charge pending requests to their callers' rate limits, and set an error on those over a limit.
+
+        A request's notifications are only charged when the recipient is known, so this is called again after
+        the look-up. Nothing is charged twice.
+        """
         uncounted = [one for one in submissions if one.counted is None and one.is_pending]
         if not uncounted:
             return

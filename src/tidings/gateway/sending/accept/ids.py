@@ -21,17 +21,19 @@ def new_ids(count: int) -> list[UUID]:
 
 
 def group_id_of(unused: UUID) -> UUID:
-    """The group id for the notifications of a fan-out: `unused`, with the bits that number them cleared.
+    """Derive the id shared by all notifications of a fan-out from `unused`, a newly generated UUID.
 
-    It is also the id of the first notification.
+    It clears the low bits in which the notifications' ids are numbered. The result is therefore also the id
+    of the first notification.
     """
     return UUID(int=unused.int & ~GROUP_BITS)
 
 
 def sibling_id(first: UUID, number: int, recipient: int = 0) -> UUID:
-    """The id of the notification on the channel `number` to a `recipient` of a request, both counted from 0.
+    """Derive the id of one of a request's notifications from the id of its `first` notification.
 
-    It is not less than the first id, so locking rows in the order of their ids locks a first notification
-    before its fallback. It only differs in bits that are random in other ids, so it has the same time.
+    `number` is the index of the channel and `recipient` that of the recipient, both from 0. They go into bits
+    that are otherwise random, so all these UUIDs contain the same timestamp. No id is less than `first`, so
+    locking rows in id order locks a notification before its fallback on another channel.
     """
     return UUID(int=first.int | recipient * (MAX_OTHERS + 1) | number)

@@ -20,9 +20,10 @@ _SLICE = 256 * 1024
 
 
 class ToFollowers(BaseNotification):  # type: ignore[misc, valid-type] # it is a class
-    """Marks a request with `"to": {"followers": true}`, which goes to all followers of its topic.
+    """A request with `"to": {"followers": true}`, which goes to all followers of its topic.
 
-    It has its own type because release 0.1 rejects that form.
+    Release 0.1 rejects that syntax. The separate type lets this release reject it too, until an upgrade from
+    0.1 is complete.
     """
 
 
@@ -42,7 +43,9 @@ async def decode_files(requests: list[Any]) -> None:
 
 
 def read_notification(fields: object, *, subject: str = "request") -> NewNotification:
-    """Parse a request from decoded JSON. `subject` names it in errors. One to followers has no `to`.
+    """Parse a notification request from decoded JSON. `subject` is what error messages call the request.
+
+    A request with `"to": {"followers": true}` is returned as a `ToFollowers`, with `to` unset.
 
     Raises:
         Unprocessable: it is not valid, or a null recipient would send it to all followers of its topic.

@@ -40,8 +40,9 @@ log = structlog.get_logger(__name__)
 class EventParticipants(NamedTuple):
     """The users of a fan-out: all recipients in order, and the actor, who caused it and is not notified.
 
-    `actor_ids` has the actor's id first, then those of paired users. `may_have_muted` has the ids of those
-    whose contacts have to be read for their mutes. `warnings` are about the entries of `to`.
+    `actor_ids` contains the actor's id, then the ids of users who count as the same person because they share
+    an address. `may_have_muted` contains the ids of the recipients who must be checked for having muted the
+    topic. `warnings` tell the caller about doubtful entries in the request's `to`.
     """
 
     named: Sequence[ResolvedRecipient]
@@ -139,9 +140,9 @@ class RecipientFinder:
             return {}
 
     def category(self, category_id: str) -> Category:
-        """The category with this id, from the cache that look-ups of contacts fill.
+        """The notification category with this id, from the user service client's cache.
 
-        An unknown id gets a category with default settings, so it can be muted like any other.
+        For an unknown id, it returns a category with default settings, so that recipients' mutes still apply.
         """
         return self._users.categories.get(category_id) or Category(id=category_id, name=category_id)
 
@@ -252,7 +253,7 @@ class RecipientFinder:
     async def _find_listed_recipients(
         self, wanted: list[WantedRecipient], *, dry_run: bool
     ) -> list[ResolvedRecipient]:
-        """A person for each entry of a list. Unknown users have an empty id."""
+        """Look up the user for each entry of a request's `to` list. An unknown user gets an empty id."""
         found: list[FoundRecipient] = []
         for start in range(0, len(wanted), LOOK_UP_BATCH_SIZE):
             look_up = self._find_entries(wanted[start : start + LOOK_UP_BATCH_SIZE], dry_run=dry_run)
@@ -372,7 +373,10 @@ class PerUserSequencer:
 
 
 def _possible_external_ids(request: NewNotification) -> list[tuple[str, To]]:
-    """Each text that may be the `external_id` of a user, with the value that contains it."""
+    """List the strings in a request's `to`, `user_id` and `actor` that may be a user's `external_id`.
+
+    Each is paired with the entry that it came from: the string itself, or a recipient object.
+    """
     named = [*(request.to if isinstance(request.to, list) else [request.to]), request.user_id, request.actor]
     pairs = [(to.external_id if isinstance(to, Recipient) else to, to) for to in named if to]
     return [(name, to) for name, to in pairs if name]

@@ -110,11 +110,12 @@ CANCEL_MANY_TIMEOUT = 5.0
 
 @dataclass(frozen=True, slots=True)
 class CancelTerms:
-    """The options of a cancellation: its reason, and for bulk requests also the caller and the selection.
+    """The options for cancelling notifications.
 
-    `only_tests`: a test key has sent the request, so other notifications are not found. `replaceable`: after
-    a pause, a broadcast creates other notifications for the same recipients. `whole_digests` is false if only
-    some events of a digest are meant.
+    For a bulk request, `actor` is the caller and `subject` describes the selection. `only_tests` limits the
+    cancellation to test notifications, for a test API key. `replaceable` lets a paused broadcast create the
+    notifications again when it resumes. With `whole_digests`, cancelling a digest also cancels the fallbacks
+    (sends on another channel) of all notifications that it combines.
     """
 
     reason: str | None
@@ -133,9 +134,10 @@ class CancelStore:
         self._states = states
 
     async def select(self, wanted: NewCancels, caller: Principal) -> Selection:
-        """Select the notifications of a request: waiting ones first, then the oldest first.
+        """Select the notifications that a bulk cancellation names: waiting ones first, then the oldest first.
 
-        The work is limited, however many are finished, because waiting ones are found by their state.
+        Waiting notifications are queried by their state, so any number of finished ones does not slow this
+        down.
         """
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             if wanted.filter is not None:
@@ -175,10 +177,11 @@ class CancelStore:
             return await _count_waiting(connection, condition, terms, MAX_LEFT)
 
     async def cancel(self, ids: Sequence[UUID], barred: Collection[UUID], terms: CancelTerms) -> Locked:
-        """Cancel, in one transaction, what no worker can have taken; returns the states of all `ids`.
+        """Cancel those of `ids` that no worker can be sending, in one transaction; returns all their states.
 
-        Those are the notifications that the sweeper has not taken yet, and those that are `barred` in the
-        ledger and have no claim here. Finished notifications do not change, and unknown ids are left out.
+        A notification is cancelled if it has not been picked up for publishing yet. It is also cancelled if
+        it is in `barred` (the Redis ledger already blocks its send), and no worker has claimed the send in
+        PostgreSQL. Finished notifications keep their state, and unknown ids are left out.
         """
         limit = DATABASE_TIMEOUT if len(ids) == 1 else CANCEL_MANY_TIMEOUT
         async with self._states.transaction(limit=limit) as connection:
@@ -204,7 +207,10 @@ class CancelStore:
             await bar_retries(connection, ids)
 
     async def fallbacks_of_events(self, digest_ids: Sequence[UUID]) -> list[UUID]:
-        """The ids of the fallbacks of the notifications that these digests combine."""
+        """The ids of the fallback notifications of all notifications that were merged into these digests.
+
+        A fallback is sent on another channel if the original notification does not reach the user.
+        """
         rows = await self._database.fetch(_OF_EVENTS, digest_ids, limit=CANCEL_MANY_TIMEOUT)
         return [row["fallback_id"] for row in rows]
 
@@ -226,7 +232,10 @@ class CancelStore:
 async def _prevent_broadcast_replacements(
     connection: Connection, found: Sequence[LockedNotification]
 ) -> None:
-    """Keep broadcasts from sending new notifications in place of those in `found`, which are cancelled."""
+    """Make the cancellation of the broadcast notifications in `found` permanent.
+
+    A broadcast that resumes after a pause would otherwise create new notifications for their recipients.
+    """
     recipients = [
         (one.broadcast_id, one.user_id) for one in found if one.broadcast_id and not one.status.settled
     ]

@@ -57,7 +57,10 @@ async def find_unclaimed(connection: Connection, ids: Collection[UUID]) -> set[U
 
 
 async def bar_retries(connection: Connection, ids: Collection[UUID]) -> None:
-    """Store that notifications get no further attempt, in case Redis loses that mark."""
+    """Record in PostgreSQL that these notifications must not be retried.
+
+    Redis holds the same information, but can lose it.
+    """
     await connection.execute(_BAR_RETRIES, sorted(ids), STOPPED, CANCELLED_SECONDS)
 
 

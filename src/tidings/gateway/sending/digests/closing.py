@@ -42,7 +42,10 @@ _ENDINGS: dict[Reason, tuple[Status, str | None]] = {
 
 @dataclass(slots=True)
 class _ClosingPlan:
-    """The decisions about due events. `digests` has the id of each digest's template, and its events."""
+    """The plan for notifications whose digest is due: which to drop, postpone, send alone or combine.
+
+    `digests` lists the digests to create, each as a template id and the notifications to combine.
+    """
 
     left_out: dict[HeldNotification, Reason] = field(default_factory=dict)
     postponed: dict[HeldNotification, datetime] = field(default_factory=dict)
@@ -56,7 +59,7 @@ class _ClosingPlan:
         contact: Contact | None,
         read: Container[UUID],
     ) -> None:
-        """Decide whether the events of one digest are left out, postponed, combined or sent singly."""
+        """Decide whether each notification of a digest is dropped, postponed, combined or sent alone."""
         channel = Channel(events[0].channel)
         rest = []
         for event in events:
@@ -80,7 +83,10 @@ class _ClosingPlan:
 
 @dataclass(frozen=True, slots=True)
 class DigestCloser:
-    """Combines due events into digests. They wait while the user service, which has the mutes, is down."""
+    """Combines held notifications into one message, their digest, when it is due.
+
+    While the user service is down, digests wait, because topics that the user has muted must be left out.
+    """
 
     database: Database
     users: UsersClient

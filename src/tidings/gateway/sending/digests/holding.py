@@ -52,9 +52,10 @@ class DigestPolicy(NamedTuple):
         return message.channel in self.channels and has_only_sender(message.email)
 
     def digest_key_of(self, owner: str, message: DeliveryMessage) -> bytes:
-        """The key that all notifications of one digest share.
+        """The grouping key of a message: notifications with the same key are combined into one digest.
 
-        The address is not part of it, because the user's own can change while events wait.
+        The key covers the user but not their address, because the address can change while notifications
+        wait.
         """
         parts = message.email or _NO_PARTS
         sender = message.variables.get(BRAND)
@@ -71,9 +72,10 @@ class DigestPolicy(NamedTuple):
 
 
 class DigestScheduler:
-    """Delays notifications until their digest is due.
+    """Delays notifications until they are due to be combined into one message, their digest.
 
-    If the user service is down, the last known default of their category counts.
+    Users choose how often they get a digest. If the user service is down, the last known default interval of
+    the notification's category is used instead.
     """
 
     def __init__(self, users: UsersClient, templates: TemplatesClient) -> None:

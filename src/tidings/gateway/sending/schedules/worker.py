@@ -34,7 +34,10 @@ from tidings.kit.security.auth import Principal
 
 
 class OccurrenceBuilder:
-    """Resolves the due occurrences of schedules. `grace` is how late a notification can be sent."""
+    """Builds the notifications that recurring schedules are due to send.
+
+    An occurrence that is overdue by more than `grace` is skipped.
+    """
 
     def __init__(self, resolver: RequestResolver, limits: CallerLimits, *, grace: timedelta) -> None:
         self._resolver = resolver
@@ -143,7 +146,10 @@ class ScheduleWorker:
         return len(leased) == BURST
 
     async def _commit_steps(self, steps: Sequence[ScheduleStep]) -> None:
-        """Store the occurrences, and refund those that were not stored to the rate limits."""
+        """Store and dispatch the notifications of due schedules.
+
+        If a schedule's notifications are not stored, their charge to the rate limits is refunded.
+        """
         committed: Sequence[ScheduleStep] = ()
         try:
             committed = await self._store.commit(steps)

@@ -80,7 +80,7 @@ class AcknowledgementBatcher:
         )
 
     async def send(self, acknowledgement: Acknowledgement) -> None:
-        """Return once the settlement is written.
+        """Acknowledge or reject a message with the next batch, and wait until that is written to RabbitMQ.
 
         Raises:
             BrokerUnavailable: the channel is lost.
@@ -159,7 +159,10 @@ class _AbortableTransport(TransportFactory):
 
 
 class _Connection(aio_pika.Connection):
-    """A connection that is closed if opening fails. Otherwise garbage collection would try to close it."""
+    """A RabbitMQ connection that closes itself if connecting fails.
+
+    aio-pika would leave that clean-up to the garbage collector.
+    """
 
     async def connect(self, timeout: TimeoutType = None) -> None:  # noqa: ASYNC109 - as the library has it
         self.kwargs["transport_factory"] = _AbortableTransport()

@@ -109,7 +109,7 @@ class Publisher:
 async def _publish(channel: Channel, route: Destination, message: WireMessage) -> None:
     """Publish one message, and wait for the broker's confirmation.
 
-    The confirmation makes it needless to `wait` until the message is written to the socket.
+    It does not wait separately for the write to the socket, because the confirmation implies that write.
     """
     await channel.basic_publish(
         message.body,
@@ -122,8 +122,8 @@ async def _publish(channel: Channel, route: Destination, message: WireMessage) -
 
 
 def _is_queue_full(failure: BaseException) -> bool:
-    """Whether the queue is full, and the connection fine.
+    """Whether publishing failed because the queue is full, so that the connection can stay in use.
 
-    If a queue is missing, it must be declared again.
+    A missing queue does not count: it needs a new connection, which declares the queue again.
     """
     return isinstance(failure, DeliveryError) and not isinstance(failure, PublishError)

@@ -17,9 +17,10 @@ from tidings.kit.postgres.stores import SqlStore
 
 @dataclass(frozen=True, slots=True)
 class SessionRecord:
-    """A session: created with an API key (`secret` is its digest), or for a person with a role.
+    """A stored console session, opened either with an API key or by a person who has a `role`.
 
-    `person` is only shown; `owner` is the id under which their data is stored.
+    `secret` is the hash of that API key. `person` is a name for display. `owner` is the id under which the
+    data of the key or person is stored.
     """
 
     id: UUID

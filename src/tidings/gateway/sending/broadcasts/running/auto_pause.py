@@ -36,7 +36,7 @@ class AutoPauser:
         self._states = states
 
     async def pause_failing_broadcasts(self) -> None:
-        """Pause the broadcasts whose limit is exceeded."""
+        """Pause each broadcast whose share of failed notifications exceeds its `stop_if_refused_over`."""
         if not await self._database.fetchval(_ANY_WATCHED, limit=BACKGROUND_TIMEOUT):
             return
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
@@ -64,7 +64,12 @@ class AutoPauser:
 
 
 def _has_too_many_failures(refused: int, tried: int, share: float) -> bool:
-    """Whether to pause a broadcast: over `share` of its sends failed, and enough that it is not chance."""
+    """Whether to pause a broadcast, because over `share` of a sample of its sends have failed.
+
+    The sample is its first or latest 1,000 notifications. Of these, `tried` have an outcome, and `refused`
+    failed. The failures must exceed `share` of the full 1,000, or `share` of `tried`. The second case needs
+    at least 10 failures, to rule out chance.
+    """
     return refused > WATCHED * share or (refused >= MIN_REFUSED and refused > tried * share)
 
 

@@ -39,7 +39,10 @@ class BroadcastHalter:
     states: BroadcastStates
 
     async def cancel_waiting(self) -> bool:
-        """Cancel the waiting notifications of a broadcast; returns whether any broadcast was due."""
+        """Claim one paused or stopped broadcast, and cancel its unsent notifications.
+
+        Returns False if no broadcast needs this now.
+        """
         row = await self.database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
         if row is None:
             return False
