@@ -91,9 +91,9 @@ def still_unknown(lost: Refused, second: Refused) -> Refused:
 class Held:
     """The outcome of a message that must wait before a provider may be called. This uses up no attempt.
 
-    The cause is an open circuit breaker, a provider's used-up rate limit or quota, or the pacing of messages
-    to one destination. `after` is the minimum wait in seconds. `is_turn`: a rate limiter has reserved the
-    send time after that wait, so no jitter is added.
+    The cause is an open circuit breaker, a busy or unresponsive provider, a used-up rate limit or quota, or
+    the pacing of messages to one destination. `after` is the minimum wait in seconds. `is_turn`: a rate
+    limiter has reserved the send time after that wait, so no jitter is added.
     """
 
     reason: Reason

@@ -282,8 +282,8 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
     def _render_variant(self, form: _CompiledForm, field_name: str, variant: _SourceVariant) -> str:
         """Render one field of a template, such as the subject, with the source rewrites in `variant`.
 
-        If an operator meets a value imported from a spreadsheet (`Cell`), the field is rendered again with
-        the rewrite that supports such values.
+        If `+` on two numeric strings must return a value that is both text and number (a `Cell`), the field
+        is rendered again with support for such values.
         """
         try:
             return self.engine.render(
@@ -295,7 +295,10 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
     def _check_nulls(
         self, form: _CompiledForm, field_name: str, nulls: NullTracker, shown: str | None = None
     ) -> None:
-        """Render a field with null markers, and raise for the first null that it prints or cannot use."""
+        """Raise if a template field, such as the subject, prints a null variable or cannot use it.
+
+        To detect that, the field is rendered with a traceable marker in place of each null.
+        """
         marks = nulls.marked_variables(form.variables_read_by(field_name))
         if not marks:
             return

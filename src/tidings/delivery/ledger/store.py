@@ -336,7 +336,7 @@ class Ledger:
         """Detect data loss on each primary of a Redis cluster, and restore this worker's entries after it.
 
         The worker keeps a canary key on every primary, because its lease is stored on only one. Returns, for
-        each primary, the key under which workers announce that they are alive.
+        each primary, the marker key which tells gateways that it holds the ledger.
         """
         node_keys = list(await primaries_by_presence_key(cluster))
         canaries = [f"{key}:{self._owner}" for key in node_keys]

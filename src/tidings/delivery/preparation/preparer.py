@@ -78,7 +78,7 @@ class MessagePreparer(Generic[Content, Target]):
 
         It counts towards the user's frequency caps, unless `counts` is false. `contact` is used instead of
         the user's stored details. `looked_up` saves fetching those details if the caller just did. `is_begun`
-        means that an earlier attempt may have arrived, so a digest must not be replaced by a new one.
+        means that an earlier attempt may have arrived, so a digest is not rebuilt for muted events.
         """
         if message.expires_at is not None and message.expires_at <= at:
             trace.note(Step.EXPIRY, Verdict.STOPPED, f"at {format_time(message.expires_at)}")

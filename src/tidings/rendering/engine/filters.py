@@ -145,7 +145,10 @@ def babel_locale(tag: str) -> Locale:
 
 
 def _parse_datetime(value: object, zone: str | None) -> datetime:
-    """Parse an ISO 8601 or Unix time into `zone`. A time without an offset is UTC; a date has no zone."""
+    """Parse an ISO 8601 or Unix time, and convert it to `zone`.
+
+    A time without an offset is UTC. A date alone becomes midnight UTC and is not converted, so its day stays.
+    """
     wanted = _load_time_zone(zone) if zone is not None else None
     if isinstance(value, bool) or not isinstance(value, int | float | str):
         raise ValueError(f"{_short_repr(value)} is neither an ISO 8601 string nor seconds since 1970")  # noqa: TRY004 - a value that does not fit; TypeError is a filter used wrongly

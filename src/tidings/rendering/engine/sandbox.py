@@ -133,7 +133,7 @@ class Engine:
 
         Raises:
             EngineError: a value is missing or invalid, or a limit is exceeded.
-            WrappedValuesNeeded: the template must be compiled again with support for spreadsheet cells.
+            WrappedValuesNeeded: the template must be compiled again for values that are text and number.
         """
         self._budget.left = MAX_OUTPUT
         self._filters.set_locale(locale)

@@ -193,7 +193,7 @@ class Members(dict[str, Any]):
 
 
 def reads_method_names(source: str) -> bool:
-    """Whether a source reads a field that is named like a method."""
+    """Whether a template reads a field that is named like a dict method, such as `order.items`."""
     return any(_MEMBER.search(code) for _, code in tag_contents(source))
 
 

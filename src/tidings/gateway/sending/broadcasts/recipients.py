@@ -131,7 +131,7 @@ async def take_due(
     """Return a broadcast's next due recipients, and mark them as no longer due.
 
     Call it in the transaction that creates their notifications. `round_number` is stored with each recipient.
-    It identifies the broadcast's current period of sending, and grows with each pause.
+    It identifies the broadcast's current period of sending, and grows with each pause or edit.
     """
     await connection.execute(BY_KEY)
     return [DueRecipient(*row) for row in await connection.fetch(_TAKE, broadcast_id, limit, round_number)]

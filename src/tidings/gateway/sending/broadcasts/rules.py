@@ -151,7 +151,7 @@ def free_capacity(counts: Counts, *, in_quiet_hours: int, per_second: float) -> 
 
     `per_second` is the recent speed of the workers. The result is 0 if too many notifications wait for a
     retry, or for their recipients' quiet hours to end. `in_quiet_hours` counts the latter over all broadcasts
-    on the channel.
+    on the channel, and only stops a broadcast that has many of them.
     """
     own_in_quiet_hours = counts.get((Status.PARKED, Reason.QUIET_HOURS), 0)
     troubled = count_on_hold(counts) - own_in_quiet_hours

@@ -123,7 +123,11 @@ def _build_row(message: DeliveryMessage, event: asyncpg.Record, origin: DigestOr
 def _build_digest_message(
     template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.Record]
 ) -> DeliveryMessage:
-    """Build a digest's message from the values that its events share, otherwise from the newest event."""
+    """Build a digest's message from the notifications that it lists.
+
+    The locale and the email options come from the newest one. The sender variable and the From name are kept
+    only if all agree. The topic is their common prefix.
+    """
     messages = [decode_message(event["message"]) for event in listed]
     newest = messages[-1]
     last = listed[-1]

@@ -89,11 +89,10 @@ class PostgresConsumer:
                 return
 
     async def _claim_messages(self, session: ConsumerSession) -> float:
-        """Claim messages and start their handlers, once there are free slots for a whole list of `longest`.
+        """Claim messages and start their handlers; returns the seconds until the next poll.
 
-        This keeps the lists long, even if slots are freed one by one.
-
-        Returns the seconds until the next poll.
+        Nothing is claimed until there are free slots for a full batch. This keeps batches large, even if
+        slots are freed one by one.
         """
         free = (self._slots - session.held) // self.longest * self.longest
         if not free:
