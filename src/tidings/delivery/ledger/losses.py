@@ -89,7 +89,7 @@ class LedgerLossDetector:
         """Check whether a Redis primary may have lost ledger entries.
 
         Returns the latest time of a possible loss that no worker can restore from its memory, or None while
-        other workers may still be restoring their entries.
+        other workers may still be restoring their entries. If no loss is recorded, the time is in 1970.
         """
         primaries = await primaries_by_presence_key(self._redis)
         servers = {key: await _read_server_info(server) for key, server in primaries.items()}

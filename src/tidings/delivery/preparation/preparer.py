@@ -293,7 +293,10 @@ class MessagePreparer(Generic[Content, Target]):
         at: datetime,
         counts: bool,
     ) -> Suppressed | Retry | None:
-        """Check the user's frequency caps and the channel's limits. Returns None if none is exceeded."""
+        """Check the user's frequency caps and the channel's limits. Returns None if none is exceeded.
+
+        With `counts`, the message also counts towards them.
+        """
         contact = prepared.contact
         category = prepared.category
         cap = Verdict.SKIPPED

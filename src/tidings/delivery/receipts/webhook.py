@@ -124,7 +124,7 @@ def decode_json_array(body: bytes, kind: type[T]) -> list[T | None]:
 
 
 def time_from_unix(seconds: float) -> datetime:
-    """A provider's time in seconds since 1970. If its clock is ahead of ours, this is the current time."""
+    """Convert a provider's Unix time to a datetime. A future or invalid time becomes the current time."""
     try:
         return clamp_to_now(datetime.fromtimestamp(seconds, UTC))
     except (ValueError, OverflowError, OSError):

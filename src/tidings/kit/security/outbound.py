@@ -184,7 +184,7 @@ def exact_url(url: str) -> URL:
 
 
 class _CheckedResolver(AbstractResolver):
-    """Returns only the public addresses of a name. The connector connects to no others."""
+    """Resolves a host to its public addresses only. A `host:port` in `allow` is not checked."""
 
     def __init__(self, resolver: AbstractResolver, allow: frozenset[str]) -> None:
         self._resolver = resolver

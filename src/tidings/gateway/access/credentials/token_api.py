@@ -123,8 +123,8 @@ async def issue_access_token(
 ) -> Response[AccessToken]:
     """Exchanges an API key for a short-lived JWT (EdDSA), for places such as a browser.
 
-    The token cannot be renewed. For the inbox of a user, use `POST /v1/tokens/inbox` instead. If you forget
-    `recipient` on this route, the token gets all permissions of the API key.
+    The token cannot be renewed. For the inbox of a user, use `POST /v1/tokens/inbox` instead. On this route,
+    a request without `recipient` and without `scopes` gets all permissions of the API key.
     """
     return await _issue_token(data, request, token_exchange)
 

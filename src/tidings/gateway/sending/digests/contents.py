@@ -123,10 +123,10 @@ def _build_row(message: DeliveryMessage, event: asyncpg.Record, origin: DigestOr
 def _build_digest_message(
     template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.Record]
 ) -> DeliveryMessage:
-    """Build a digest's message from the notifications that it lists.
+    """Build a digest's message. `summary` covers all its notifications, and `listed` those that it shows.
 
-    The locale and the email options come from the newest one. The sender variable and the From name are kept
-    only if all agree. The topic is their common prefix.
+    The locale and the email options come from the newest one. The From name is kept only if all agree, and
+    the sender variable only if the listed ones agree. The topic is the common prefix of all topics.
     """
     messages = [decode_message(event["message"]) for event in listed]
     newest = messages[-1]

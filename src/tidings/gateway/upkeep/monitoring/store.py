@@ -36,7 +36,7 @@ class MonitoringStore(SqlStore):
     """Reads each metric with a single statement."""
 
     async def waits(self) -> list[Wait]:
-        """The longest wait of each priority among notifications that wait for their first attempt."""
+        """The longest current wait for a first attempt, for each channel and priority."""
         rows = await self._database.fetch(_WAITS, OLDEST, list(Priority))
         return [msgspec.convert(dict(row), Wait) for row in rows]
 
