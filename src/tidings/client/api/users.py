@@ -34,6 +34,7 @@ from tidings.contracts.users import (
     UserSearch,
 )
 from tidings.contracts.users.choices import Choices
+from tidings.contracts.users.merges import MergeResult, NewMerge
 
 UserName = UUID | str | int
 """A user's `id` or `external_id`."""
@@ -136,6 +137,16 @@ class PeopleClient(HttpClient):
     async def change(self, user_id: UserName, patch: UserPatch) -> User:
         """Change a user. Fields that you leave out do not change, None clears, `attributes` are merged."""
         return await self._http.repeatable(User, "PATCH", path_of(user_id), body=patch)
+
+    async def merge(self, user_id: UserName, from_user: UserName) -> MergeResult:
+        """Merge `from_user` into a user, whose details win. A merge cannot be undone."""
+        body = NewMerge(from_user=name_of(from_user))
+        return await self._http.repeatable(MergeResult, "POST", path_of(user_id, "merge"), body=body)
+
+    async def merge_dry_run(self, user_id: UserName, from_user: UserName) -> MergeResult:
+        """The result that `merge` would have. Nothing changes."""
+        body = NewMerge(from_user=name_of(from_user))
+        return await self._http.repeatable(MergeResult, "POST", path_of(user_id, "merge/dry-run"), body=body)
 
     async def erase(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
         """Erase all personal data of a user. The id stays, so past notifications can still be read.
