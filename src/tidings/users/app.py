@@ -31,6 +31,7 @@ from tidings.users.contacts.pause import confirm_after_pause
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
 from tidings.users.devices.store import DeviceStore, delete_old_removals
+from tidings.users.erasures.store import Eraser
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.workbooks import open_workbooks
 from tidings.users.opt_outs.store import OptOuts
@@ -113,6 +114,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     database.barrier,
                     database,
                     people,
+                    Eraser(database, forget, opt_outs),
                     mutes,
                     FollowerStore(database),
                     contacts,

@@ -11,6 +11,7 @@ from tidings.users.categories import api as categories
 from tidings.users.contacts import api as contacts
 from tidings.users.destinations import api as destinations
 from tidings.users.devices import api as devices
+from tidings.users.erasures import api as erasing
 from tidings.users.imports import api as imports
 from tidings.users.people import api as people
 from tidings.users.people import erasures, search, time_zone_changes
@@ -29,6 +30,7 @@ API = HttpApi(
     routes=[
         *search.routes,
         *people.routes,
+        *erasing.routes,
         *erasures.routes,
         *time_zone_changes.routes,
         *imports.routes,

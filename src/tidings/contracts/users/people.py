@@ -104,6 +104,7 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     destinations: list[SealedDestination] = []
     mutes: list[StoredMute] = []
     taken_over_at: datetime | None = None
+    last_notifications: list[UUID] | UnsetType = UNSET
 
     def was_taken_over_after(self, notification_id: UUID, channel: Channel) -> bool:
         """Whether a notification would reach the inbox, devices or destinations of a later external id."""

@@ -13,7 +13,7 @@ from litestar.params import FromPath, JSONBody, PathParameter, QueryParameter
 
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch, Users
 from tidings.kit.errors import invalid_field
-from tidings.kit.http.examples import WithoutBody, example_of
+from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, requires
@@ -41,9 +41,6 @@ UserInPath = Annotated[
     ),
 ]
 ExternalIdInPath = Annotated[str, PathParameter(min_length=1, max_length=200)]
-MAX_LINKS = 20
-"""Proxies reject a response whose headers have more than a few KiB."""
-
 IncludePaired = Annotated[bool, QueryParameter(description="Also cover the users in `paired_with`")]
 Text = Annotated[str | None, QueryParameter(max_length=254)]
 Moment = Annotated[datetime | None, QueryParameter(description="A time with a UTC offset (RFC 3339)")]
@@ -189,38 +186,6 @@ async def change_user(
     return shown_to(request.user, user, data)
 
 
-@routes.delete(
-    "/{user_id:str}", summary="Erase a user", operation_class=WithoutBody, errors={404: UNKNOWN_USER}
-)
-async def erase_user(
-    user_id: UserInPath, store: Store, request: AuthenticatedRequest, *, include_paired: IncludePaired = False
-) -> Response[None]:
-    """Erases all personal data immediately.
-
-    The id remains, so that past notifications can still be read. The `external_id` can be used again. The
-    suppression list does not change. The header `Link` names up to 20 paired or related users who remain.
-    """
-    return await _erase(await store.named(user_id), store, request, include_paired=include_paired)
-
-
-@routes.delete(
-    "/external/{external_id:str}",
-    summary="Erase a user by your own id",
-    operation_class=WithoutBody,
-    errors={404: UNKNOWN_USER},
-)
-async def erase_external_user(
-    external_id: FromPath[str],
-    store: Store,
-    request: AuthenticatedRequest,
-    *,
-    include_paired: IncludePaired = False,
-) -> Response[None]:
-    """Erases the user with this `external_id`, like `DELETE /v1/users/{user_id}`. The id is then unknown."""
-    user_id = await store.named(external_id, only_external=True)
-    return await _erase(user_id, store, request, include_paired=include_paired)
-
-
 @routes.get(
     "/{user_id:str}/export",
     summary="Export a user's data",
@@ -239,14 +204,6 @@ async def export_user(
     if not include_paired:
         return export
     return msgspec.structs.replace(export, paired=[await export_of(one) for one in export.user.paired_with])
-
-
-async def _erase(
-    user_id: UUID, store: UserStore, request: AuthenticatedRequest, *, include_paired: bool
-) -> Response[None]:
-    left = await store.erase_user(user_id, actor=request.user.owner, include_paired=include_paired)
-    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in left[:MAX_LINKS])
-    return Response(None, headers={"Link": links} if links else {})
 
 
 def _cursor_after(last: User) -> str:

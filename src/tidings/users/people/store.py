@@ -5,9 +5,8 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from hashlib import sha256
-from itertools import chain
 from typing import Any
-from uuid import UUID, uuid4
+from uuid import UUID
 
 import asyncpg
 import msgspec
@@ -23,15 +22,14 @@ from tidings.kit.errors import Conflict, FieldFault, Gone, invalid_fields
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now, uuid_of
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
-from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, TEXT_FIELDS, is_address
+from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, is_address
 from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
-from tidings.users.pairs import PAIRED, paired_with, related_to
+from tidings.users.pairs import PAIRED, related_to
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
-from tidings.users.people.erasures import ADD_ERASURE, IN_ORDER
-from tidings.users.people.identities import LOCK, attach_ids, find_ids, find_users, taken_ids
+from tidings.users.people.identities import attach_ids, find_ids, find_users, taken_ids
 from tidings.users.people.inherited import details_of, unmark_inherited, with_inherited
-from tidings.users.people.placeholders import end_placeholders, settle_placeholders
+from tidings.users.people.placeholders import settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, merged, outgrows_limit
 from tidings.users.people.set_times import details_in, note_set_times
 from tidings.users.people.takeovers import TAKEOVER_SECONDS, Takeovers
@@ -79,16 +77,6 @@ _LOCK_KNOWN = "select * from users where external_id = $1 for no key update"
 
 UPDATE_USER = f"update users set {_SET_FIELDS} where id = $1"
 
-ERASE_USER = f"""
-    update users set
-        {", ".join(f"{name} = null" for name in TEXT_FIELDS)},
-        attributes = '{{}}', preferences = '{{}}', inherited_details = null, matched_address_sha256 = null,
-        erased_at = now(), updated_at = now()
-    where id = $1
-"""
-ERASE_DEVICES = "delete from push_tokens where user_id = $1"
-ERASE_REMOVED_DEVICES = "delete from removed_push_tokens where user_id = $1"
-
 SELECT_PAGE = f"select {_USER} from users where {{}} order by created_at desc, id desc limit $1"
 
 SELECT_REMOVED_DEVICES = """
@@ -110,18 +98,8 @@ SELECT_LISTS = """
     where user_id = $1 order by audiences.id
 """
 _MUTES = f"select {mutes_as_json()} from users where id = $1"
-_COPY_MUTES = """
-    insert into mutes select id, topic, category, channel from mutes, users
-    where user_id = $1 and id = any($2) and erased_at is null on conflict do nothing
-"""
 _FORMER_ADDRESSES = "select coalesce(former_addresses, '{}') from users where id = $1"
 _IS_ERASED = "select erased_at is not null from users where id = $1"
-_EXTERNAL_ID = "select external_id from users where id = $1"
-_FILTERS_WITH_ID = """
-    select id, filter from audiences where strpos(filter::text, to_json($1::text)::text) > 0
-    order by id for update
-"""
-_CHANGE_FILTER = "update audiences set filter = $2 where id = $1"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -318,35 +296,6 @@ class UserStore:
         await self.forget(connection, [user_id])
         return await self._read(connection, user_id)
 
-    async def erase_user(self, user_id: UUID, *, actor: str, include_paired: bool = False) -> list[UUID]:
-        """Erase all personal data, and keep the id with `erased_at`; returns paired and related users.
-
-        Only those who remain are returned. Repeating it is harmless. The suppression list keeps the address,
-        and opt-outs keep its digest, so that nothing is sent to the address if it is imported again.
-        """
-        async with self.database.transaction() as connection:
-            others = await paired_with(connection, user_id) if include_paired else []
-            rows = await connection.fetch(LOCK, [user_id, *others])
-            # Read again, because another external id may have taken over a user before the lock.
-            paired, related = await paired_with(connection, user_id), await related_to(connection, user_id)
-            erased = [row["id"] for row in rows if row["id"] in {user_id, *paired}]
-            # The mutes of an address stay with the external ids that have it.
-            alone = [row["id"] for row in rows if row["id"] in erased and row["external_id"] is None]
-            heirs = {one: await paired_with(connection, one) for one in alone}
-            for one in erased:
-                await self.opt_outs.outlive(connection, one)
-                await _remove_from_filters(connection, one)
-                await end_placeholders(connection, [one])
-                for statement in (ERASE_USER, ERASE_DEVICES, ERASE_REMOVED_DEVICES):
-                    await connection.execute(statement, one)
-                await record(connection, actor, "user.erased", str(one))
-            await self.forget(connection, [*erased, *paired, *chain.from_iterable(heirs.values())])
-            # The lock keeps the numbers of erasures in order, and no heir is being erased at the same time.
-            await connection.execute(IN_ORDER)
-            await connection.executemany(_COPY_MUTES, heirs.items())
-            await connection.executemany(ADD_ERASURE, [(one,) for one in erased])  # last before the commit
-        return [one for one in (*paired, *related) if one not in erased]
-
     async def export_user(self, user_id: UUID, *, with_replies: bool = True) -> UserExport:
         """All data about a user.
 
@@ -430,26 +379,3 @@ def _taken(external_id: str | None) -> Conflict:
     return Conflict(
         f"Another user already has the external id {external_id!r}", code="external_id_taken", errors=[fault]
     )
-
-
-async def _remove_from_filters(connection: Connection, user_id: UUID) -> None:
-    """Replace the user's external id in the filters of audiences with an unused one, so they stay valid."""
-    external_id = await connection.fetchval(_EXTERNAL_ID, user_id)
-    if external_id is None:
-        return
-    unused = f"erased-{uuid4().hex}"
-    for row in await connection.fetch(_FILTERS_WITH_ID, external_id):
-        await connection.execute(_CHANGE_FILTER, row["id"], _replaced(row["filter"], external_id, unused))
-
-
-def _replaced(part: object, old: str, new: str, *, is_value: bool = False) -> object:
-    match part:
-        case dict():
-            compares = part.get("field") == "external_id"
-            return {
-                name: _replaced(one, old, new, is_value=compares and name != "field")
-                for name, one in part.items()
-            }
-        case list():
-            return [_replaced(one, old, new, is_value=is_value) for one in part]
-    return new if is_value and part == old else part

@@ -1,0 +1,29 @@
+"""Requests to erase a person, immediately or after a last notification."""
+
+from datetime import datetime
+from typing import Annotated
+from uuid import UUID
+
+from msgspec import Meta
+
+from tidings.contracts.base import Incoming, Outgoing
+from tidings.contracts.users.fields import ExternalId
+
+MAX_ADDRESSES = 20
+
+
+class NewErasure(Incoming, frozen=True, kw_only=True):
+    """The person to erase: an account, the guests at some addresses, or both."""
+
+    external_id: ExternalId | None = None
+    addresses: Annotated[
+        list[Annotated[str, Meta(min_length=1, max_length=500)]], Meta(max_length=MAX_ADDRESSES)
+    ] = []
+    after: UUID | None = None
+
+
+class ErasureResult(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
+    """The users whom an erasure covers. `erase_by` is only present while it waits for a notification."""
+
+    erased: list[UUID]
+    erase_by: datetime | None = None

@@ -1,0 +1,1 @@
+"""Erases users, immediately or after a last notification."""
