@@ -53,10 +53,19 @@ async def show(*, audience_id: str, as_json: bool, client: Tidings) -> None:
     metavar="JSON",
     help='Conditions, such as \'{"field": "locale", "is": "de"}\'. Without a filter, the audience is a list.',
 )
+@click.option(
+    "--category",
+    metavar="ID",
+    help="Category that members subscribe to. An empty text clears it. [default: no change]",
+)
 @with_client(Tidings)
-async def put(*, audience_id: str, name: str, conditions: str | None, client: Tidings) -> None:
+async def put(
+    *, audience_id: str, name: str, conditions: str | None, category: str | None, client: Tidings
+) -> None:
     """Add or replace an audience."""
     new = NewAudience(name=name, filter=None if conditions is None else _filter(conditions))
+    if category is not None:
+        new = msgspec.structs.replace(new, category=category or None)
     show_list([await client.audiences.put(audience_id, new)])
     if new.filter is not None:
         # The audience is stored, even if the API key cannot read users.
@@ -122,10 +131,13 @@ def _filter(text: str) -> dict[str, Any]:
 
 
 def show_list(audiences: Sequence[Audience]) -> None:
-    rows = [
-        (one.id, one.name, "- (a list)" if one.filter is None else _json(one.filter)) for one in audiences
-    ]
-    table([("ID", "NAME", "FILTER"), *rows])
+    table([("ID", "NAME", "FILTER"), *((one.id, one.name, _describe_filter(one)) for one in audiences)])
+
+
+def _describe_filter(audience: Audience) -> str:
+    if audience.filter is not None:
+        return _json(audience.filter)
+    return f"- (a list in the category {audience.category})" if audience.category else "- (a list)"
 
 
 def show_audience(preview: FilterPreview) -> None:

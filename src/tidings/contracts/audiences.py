@@ -3,9 +3,9 @@
 from typing import Annotated, Any, Final
 from uuid import UUID
 
-from msgspec import Meta
+from msgspec import UNSET, Meta, UnsetType
 
-from tidings.contracts.base import Incoming, Outgoing
+from tidings.contracts.base import Incoming, Outgoing, Slug
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import User
 from tidings.contracts.users.fields import OR_NUMBER
@@ -33,6 +33,7 @@ class NewAudience(Incoming, frozen=True, kw_only=True):
 
     name: AudienceName
     filter: Filter | None = None
+    category: Slug | UnsetType | None = UNSET
 
 
 class Audience(Outgoing, frozen=True, kw_only=True):
@@ -41,6 +42,7 @@ class Audience(Outgoing, frozen=True, kw_only=True):
     id: str
     name: str
     filter: dict[str, Any] | None = None
+    category: str | UnsetType = UNSET
 
 
 class Audiences(Outgoing, frozen=True, kw_only=True):

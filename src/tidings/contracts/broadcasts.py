@@ -6,7 +6,7 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Final, Literal
 from uuid import UUID
 
-from msgspec import Meta
+from msgspec import UNSET, Meta, UnsetType
 
 from tidings.contracts.base import Incoming, Outgoing, Slug
 from tidings.contracts.codes import Channel, Status
@@ -173,6 +173,10 @@ class NewBroadcast(Incoming, frozen=True, kw_only=True):
             "the category is right"
         ),
     ] = False
+    skip_one_off: Annotated[
+        bool,
+        Meta(description="Leave out one-off recipients: guests whom only sends to their address have stored"),
+    ] = False
     dry_run: bool = False
 
 
@@ -197,6 +201,7 @@ class BroadcastPlan(Outgoing, frozen=True, kw_only=True):
     skipped: dict[str, int]
     exact: bool
     lacking: dict[str, int] = {}
+    one_off: int | UnsetType = UNSET
     warnings: list[RequestWarning] = []
 
 
@@ -287,6 +292,7 @@ class Broadcast(Outgoing, frozen=True, kw_only=True):
     warm_up: WarmUp | None = None
     time_zone: str | None = None
     once_per: OncePer = OncePer.ADDRESS
+    skip_one_off: bool | UnsetType = UNSET
     stop_if_refused_over: float = 0.05
     progress: BroadcastProgress
     sandbox: bool = False

@@ -119,12 +119,15 @@ _OPTIONS: Final = [
         show_default=True,
         help="Whether users who share an address get one notification together, or one each.",
     ),
+    click.option(
+        "--skip-one-off", is_flag=True, help="Leave out guests whom only sends to their address have stored."
+    ),
     confirm_option,
     options.request_id_option,
 ]
 _OF_BROADCAST: Final = (
     *("audience", "name", "send_at", "send_at_local", "late", "per_second"),
-    *("time_zone", "once_per", "confirm_required", "request_id"),
+    *("time_zone", "once_per", "skip_one_off", "confirm_required", "request_id"),
 )
 broadcast_options = wanted_options(_OPTIONS, _broadcast)
 """Gives a command `wanted`, the `NewBroadcast` from its options."""

@@ -87,7 +87,7 @@ async def list_audiences(audience_store: Store, cursor: Cursor = None, limit: Pa
     errors={
         409: "`too_many_audiences`, `other_kind_of_audience` or `built_in_audience`",
         413: TOO_LARGE,
-        422: INVALID,
+        422: f"`unknown_category` or {INVALID}",
     },
 )
 async def put_audience(

@@ -22,8 +22,10 @@ from tidings.users.audiences.filters.sql import Definition, Selection, selection
 AUDIENCE = Resource("audience", code="unknown_audience")
 
 _ALL_USERS: dict[str, object] = {"all": []}
-_PAGE = "select id, name, filter from audiences where $1::text is null or id > $1 order by id limit $2"
-_READ = "select id, name, filter from audiences where id = $1"
+_PAGE = """
+    select id, name, filter, category from audiences where $1::text is null or id > $1 order by id limit $2
+"""
+_READ = "select id, name, filter, category from audiences where id = $1"
 _READ_SOME = "select id, number, filter from audiences where id = any($1)"
 _READ_ALL = "select id, number, filter from audiences"
 _BROADCASTS = "select broadcast_id from broadcast_lists where broadcast_id = any($1::uuid[]) for key share"
@@ -31,10 +33,12 @@ _LISTS = "select number from audiences where number = any($1)"
 # Readers do not wait for this lock. A second writer waits, so that it sees the changes of the first one.
 _ONE_WRITER = "lock table audiences in share row exclusive mode"
 _PUT = """
-    insert into audiences (id, name, filter) values ($1, $2, $3)
-    on conflict (id) do update set name = excluded.name, filter = excluded.filter
-    returning id, name, filter
+    insert into audiences (id, name, filter, category) values ($1, $2, $3, $4)
+    on conflict (id) do update set name = excluded.name, filter = excluded.filter,
+        category = case when $5 then audiences.category else excluded.category end
+    returning id, name, filter, category
 """
+_CATEGORY_EXISTS = "select true from categories where id = $1"
 _REMOVE = "delete from audiences where id = $1 returning number, filter"
 _EMPTY_LATER = "insert into deleted_audiences (number) values ($1)"
 
@@ -73,7 +77,7 @@ class AudienceStore(SqlStore):
 
         Raises:
             Conflict: `too_many_audiences`, `other_kind_of_audience` or `built_in_audience`.
-            Unprocessable: the filter is not valid.
+            Unprocessable: the filter is not valid, or `unknown_category`.
         """
         node = _node(new.filter)
         if audience_id == EVERYONE and new.filter != _ALL_USERS:
@@ -90,11 +94,17 @@ class AudienceStore(SqlStore):
             if node is not None:
                 check_references(audience_id, node, known)
                 await _check_broadcasts(connection, node)
-            (row,) = await connection.fetch(_PUT, audience_id, new.name, new.filter)
+            category = new.category or None
+            await _check_category(connection, category)
+            keeps_category = new.category is msgspec.UNSET
+            (row,) = await connection.fetch(_PUT, audience_id, new.name, new.filter, category, keeps_category)
             action = "audience.created" if is_new else "audience.replaced"
             # Only the fields, because the values in a filter may be about people.
             fields = [] if node is None else sorted({one.written["field"] for one in conditions_in(node)})
-            await record(connection, actor, action, audience_id, {"name": new.name, "fields": fields})
+            detail: dict[str, object] = {"name": new.name, "fields": fields}
+            if not keeps_category:
+                detail["category"] = category
+            await record(connection, actor, action, audience_id, detail)
         return _audience(row), is_new
 
     async def remove(self, audience_id: str, *, actor: str) -> None:
@@ -189,6 +199,12 @@ async def _snapshot(connection: Connection, names: Collection[str]) -> dict[str,
     return found
 
 
+async def _check_category(connection: Connection, category: str | None) -> None:
+    if category and not await connection.fetchval(_CATEGORY_EXISTS, category):
+        message = f"There is no category {category}. Add it with PUT /v1/categories/{category}"
+        raise invalid_field("$.category", message, code="unknown_category")
+
+
 async def _check_broadcasts(connection: Connection, node: Node) -> None:
     """The gateway has sent the first users of each broadcast that it knows."""
     paths = {named: one.path for one in conditions_in(node) for named in one.broadcasts}
@@ -211,7 +227,7 @@ def _built_in() -> Conflict:
 
 
 def _audience(row: asyncpg.Record) -> Audience:
-    return msgspec.convert(dict(row), Audience)
+    return msgspec.convert({name: value for name, value in row.items() if value is not None}, Audience)
 
 
 def _other_kind(audience_id: str, *, was_list: bool) -> Conflict:

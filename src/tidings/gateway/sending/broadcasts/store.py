@@ -172,6 +172,7 @@ def _broadcast_from_row(row: _BroadcastRow, counts: Counts) -> Broadcast:
         warm_up=request.warm_up,
         time_zone=request.time_zone,
         once_per=request.once_per,
+        skip_one_off=request.skip_one_off or msgspec.UNSET,
         stop_if_refused_over=request.stop_if_refused_over,
         progress=progress,
         sandbox=row.sandbox,

@@ -29,6 +29,7 @@ class Field(StrEnum):
     HAS = "has"
     AUDIENCE = "audience"
     BROADCAST = "broadcast"
+    ONE_OFF = "one_off"
     ATTRIBUTES = "attributes."
 
 

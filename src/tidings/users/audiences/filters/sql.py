@@ -13,6 +13,7 @@ from tidings.contracts.codes import Channel
 from tidings.kit.ids import now
 from tidings.users.audiences.filters.attributes import Attribute
 from tidings.users.audiences.filters.nodes import Condition, Field, Group, Node, Not, Operator
+from tidings.users.origins import IS_ONE_OFF
 from tidings.users.validation import DOMAIN
 
 # `offset 0` keeps PostgreSQL from reading the whole table into memory for each slice of users.
@@ -148,6 +149,8 @@ class _Compiler:
         return " or ".join(map(self._audience, condition.value))
 
     def _column(self, condition: Condition) -> str:
+        if condition.field is Field.ONE_OFF:
+            return IS_ONE_OFF if condition.value else f"not {IS_ONE_OFF}"
         column = f"users.{condition.field}"
         if condition.operator is Operator.EXISTS:
             return f"{column} is {'not ' if condition.value else ''}null"

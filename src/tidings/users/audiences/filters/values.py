@@ -40,6 +40,7 @@ OPERATORS: Final[Mapping[Field, tuple[Operator, ...]]] = {
     Field.HAS: _EQUAL,
     Field.AUDIENCE: _EQUAL,
     Field.BROADCAST: _EQUAL,
+    Field.ONE_OFF: (Operator.IS,),
     Field.ATTRIBUTES: (*_EQUAL, *_ORDER, Operator.EXISTS),
 }
 
@@ -66,10 +67,10 @@ def value_of(field: Field, operator: Operator, written: Json) -> Json:
     Raises:
         ValueError: the value is not valid; the message is for the caller.
     """
+    if operator is Operator.EXISTS or field is Field.ONE_OFF:
+        _require(isinstance(written, bool), "Write true or false")
+        return written
     match operator:
-        case Operator.EXISTS:
-            _require(isinstance(written, bool), "Write true or false")
-            return written
         case Operator.BEFORE_DAYS | Operator.AFTER_DAYS:
             message = f"Write a whole number of days, such as 30, up to {MAX_DAYS:,}"
             _require(type(written) is int and abs(written) <= MAX_DAYS, message)
