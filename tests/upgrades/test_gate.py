@@ -17,7 +17,7 @@ from support.serving import service_process
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 from tidings.intake.settings import IntakeSettings
-from tidings.kit.diagnosis.releases import UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, UpgradeGate
 from tidings.kit.diagnosis.reports import ProcessReport, process_reports
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
@@ -154,7 +154,7 @@ async def test_gate_stays_closed_while_redis_hangs_once(valkey):
 
         async def is_closed():
             await gate.refresh()
-            return gate.is_closed
+            return gate.is_closed_for(FORMAT_OF_1_0)
 
         await eventually(is_closed)
         with valkey.hanging():

@@ -25,7 +25,7 @@ from tidings.email.mime.builder import headers_of
 from tidings.email.mime.entities import as_read
 from tidings.email.providers.sandbox import is_magic
 from tidings.email.senders.sender import EmailSender, SenderLookup
-from tidings.kit.diagnosis.releases import UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, UpgradeGate
 from tidings.rendering.bounded import BoundedRenderer
 
 
@@ -116,7 +116,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         # The sandbox sends nothing, and would report the events of the notification again for each copy.
         is_separate = is_personal and not outbound.message.sandbox and not is_magic(outbound.target)
         # Workers of release 0.1 can neither continue such copies nor read their bounces.
-        is_separate = is_separate and not self.upgrade_gate.is_closed
+        is_separate = is_separate and not self.upgrade_gate.is_closed_for(FORMAT_OF_1_0)
         copies: dict[str, OutboundEmail | Failed] = {}
         apart = []
         for key, address in parts.copies.items():

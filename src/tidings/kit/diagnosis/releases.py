@@ -7,11 +7,16 @@ from typing import Final
 import structlog
 from redis.asyncio import Redis
 
-from tidings.kit.diagnosis.reports import process_reports
+from tidings.kit.diagnosis.reports import DATA_FORMAT, process_reports
 from tidings.kit.errors import Unavailable
 from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.servers import UNREACHABLE
+
+FORMAT_OF_1_0: Final = 5
+"""The data format of release 1.0."""
+FORMAT_WITH_MERGES: Final = 6
+"""The first data format with merges, confirmed addresses and pending erasures."""
 
 POLL_SECONDS: Final = 2.0
 OUTAGE_POLLS: Final = 3
@@ -26,11 +31,15 @@ class UpgradeGate:
     def __init__(self, redis: Redis | None) -> None:
         self._redis = redis
         self._failed_polls = 0
-        self.is_closed = False
+        self._oldest_format = DATA_FORMAT
 
-    def require(self, feature: str) -> None:
-        """Raise `Unavailable` while a process runs that lacks the feature."""
-        if self.is_closed:
+    def is_closed_for(self, data_format: int) -> bool:
+        """Whether a process runs that lacks the features of this data format."""
+        return self._oldest_format < data_format
+
+    def require(self, feature: str, *, since: int) -> None:
+        """Raise `Unavailable` while a process lacks a feature, which came with the data format `since`."""
+        if self.is_closed_for(since):
             raise upgrade_in_progress(feature)
 
     async def refresh(self) -> None:
@@ -47,10 +56,11 @@ class UpgradeGate:
             if self._failed_polls < OUTAGE_POLLS:
                 return
             reports = []
-        earlier = [one.name for one in reports if one.is_of_earlier_release]
-        if bool(earlier) != self.is_closed:
-            log.info("new_features_wait" if earlier else "new_features_work", earlier_processes=earlier)
-        self.is_closed = bool(earlier)
+        earlier = {one.name: one.data_format for one in reports if one.is_of_earlier_release}
+        oldest_format = min(earlier.values(), default=DATA_FORMAT)
+        if oldest_format != self._oldest_format:
+            log.info("new_features_wait" if earlier else "new_features_work", earlier_processes=list(earlier))
+        self._oldest_format = oldest_format
 
 
 def upgrade_in_progress(feature: str) -> Unavailable:

@@ -28,7 +28,7 @@ FAILURE_KEPT_SECONDS = 600
 """How long the reason of a failed start is kept: the next start may come minutes later."""
 MAX_FINDINGS = 20
 MAX_CHARS = 500
-DATA_FORMAT = 5
+DATA_FORMAT = 6
 """The format of stored data and messages. Raise it if a feature needs new processes everywhere."""
 OPTIONAL_SETTINGS = ("email_sender", "gateway_url")
 """Settings that a service only needs beside certain others."""

@@ -15,7 +15,7 @@ from tidings.gateway.access.credentials.management import check_grantable_scopes
 from tidings.gateway.access.credentials.recipient_tokens import RecipientClaimsBuilder, recipient_warnings
 from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, DigestSealer, digest_of
 from tidings.gateway.access.credentials.signing_keys import SigningKeys
-from tidings.kit.diagnosis.releases import UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, UpgradeGate
 from tidings.kit.errors import Forbidden, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
@@ -150,7 +150,7 @@ async def issue_inbox_token(
     The API key needs the scopes `notifications:read` and `notifications:write`, and for `preferences` also
     `users:write`.
     """
-    upgrade_gate.require("`/v1/tokens/inbox`")
+    upgrade_gate.require("`/v1/tokens/inbox`", since=FORMAT_OF_1_0)
     return await _issue_token(NewAccessToken(**structs.asdict(data)), request, token_exchange)
 
 

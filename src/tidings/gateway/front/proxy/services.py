@@ -21,7 +21,7 @@ from tidings.gateway.history.search.user_ids import UserIdResolver
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.removals.worker import RemovalCanceller
 from tidings.gateway.sending.schedules.planner import SchedulePlanner
-from tidings.kit.diagnosis.releases import UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, UpgradeGate
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.http.callers import until_caller_leaves
 from tidings.kit.http.durability import FORWARDS
@@ -110,14 +110,16 @@ def _forwarding_route(name: str) -> HTTPRouteHandler:
         upgrade_gate: NamedDependency[UpgradeGate],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
-        if upgrade_gate.is_closed and request.query_params.get("include_paired", "").lower() in {"true", "1"}:
-            upgrade_gate.require("`include_paired`")  # it would be ignored, even in an erasure
+        if request.query_params.get("include_paired", "").lower() in {"true", "1"}:
+            upgrade_gate.require("`include_paired`", since=FORMAT_OF_1_0)
         await forwarded_changes.check(name, request)
         path = await _resolve_inbox_path(request.scope["raw_path"].decode("ascii"), user_ids)
         call = forwarder.forward(request, _forwarding_policy(request, path.removeprefix("/v1"), tokens))
         response = await (until_caller_leaves(call) if _IMPORT.fullmatch(path) else call)
-        if upgrade_gate.is_closed and await _is_external_id_unsupported(path, response.status_code, user_ids):
-            upgrade_gate.require("own ids in this path")
+        if upgrade_gate.is_closed_for(FORMAT_OF_1_0) and await _is_external_id_unsupported(
+            path, response.status_code, user_ids
+        ):
+            upgrade_gate.require("own ids in this path", since=FORMAT_OF_1_0)
         if request.method == "DELETE":
             await cancel_fallback(unquote(path), response.status_code, request.user, search_store, canceller)
         response = await cancel_for_removed(request, response, removals)

@@ -23,7 +23,7 @@ from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.diagnosis.releases import UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, UpgradeGate
 from tidings.kit.errors import FieldFault, Forbidden, Unprocessable, invalid_field, invalid_fields
 from tidings.kit.ids import id_text, may_be_ours, normalize_id, uuid_of
 from tidings.kit.security.auth import Principal
@@ -202,7 +202,7 @@ class RecipientFinder:
         wanted = WantedRecipient(to=Recipient(external_id=name), actor=caller.owner)
         found = await self._users.recipients.find(wanted, dry_run=dry_run)
         if found.user_id:
-            self.gate.require("own ids in place of ours")
+            self.gate.require("own ids in place of ours", since=FORMAT_OF_1_0)
         return id_text(found.user_id) if found.user_id and not await self._erased_ids([name]) else None
 
     async def _erased_ids(self, names: Iterable[str]) -> set[str]:

@@ -44,6 +44,7 @@ from tidings.gateway.sending.accept.warnings import (
 from tidings.gateway.sending.digests.holding import DigestPolicy, DigestScheduler, has_only_sender
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.fair_queuing import FairSemaphore
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
@@ -133,8 +134,10 @@ class RequestResolver:
             Forbidden: the caller may not store the recipient, or not use the sender.
             Unavailable: only the user service or the template service has the data, and it is not responding.
         """
-        if self.recipients.gate.is_closed and (request.written_at or isinstance(request, ToFollowers)):
-            self.recipients.gate.require("`written_at`" if request.written_at else "`followers` in `to`")
+        if request.written_at:
+            self.recipients.gate.require("`written_at`", since=FORMAT_OF_1_0)
+        if isinstance(request, ToFollowers):
+            self.recipients.gate.require("`followers` in `to`", since=FORMAT_OF_1_0)
         request = request.with_content_channel()
         version = None
         if request.channel is None and request.template_id is not None:
