@@ -1,6 +1,16 @@
 """Warnings in the responses to requests that were accepted."""
 
+import json
+from collections.abc import Iterable
+from typing import Final
+
+import msgspec
+
 from tidings.contracts.base import Outgoing
+
+WARNING_HEADER: Final = "Tidings-Warning"
+MAX_WARNING_BYTES: Final = 2_000
+"""Some proxies allow only 4 KiB for all headers of a response."""
 
 
 class RequestWarning(Outgoing, frozen=True, kw_only=True):
@@ -12,3 +22,19 @@ class RequestWarning(Outgoing, frozen=True, kw_only=True):
     code: str
     field: str
     message: str
+
+
+def warning_headers(warnings: Iterable[RequestWarning]) -> dict[str, str]:
+    """The header with as many warnings as fit, as a JSON list in ASCII. Without warnings, there is none.
+
+    Proxies and clients log the header, so the warnings must contain no personal data.
+    """
+    headers = {}
+    listed = []
+    for warning in warnings:
+        listed.append(msgspec.to_builtins(warning))
+        value = json.dumps(listed)
+        if len(value) > MAX_WARNING_BYTES:
+            break
+        headers[WARNING_HEADER] = value
+    return headers

@@ -83,6 +83,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         centre = PreferenceCentre(
             settings.service_secrets,
             people=people,
+            contacts=contacts,
             preferences=preferences,
             mute_store=mutes,
             categories=categories,

@@ -10,6 +10,7 @@ from tidings.contracts.quiet_hours import end_of_quiet
 from tidings.contracts.senders import SenderChoice, choose_sender
 from tidings.contracts.tracing import NO_CATEGORY, Trace
 from tidings.contracts.users import Category, Contact, SuppressionReason
+from tidings.contracts.users.consent import Obstacle, ObstacleReason, find_refusal
 from tidings.delivery.outcome import Expired, Outcome, Retry, Suppressed
 from tidings.kit.formats.datetimes import format_time
 
@@ -20,6 +21,13 @@ _SKIPPED_IF_REQUIRED = [
     Decision(step, Verdict.SKIPPED, REQUIRED)
     for step in (Step.CHANNEL_PREFERENCE, Step.CATEGORY_PREFERENCE, Step.QUIET_HOURS)
 ]
+_REASONS: dict[str, Reason] = {
+    **{listed.value: Reason.ADDRESS_SUPPRESSED for listed in SuppressionReason},
+    ObstacleReason.CHANNEL_SWITCHED_OFF: Reason.CHANNEL_SWITCHED_OFF,
+    ObstacleReason.SENDER_SWITCHED_OFF: Reason.CHANNEL_SWITCHED_OFF,
+    ObstacleReason.CATEGORY_SWITCHED_OFF: Reason.CATEGORY_SWITCHED_OFF,
+    ObstacleReason.TOPIC_MUTED: Reason.TOPIC_MUTED,
+}
 
 
 class PlaceholderCategory(Category, frozen=True, kw_only=True):
@@ -47,68 +55,60 @@ def check_consent(
 ) -> Outcome | None:
     """Check the suppression list, preferences and quiet hours. Returns None if the message may be sent now.
 
-    A category that recipients cannot turn off ignores preferences, mutes and an unsubscription. It is also
-    sent in quiet hours, like critical messages. A dead address or a complaint stops everything. So does the
-    reply STOP, because providers and carriers then block the number anyway.
+    A category that recipients cannot turn off is also sent in quiet hours, like critical messages.
     """
     if contact.was_taken_over_after(message.notification_id, channel):
         text = "The notification was accepted before an external id took over the user"
         trace.note(Step.ADDRESS, Verdict.STOPPED, "an external id has taken over the user")
         return Suppressed(Reason.USER_TAKEN_OVER, text)
-    unknown = f". {NO_CATEGORY}{category.id}" if isinstance(category, PlaceholderCategory) else ""
-    if listed := _check_suppression_list(contact, category, channel, trace):
-        why = f"{listed}{unknown}" if listed is SuppressionReason.UNSUBSCRIBE else listed
-        return Suppressed(Reason.ADDRESS_SUPPRESSED, f"The address is on the suppression list: {why}")
+    sender = sender_of(message, category).id
+    obstacle = find_refusal(contact, category, channel, sender, message.topic)
+    if obstacle and obstacle.is_suppression:
+        trace.note(Step.SUPPRESSION, Verdict.STOPPED, obstacle.reason)
+        return _suppress(obstacle, category)
+    if contact.suppression_on(channel):
+        trace.note(Step.SUPPRESSION, Verdict.SKIPPED, REQUIRED)
+    elif CHANNELS[channel].single_kind:
+        trace.note(Step.SUPPRESSION, Verdict.PASSED)
     if category.required:
         trace.decisions += _SKIPPED_IF_REQUIRED
         return None
-    if turned_off := _check_preferences(message, contact, category, channel, trace):
-        return Suppressed(turned_off.reason, f"{turned_off.detail}{unknown}")
+    _trace_preferences(obstacle, message, category, channel, trace)
+    if obstacle:
+        return _suppress(obstacle, category)
     if message.priority is Priority.CRITICAL:
         trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, "it is critical")
         return None
     return _check_quiet_hours(message, contact, channel, at, trace)
 
 
-def _check_preferences(
-    message: DeliveryMessage, contact: Contact, category: Category, channel: Channel, trace: Trace
-) -> Suppressed | None:
-    """The user's choice that stops the message: about its channel, its category or its topic."""
-    sender = sender_of(message, category).id
-    if not contact.preferences.allow(sender, channel):
-        is_whole = not getattr(contact.preferences, channel)
-        off = str(channel) if is_whole else f"{channel} from the sender {sender}"
+def _suppress(obstacle: Obstacle, category: Category) -> Suppressed:
+    detail = obstacle.message
+    spares_required = not obstacle.is_suppression or obstacle.reason == SuppressionReason.UNSUBSCRIBE
+    if spares_required and isinstance(category, PlaceholderCategory):
+        detail += f". {NO_CATEGORY}{category.id}"
+    return Suppressed(_REASONS[obstacle.reason], detail)
+
+
+def _trace_preferences(
+    obstacle: Obstacle | None, message: DeliveryMessage, category: Category, channel: Channel, trace: Trace
+) -> None:
+    """Note the user's choices about the channel, the category and the topic, up to the obstacle."""
+    reason = obstacle.reason if obstacle else None
+    if reason == ObstacleReason.CHANNEL_SWITCHED_OFF:
+        trace.note(Step.CHANNEL_PREFERENCE, Verdict.STOPPED, str(channel))
+        return
+    if reason == ObstacleReason.SENDER_SWITCHED_OFF:
+        off = f"{channel} from the sender {sender_of(message, category).id}"
         trace.note(Step.CHANNEL_PREFERENCE, Verdict.STOPPED, off)
-        return Suppressed(Reason.CHANNEL_SWITCHED_OFF, f"The user has turned off {off}")
+        return
     trace.note(Step.CHANNEL_PREFERENCE, Verdict.PASSED, channel)
-    if not category.wanted(contact.preferences, channel):
+    if reason == ObstacleReason.CATEGORY_SWITCHED_OFF:
         trace.note(Step.CATEGORY_PREFERENCE, Verdict.STOPPED, category.id)
-        text = f"The user has turned off {category.id} by {channel}"
-        return Suppressed(Reason.CATEGORY_SWITCHED_OFF, text)
+        return
     trace.note(Step.CATEGORY_PREFERENCE, Verdict.PASSED, category.id)
     if message.topic is not None:
-        if contact.has_muted(message.topic, category, channel):
-            trace.note(Step.MUTING, Verdict.STOPPED)
-            return Suppressed(Reason.TOPIC_MUTED, "The user has muted the topic")
-        trace.note(Step.MUTING, Verdict.PASSED)
-    return None
-
-
-def _check_suppression_list(
-    contact: Contact, category: Category, channel: Channel, trace: Trace
-) -> SuppressionReason | None:
-    """The reason why the address is suppressed, if it applies to this category."""
-    if CHANNELS[channel].single_kind is None:
-        return None
-    listed = contact.suppression_on(channel)
-    if listed is None:
-        trace.note(Step.SUPPRESSION, Verdict.PASSED)
-    elif category.required and listed is SuppressionReason.UNSUBSCRIBE:
-        trace.note(Step.SUPPRESSION, Verdict.SKIPPED, REQUIRED)
-        return None
-    else:
-        trace.note(Step.SUPPRESSION, Verdict.STOPPED, listed)
-    return listed
+        trace.note(Step.MUTING, Verdict.STOPPED if obstacle else Verdict.PASSED)
 
 
 def _check_quiet_hours(

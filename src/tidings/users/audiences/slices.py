@@ -24,7 +24,8 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.sms import PHONE_NUMBER
-from tidings.contracts.users import Category, Contact, SuppressionReason
+from tidings.contracts.users import Category, Contact
+from tidings.contracts.users.consent import ObstacleReason, find_refusal
 from tidings.kit.formats.phone_numbers import country_of
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
@@ -228,10 +229,9 @@ def _fate_of(
     """Whether a notification can reach a user, or the first reason why not, by the rules of the workers."""
     if not CHANNELS[channel].reaches(contact):
         return "no_address"
-    listed = contact.suppression_on(channel)
-    if listed and not (category.required and listed is SuppressionReason.UNSUBSCRIBE):
+    obstacle = find_refusal(contact, category, channel, sender, topic)
+    if obstacle is None:
+        return "reachable"
+    if obstacle.is_suppression:
         return "suppressed"
-    allowed = contact.preferences.allow(sender, channel) and category.wanted(contact.preferences, channel)
-    if not (category.required or allowed):
-        return "opted_out"
-    return "topic_muted" if contact.has_muted(topic, category, channel) else "reachable"
+    return "topic_muted" if obstacle.reason == ObstacleReason.TOPIC_MUTED else "opted_out"

@@ -1,6 +1,6 @@
 """Actions for the holder of a signed link: unsubscribe, mute, and change preferences."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from uuid import UUID
 
@@ -20,11 +20,13 @@ from tidings.contracts.channels import kind_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
 from tidings.contracts.followers import MuteChanges
-from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.topics import Mute, has_name, prefixes_of
-from tidings.contracts.users import Category, Preferences, User
-from tidings.contracts.users.choices import Choices
+from tidings.contracts.users import Category, Contact, Preferences, User
+from tidings.contracts.users.choices import CategoryObstacle, Choices
+from tidings.contracts.users.consent import find_obstacle
 from tidings.users.categories.store import CategoryStore
+from tidings.users.contacts.store import ContactStore
 from tidings.users.opt_outs.rules import Choice, chosen, staying_with
 from tidings.users.people.store import UserStore, erased_user
 from tidings.users.preferences.store import PreferencesStore
@@ -94,6 +96,7 @@ class PreferenceCentre:
 
     secrets: Sequence[str]
     people: UserStore
+    contacts: ContactStore
     preferences: PreferencesStore
     mute_store: MuteStore
     categories: CategoryStore
@@ -144,8 +147,7 @@ class PreferenceCentre:
     ) -> Choices:
         """A user's preferences, with the categories of `senders`, or of all. Raises the errors of `open`."""
         user = await self.people.user(user_id)
-        if user.erased_at is not None:
-            raise erased_user(user.id)
+        contact = await self._read_contact(user.id)
         wanted = locale or user.locale
         language = language_for(wanted, accept_language)
         known = [one for one in await self._known() if not senders or one.sender in {None, *senders}]
@@ -153,7 +155,26 @@ class PreferenceCentre:
             preferences=user.preferences,
             channels={channel: language.channels[channel] for channel in self.channels},
             categories=[named(one, language, wanted) for one in known],
+            obstacles=list(self._list_obstacles(contact, known, senders)),
         )
+
+    def _list_obstacles(
+        self, contact: Contact, categories: Sequence[Category], key_senders: Sequence[str]
+    ) -> Iterator[CategoryObstacle]:
+        for category in categories:
+            sender = choose_sender(None, category.sender, key_senders).id
+            for channel in self.channels:
+                if found := find_obstacle(contact, category, channel, sender):
+                    yield CategoryObstacle(
+                        category=category.id, channel=channel, reason=found.reason, message=found.message
+                    )
+
+    async def _read_contact(self, user_id: UUID) -> Contact:
+        async with self.people.database.connection(by_key=True) as connection:
+            contact = (await self.contacts.read(connection, [user_id])).get(user_id)
+        if contact is None:
+            raise erased_user(user_id)
+        return contact
 
     async def _known(self) -> list[Category]:
         return sorted(await self.categories.translated(), key=lambda one: (one.required, one.id))
