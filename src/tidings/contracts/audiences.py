@@ -135,6 +135,7 @@ class AudienceSliceQuery(Incoming, frozen=True, kw_only=True):
     limit: Annotated[int, Meta(ge=1, le=MAX_SLICE)] = MAX_SLICE
     channel: Channel
     details: bool = False
+    skip_one_off: bool = False
     definitions: dict[str, AudienceDefinition] | None = None
 
 
@@ -211,6 +212,7 @@ class AudienceReachQuery(Incoming, frozen=True, kw_only=True):
     sender: str | None = None
     details: Annotated[list[str], Meta(max_length=MAX_DETAILS)] = []
     topic: str | None = None
+    skip_one_off: bool = False
 
 
 class AudienceReach(Outgoing, frozen=True, kw_only=True):
@@ -219,7 +221,8 @@ class AudienceReach(Outgoing, frozen=True, kw_only=True):
     Each user counts once. To continue, send `next` as `after`, and add up the numbers. It is null at the end.
     On a channel that reaches phones, `countries` splits the `reachable` users by country. `lacking` counts
     the `reachable` users without a value, for each of the requested `details`. `time_zones` splits them by
-    time zone, with an empty name for those who have none.
+    time zone, with an empty name for those who have none. `one_off` counts the one-off recipients with an
+    address on the channel, even if the query skips them.
     """
 
     reachable: int = 0
@@ -230,5 +233,14 @@ class AudienceReach(Outgoing, frozen=True, kw_only=True):
     suppressed: int = 0
     opted_out: int = 0
     topic_muted: int = 0
+    one_off: int = 0
     next: UUID | None = None
     up_to: UUID
+
+
+class AudienceSummary(Outgoing, frozen=True, kw_only=True):
+    """The facts about an audience that a broadcast warns of. Unless `exact`, there may be more `one_off`."""
+
+    category: str | None = None
+    one_off: int = 0
+    exact: bool = True

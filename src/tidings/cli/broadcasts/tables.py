@@ -22,6 +22,8 @@ def plan_words(plan: BroadcastPlan) -> str:
     if plan.skipped:
         reasons = ", ".join(f"{count:,} {reason}" for reason, count in plan.skipped.items())
         words += f", {sum(plan.skipped.values()):,} would not ({reasons})"
+    if plan.one_off:
+        words += f". The audience has {counted(plan.one_off, 'one-off recipient')}"
     return words
 
 

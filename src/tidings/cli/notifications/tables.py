@@ -57,6 +57,7 @@ def show_warnings(warnings: Sequence[RequestWarning]) -> None:
     """Print warnings to stderr, where scripts do not take them for the result."""
     for one in warnings:
         message = one.message.replace(FILL, "add --fill-unsubscribe-url")
+        message = message.replace("set `skip_one_off`", "add --skip-one-off")
         click.secho(f"Warning: {message} ({one.code})", fg="yellow", err=True)
 
 

@@ -21,11 +21,13 @@ from tidings.contracts.audiences import (
     AudienceReachQuery,
     AudienceSlice,
     AudienceSliceQuery,
+    AudienceSummary,
     Reachable,
     ReachableQuery,
     ReceiverChanges,
 )
 from tidings.contracts.base import Incoming, is_slug
+from tidings.contracts.codes import Channel
 from tidings.contracts.followers import ParticipantQuery, Participants
 from tidings.contracts.kept_contacts import CONTACT_TAG, GENERATION, LEASE_SECONDS, contact_key, kept_contact
 from tidings.contracts.senders import Sender
@@ -265,17 +267,25 @@ class UsersClient:
         """Users whose time zone or `every` changed after this number; 0 for the first page."""
         return await self._http.read(Moves, "/moves", params={"after": str(after)})
 
-    async def audience_slice(self, audience_id: str, query: AudienceSliceQuery) -> AudienceSlice:
+    async def audience_slice(
+        self, audience_id: str, query: AudienceSliceQuery, *, live: bool = False
+    ) -> AudienceSlice:
         """The next users of an audience. A slice can take one second, or two on a busy machine.
+
+        A `live` slice leaves out users whom only test keys have named.
 
         Raises:
             RemoteProblem: `unknown_audience`.
             RemoteUnavailable: the user service is not responding.
         """
         path = f"/audience-slices/{quote(audience_id, safe='')}"
-        return await self._http.repeatable(AudienceSlice, "POST", path, body=query)
+        return await self._http.repeatable(
+            AudienceSlice, "POST", path, body=query, params={"live": str(live)}
+        )
 
-    async def audience_reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
+    async def audience_reach(
+        self, audience_id: str, query: AudienceReachQuery, *, live: bool = False
+    ) -> AudienceReach:
         """The number of the next users of an audience who can get a notification. Takes one to two seconds.
 
         Raises:
@@ -283,7 +293,21 @@ class UsersClient:
             RemoteUnavailable: the user service is not responding.
         """
         path = f"/audience-reach/{quote(audience_id, safe='')}"
-        return await self._http.repeatable(AudienceReach, "POST", path, body=query)
+        return await self._http.repeatable(
+            AudienceReach, "POST", path, body=query, params={"live": str(live)}
+        )
+
+    async def audience_summary(self, audience_id: str, channel: Channel, *, live: bool) -> AudienceSummary:
+        """The facts that a broadcast warns of; none if there is no such audience, or in release 1.0."""
+        path = f"/audience-summaries/{quote(audience_id, safe='')}"
+        try:
+            return await self._http.read(
+                AudienceSummary, path, params={"channel": channel, "live": str(live)}
+            )
+        except RemoteProblem as refused:
+            if refused.problem.status != HTTPStatus.NOT_FOUND:
+                raise
+            return AudienceSummary()
 
     async def audience_broadcasts(self, audience_id: str) -> list[UUID]:
         """The broadcasts that the filters of an audience name; none if there is no such audience."""

@@ -18,7 +18,7 @@ from tidings.kit.postgres.database import Connection, Database
 from tidings.users.audiences.filters.nodes import Node, conditions_in, member_of
 from tidings.users.audiences.filters.sql import Definition, Parameters, Selection, checks_of, selection_of
 from tidings.users.audiences.store import AUDIENCE, AudienceStore
-from tidings.users.audiences.walk import FIRST, LAST, Span, steps
+from tidings.users.audiences.walk import FIRST, LAST, Span, count_users, steps
 from tidings.users.audiences.warnings import warnings_about
 from tidings.users.contacts.store import DETAILS
 from tidings.users.people.erasures import hold_erasures
@@ -106,14 +106,7 @@ class AudienceMembers:
 
     async def count(self, selection: Selection) -> AudienceCount:
         """The number of selected users, or a part of it if counting takes too long."""
-        count = 0
-        reached = None
-        async for step in steps(
-            self._database, selection, Span(), result=lambda _: "null", seconds=COUNT_SECONDS
-        ):
-            count += step.count
-            reached = step.reached
-        return AudienceCount(count=count, exact=reached is None)
+        return await count_users(self._database, selection, Span(), seconds=COUNT_SECONDS)
 
     async def preview(self, node: Node, definitions: Mapping[str, Definition]) -> FilterPreview:
         """The number of users who match a filter, the newest of them, and warnings about the filter."""

@@ -1,22 +1,25 @@
 """Audiences for broadcasts. The gateway reads them in slices, and counts the users it can reach."""
 
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from math import inf
 from time import monotonic
 from typing import Any, Literal
 from uuid import UUID
 
 import msgspec
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody
+from litestar.params import FromPath, FromQuery, JSONBody
 
 from tidings.contracts.audiences import (
     AddressKeysQuery,
+    AudienceCount,
     AudienceMember,
     AudienceReach,
     AudienceReachQuery,
     AudienceSlice,
     AudienceSliceQuery,
+    AudienceSummary,
     Reachable,
     ReachableQuery,
 )
@@ -34,11 +37,12 @@ from tidings.kit.postgres.session_plans import BY_KEY
 from tidings.kit.security.auth import only_services, requires
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
 from tidings.users.audiences.store import AudienceStore
-from tidings.users.audiences.walk import FIRST, Span, steps
+from tidings.users.audiences.walk import FIRST, LAST, Span, count_users, steps
 from tidings.users.categories.api import CATEGORY
 from tidings.users.categories.store import CategoryStore
 from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.store import DETAILS, ContactStore, lacks
+from tidings.users.origins import IS_ONE_OFF, IS_TEST_ONLY
 from tidings.users.senders.api import SENDER
 from tidings.users.senders.store import SenderStore
 
@@ -68,14 +72,17 @@ _KEYS_OF = f"select address, {_DIGEST.format(address='address')} from unnest($1:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class AudienceSlices:
-    """Reads the users of audiences in the order of their ids."""
+    """Reads the users of audiences in the order of their ids.
+
+    For a `live` broadcast, users whom only test keys have named are left out.
+    """
 
     database: Database
     audiences: AudienceStore
     categories: CategoryStore
     contacts: ContactStore
 
-    async def slice(self, audience_id: str, query: AudienceSliceQuery) -> AudienceSlice:
+    async def slice(self, audience_id: str, query: AudienceSliceQuery, *, live: bool) -> AudienceSlice:
         """The next users of an audience.
 
         Raises:
@@ -83,6 +90,7 @@ class AudienceSlices:
         """
         snapshot = query.definitions or await self.audiences.snapshot(audience_id)
         selection = await self.audiences.selection_in(audience_id, snapshot)
+        selection = _narrow_selection(selection, live=live, skip_one_off=query.skip_one_off)
         span = Span(start=query.after or FIRST, end=query.up_to or await self._greatest())
         found = await self._read(selection, span, query)
         if found.next is None or query.definitions:
@@ -113,13 +121,14 @@ class AudienceSlices:
             rows = await connection.fetch(statement, ids)
         return Reachable(address_keys={UUID(bytes=user_id.bytes): key for user_id, key in rows})
 
-    async def reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
+    async def reach(self, audience_id: str, query: AudienceReachQuery, *, live: bool) -> AudienceReach:
         """Count how many of the next users of an audience can get a notification, and why others cannot.
 
         Raises:
             NotFound: there is no such audience, or no such category.
         """
-        selection = await self.audiences.selection(audience_id)
+        audience = _narrow_selection(await self.audiences.selection(audience_id), live=live)
+        selection = _narrow_selection(audience, skip_one_off=query.skip_one_off)
         category = CATEGORY.found(await self.categories.find(query.category), query.category)
         sender = query.sender or category.sender or DEFAULT_SENDER
         end = query.up_to or await self._greatest()
@@ -143,6 +152,8 @@ class AudienceSlices:
                     lacking.update(name for name in query.details if lacks(details[user_id], name))
                 if by_phone and contact.phone and fate == "reachable":
                     countries[country_of(contact.phone) or ""] += 1
+            span = Span(start=after or FIRST, end=part.next or end)
+            fates["one_off"] += (await self._count_one_off(audience, span, query.channel, seconds=inf)).count
             after = part.next
             if after is None or monotonic() >= until:
                 return AudienceReach(
@@ -153,6 +164,29 @@ class AudienceSlices:
                     next=after,
                     up_to=end,
                 )
+
+    async def summarise(self, audience_id: str, channel: Channel, *, live: bool) -> AudienceSummary:
+        """The category of an audience, and as many of its one-off recipients as a short count finds.
+
+        Raises:
+            NotFound: there is no such audience.
+        """
+        audience = await self.audiences.read(audience_id)
+        selection = _narrow_selection(await self.audiences.selection(audience_id), live=live)
+        # The oldest users often come from an import, so a count that ends early would find none among them.
+        span = Span(start=LAST, end=FIRST, newest_first=True)
+        one_off = await self._count_one_off(selection, span, channel, seconds=SLICE_SECONDS)
+        return AudienceSummary(category=audience.category or None, one_off=one_off.count, exact=one_off.exact)
+
+    async def _count_one_off(
+        self, selection: Selection, span: Span, channel: Channel, *, seconds: float
+    ) -> AudienceCount:
+        if selection.within is not None:
+            return AudienceCount(count=0, exact=True)
+        condition = f"{IS_ONE_OFF} and {has_address(channel)} and {selection.condition}"
+        return await count_users(
+            self.database, replace(selection, condition=condition), span, seconds=seconds
+        )
 
     async def _read(self, selection: Selection, span: Span, query: AudienceSliceQuery) -> AudienceSlice:
         members = _MEMBERS.format(
@@ -176,11 +210,26 @@ class AudienceSlices:
         return await self.database.fetchval(_GREATEST) or FIRST
 
 
+def _narrow_selection(selection: Selection, *, live: bool = False, skip_one_off: bool = False) -> Selection:
+    """The selection without the users that a broadcast leaves out. A list contains no such users."""
+    if selection.within is not None:
+        return selection
+    condition = selection.condition
+    if live:
+        condition += f" and not {IS_TEST_ONLY}"
+    if skip_one_off:
+        condition += f" and not {IS_ONE_OFF}"
+    return replace(selection, condition=condition)
+
+
 def _key(channel: Channel) -> str:
     """The SQL expression for the `address_key` of a user."""
     column = address_column(channel)
     return "users.id::text" if column is None else _DIGEST.format(address=column)
 
+
+Live = FromQuery[bool]
+"""This is not in the body, where release 1.0 would reject it."""
 
 routes = Routes(guards=[requires("audiences:read"), only_services], include_in_schema=False)
 
@@ -190,18 +239,38 @@ routes = Routes(guards=[requires("audiences:read"), only_services], include_in_s
     "/audience-slices/{audience_id:str}", request_max_body_size=None, status_code=200, opt=READS_ONLY
 )
 async def read_slice(
-    audience_id: FromPath[str], data: JSONBody[AudienceSliceQuery], slices: NamedDependency[AudienceSlices]
+    audience_id: FromPath[str],
+    data: JSONBody[AudienceSliceQuery],
+    slices: NamedDependency[AudienceSlices],
+    *,
+    live: Live = False,
 ) -> AudienceSlice:
     """Returns the next users of an audience, by id. Broadcasts use this."""
-    return await slices.slice(audience_id, data)
+    return await slices.slice(audience_id, data, live=live)
 
 
 @routes.post("/audience-reach/{audience_id:str}", status_code=200, opt=READS_ONLY)
 async def read_reach(
-    audience_id: FromPath[str], data: JSONBody[AudienceReachQuery], slices: NamedDependency[AudienceSlices]
+    audience_id: FromPath[str],
+    data: JSONBody[AudienceReachQuery],
+    slices: NamedDependency[AudienceSlices],
+    *,
+    live: Live = False,
 ) -> AudienceReach:
     """Returns how many of the next users can get a notification. Broadcasts use this."""
-    return await slices.reach(audience_id, data)
+    return await slices.reach(audience_id, data, live=live)
+
+
+@routes.get("/audience-summaries/{audience_id:str}")
+async def read_summary(
+    audience_id: FromPath[str],
+    channel: FromQuery[Channel],
+    slices: NamedDependency[AudienceSlices],
+    *,
+    live: Live = False,
+) -> AudienceSummary:
+    """Returns the facts about an audience that a broadcast warns of."""
+    return await slices.summarise(audience_id, channel, live=live)
 
 
 @routes.post("/reachable-users", status_code=200, opt=READS_ONLY)

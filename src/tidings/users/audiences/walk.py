@@ -9,6 +9,7 @@ from time import monotonic
 from typing import Any, Final
 from uuid import UUID
 
+from tidings.contracts.audiences import AudienceCount
 from tidings.kit.postgres.database import Database
 from tidings.kit.postgres.session_plans import BY_KEY
 from tidings.users.audiences.filters.sql import Parameters, Selection
@@ -106,6 +107,18 @@ async def steps(
             size = min(size * GROWTH, LARGEST_STEP)
         elif took > STEP_SECONDS:
             size = max(size // GROWTH, SMALLEST_STEP)
+
+
+async def count_users(
+    database: Database, selection: Selection, span: Span, *, seconds: float
+) -> AudienceCount:
+    """The number of selected users, or a part of it if counting takes longer than `seconds`."""
+    count = 0
+    reached = None
+    async for step in steps(database, selection, span, result=lambda _: "null", seconds=seconds):
+        count += step.count
+        reached = step.reached
+    return AudienceCount(count=count, exact=reached is None)
 
 
 async def _step(

@@ -36,7 +36,7 @@ from tidings.gateway.sending.accept.timing import resolve_send_time
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.running.checks import SECRET_PERSON, has_secret_person
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
-from tidings.gateway.sending.broadcasts.warnings import broadcast_warnings
+from tidings.gateway.sending.broadcasts.warnings import audience_warnings, broadcast_warnings
 from tidings.kit.errors import (
     ContentTooLarge,
     FieldFault,
@@ -93,6 +93,7 @@ class BroadcastPlanner:
         _check_category(new, category)
         wanted = AudienceSliceQuery(limit=1, channel=message.channel)
         await await_audience_response(self._users.audience_slice(new.audience, wanted))
+        warnings += await self._warn_about_audience(new, message, category)
         requested = message.email.sender if message.email else None
         return PlannedBroadcast(
             request=new,
@@ -140,6 +141,7 @@ class BroadcastPlanner:
             new.notification, old.request_id, creator, version
         )
         _check_category(new, category)
+        warnings += await self._warn_about_audience(new, message, category)
         return message, warnings
 
     async def check_sender(self, message: DeliveryMessage, caller: Principal) -> None:
@@ -154,6 +156,12 @@ class BroadcastPlanner:
             template = await self.templates.fetch_version(message.template_id, message.template_version)
             category = template.category if template else None
         await self._resolver.senders.check_resend(message, category, caller.senders)
+
+    async def _warn_about_audience(
+        self, new: NewBroadcast, message: DeliveryMessage, category: Category
+    ) -> list[RequestWarning]:
+        response = self._users.audience_summary(new.audience, message.channel, live=not message.sandbox)
+        return list(audience_warnings(new, category, await await_audience_response(response)))
 
     async def _check_notification(
         self, notification: BroadcastNotification, key: str, caller: Principal, version: int | None = None

@@ -6,8 +6,8 @@ from typing import Final
 
 import msgspec
 
-from tidings.contracts.audiences import MAX_DETAILS
-from tidings.contracts.broadcasts import PERSON
+from tidings.contracts.audiences import MAX_DETAILS, AudienceSummary
+from tidings.contracts.broadcasts import PERSON, NewBroadcast
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import SHORT, InlineContent
 from tidings.contracts.notifications import NewNotification
@@ -26,6 +26,7 @@ from tidings.rendering.syntax.expressions import ITEM, VALUE
 READ_ONLY: Final = RequestWarning(
     code="read_only", field="$", message="Only its creator and admins can change this broadcast"
 )
+ONE_OFF_RECIPIENTS: Final = "one_off_recipients"
 MAX_QUOTED: Final = 5
 _ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
 _LINK: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
@@ -54,6 +55,32 @@ def broadcast_warnings(
         field = "$.template_id" if template else "$.category"
         found.append(RequestWarning(code="default_category", field=field, message=message))
     return [msgspec.structs.replace(one, field=nested_field_path(one.field)) for one in found]
+
+
+def audience_warnings(
+    new: NewBroadcast, category: Category, audience: AudienceSummary
+) -> Iterator[RequestWarning]:
+    """Warn about recipients who have not subscribed to the category of a broadcast."""
+    if audience.category not in {None, category.id}:
+        message = (
+            f"The audience {new.audience} has the category {audience.category}, but the broadcast is in "
+            f"{category.id}. Users who have turned off {audience.category} get it anyway. Send it in "
+            f"{audience.category}"
+        )
+        field = "$.template_id" if new.notification.template_id else "$.category"
+        yield RequestWarning(code="other_category", field=nested_field_path(field), message=message)
+    yield from one_off_warnings(new, audience.one_off, exact=audience.exact)
+
+
+def one_off_warnings(new: NewBroadcast, count: int, *, exact: bool) -> Iterator[RequestWarning]:
+    """A warning if a broadcast includes guests whom only sends to their address have stored."""
+    if count and not new.skip_one_off:
+        recipients = "1 one-off recipient" if count == 1 else f"{count:,} one-off recipients"
+        message = (
+            f"The audience includes {'' if exact else 'at least '}{recipients}, who only got a message such "
+            "as a receipt or an invitation, and never subscribed. To leave them out, set `skip_one_off`"
+        )
+        yield RequestWarning(code=ONE_OFF_RECIPIENTS, field="$.audience", message=message)
 
 
 def outdated_template_warning(template_id: str, *, kept: int, newest: int) -> RequestWarning:

@@ -28,8 +28,10 @@ from tidings.gateway.sending.broadcasts.planner import await_audience_response
 from tidings.gateway.sending.broadcasts.rules import due_in_zone
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
 from tidings.gateway.sending.broadcasts.warnings import (
+    ONE_OFF_RECIPIENTS,
     find_person_fields,
     missing_value_warnings,
+    one_off_warnings,
     warm_up_warnings,
 )
 
@@ -59,6 +61,7 @@ class Tally(msgspec.Struct, frozen=True, kw_only=True):
     query: AudienceReachQuery
     is_complete: bool = False
     reachable: int = 0
+    one_off: int = 0
     skipped: dict[str, int] = {}
     lacking: dict[str, int] = {}
     countries: dict[str, int] = {}
@@ -71,6 +74,7 @@ class Tally(msgspec.Struct, frozen=True, kw_only=True):
             skipped=self.skipped,
             exact=self.is_complete,
             lacking=self.lacking,
+            one_off=self.one_off or msgspec.UNSET,
             warnings=self.warnings,
         )
 
@@ -97,14 +101,20 @@ class AudienceCounter:
         message = planned.message
         needs, unchecked = await self._find_used_user_details(message)
         empty = BroadcastNotification(channel=message.channel, template_id=message.template_id)
+        # The dry run counts one-off recipients itself, in more of the audience.
+        warnings = [one for one in planned.warnings if one.code != ONE_OFF_RECIPIENTS]
         return Tally(
             request=replace(planned.request, name=None, notification=empty),
             message=DeliveryMessage(**{name: getattr(message, name) for name in _KEPT}),
             starts_at=planned.starts_at,
-            warnings=[*planned.warnings, *unchecked],
+            warnings=[*warnings, *unchecked],
             needs=needs,
             query=AudienceReachQuery(
-                channel=message.channel, category=planned.category, sender=planned.sender, details=list(needs)
+                channel=message.channel,
+                category=planned.category,
+                sender=planned.sender,
+                details=list(needs),
+                skip_one_off=planned.request.skip_one_off,
             ),
         )
 
@@ -117,7 +127,7 @@ class AudienceCounter:
         """
         # The stored query has no `topic`, so that gateways of release 0.1 can continue it.
         query = replace(tally.query, topic=tally.message.topic)
-        part = await await_audience_response(self._count_reachable_users(tally.request.audience, query))
+        part = await await_audience_response(self._count_reachable_users(tally, query))
         skipped = {reason: getattr(part, reason) for reason in _UNREACHABLE}
         skipped[SkipReason.TOO_LATE.value] = sum(
             count
@@ -129,6 +139,7 @@ class AudienceCounter:
             query=replace(tally.query, after=part.next, up_to=part.up_to),
             is_complete=part.next is None,
             reachable=tally.reachable + part.reachable,
+            one_off=tally.one_off + part.one_off,
             skipped=_sum_counts(tally.skipped, skipped),
             lacking=_sum_counts(tally.lacking, part.lacking),
             countries=_sum_counts(tally.countries, part.countries),
@@ -142,7 +153,8 @@ class AudienceCounter:
         )
         lacks = missing_value_warnings(tally.needs, tally.lacking, tally.reachable)
         warming = warm_up_warnings(tally.request.warm_up, plan.recipients)
-        return replace(plan, warnings=[*plan.warnings, *lacks, *warming, *waits])
+        one_off = one_off_warnings(tally.request, tally.one_off, exact=tally.is_complete)
+        return replace(plan, warnings=[*plan.warnings, *one_off, *lacks, *warming, *waits])
 
     async def _find_used_user_details(
         self, message: DeliveryMessage
@@ -154,14 +166,16 @@ class AudienceCounter:
             await asyncio.to_thread(find_person_fields, template, message.channel) if template else ({}, [])
         )
 
-    async def _count_reachable_users(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
+    async def _count_reachable_users(self, tally: Tally, query: AudienceReachQuery) -> AudienceReach:
+        audience_id = tally.request.audience
+        live = not tally.message.sandbox
         try:
-            return await self._users.audience_reach(audience_id, query)
+            return await self._users.audience_reach(audience_id, query, live=live)
         except RemoteProblem as refused:
             if not query.topic or refused.problem.status != HTTPStatus.UNPROCESSABLE_ENTITY:
                 raise
         # User services of release 0.1 do not know `topic`.
-        return await self._users.audience_reach(audience_id, replace(query, topic=None))
+        return await self._users.audience_reach(audience_id, replace(query, topic=None), live=live)
 
 
 def _sum_counts(total: dict[str, int], part: dict[str, int]) -> dict[str, int]:

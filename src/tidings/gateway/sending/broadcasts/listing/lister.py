@@ -36,6 +36,7 @@ class _AudiencePart(msgspec.Struct, frozen=True):
 
     id: UUID
     request: NewBroadcast
+    sandbox: bool
     needs_details: bool
     planned_start: datetime
     started_at: datetime
@@ -71,6 +72,7 @@ class AudienceLister:
             up_to=part.listed_up_to,
             channel=request.notification.channel,
             details=part.needs_details,
+            skip_one_off=request.skip_one_off,
             definitions=part.definitions,
         )
         try:
@@ -79,7 +81,7 @@ class AudienceLister:
             ):
                 await self._database.execute(_TRY_SOON, part.id, limit=BACKGROUND_TIMEOUT)
                 return True
-            found = await self._users.audience_slice(request.audience, query)
+            found = await self._users.audience_slice(request.audience, query, live=not part.sandbox)
         except (RemoteUnavailable, RemoteProblem) as error:
             if not isinstance(error, RemoteProblem) or error.code != UNKNOWN_AUDIENCE:
                 log.warning("audience_waits", broadcast_id=str(part.id), error=str(error))
@@ -126,7 +128,7 @@ where id = any(array(
     order by listing_at limit 1 for update skip locked
 ))
 returning id, request, message -> 'variables' ? '{PERSON}' as needs_details, listed_after, listed_up_to,
-    definitions, looked_again, started_at, least(starts_at, started_at) as planned_start
+    sandbox, definitions, looked_again, started_at, least(starts_at, started_at) as planned_start
 """  # noqa: S608 - constants of ours
 _TRY_SOON = """
 update broadcasts set listing_at = clock_timestamp() + interval '1 second'
