@@ -17,9 +17,9 @@ from tidings.kit.redis.cache import open_redis
 from tidings.users.app import open_app
 from tidings.users.contacts.cache import ContactCache
 from tidings.users.contacts.store import ContactStore
+from tidings.users.older_calls.takeovers import Takeovers
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import UserStore
-from tidings.users.people.takeovers import Takeovers
 from tidings.users.settings import UsersSettings
 from users.conftest import END_PAUSE, fresh_phone
 

@@ -14,10 +14,10 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.users import NewUser
 from tidings.kit.postgres.database import Database
 from tidings.users.app import open_app
+from tidings.users.older_calls.takeovers import Takeovers
 from tidings.users.opt_outs.rules import Choice
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import UserStore
-from tidings.users.people.takeovers import Takeovers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.settings import UsersSettings
 

@@ -55,6 +55,8 @@ class Recipient(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     attributes: dict[str, Any] = {}
     device: users.NewPushToken | None = None
     destinations: Annotated[list[users.NewDestination], Meta(max_length=MAX_DESTINATIONS)] = []
+    confirmed: bool | None = None
+    merge: bool | None = None
 
 
 To = WrittenAddress | Recipient

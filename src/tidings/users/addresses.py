@@ -4,16 +4,20 @@ Each single kind has a column in `users`, and each kind has one in its table of 
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Final
+from operator import attrgetter
+from typing import Any, Final
 
 from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import NewUser
 
-FIELDS: Final = NewUser.__struct_fields__
+FIELDS: Final = tuple(name for name in NewUser.__struct_fields__ if name not in {"confirmed", "merge"})
 """The columns of `users` that callers set."""
 TEXT_FIELDS: Final = tuple(name for name in FIELDS if name != "attributes")
 FIELD_COLUMNS: Final = ", ".join(FIELDS)
+field_values: Final = attrgetter(*FIELDS)
+"""Returns the values of a `NewUser` for `FIELD_COLUMNS`."""
+FORMER_ADDRESS_DAYS: Final = 30
 SUPPRESSION_TABLES: Final = tuple(dict.fromkeys(kind.suppression_table for kind in ADDRESS_KINDS))
 
 
@@ -32,6 +36,39 @@ def is_address(kind: AddressKind, address: str) -> str:
     return f"{compared(kind, kind.name)} = {compared(kind, address)}"
 
 
+def confirmed_at(kind: AddressKind, row: str = "") -> str:
+    """When the account in `row`, or the one being read, confirmed its address; null if it has not."""
+    confirmations, key = _confirmation_columns(kind, row)
+    return f"({confirmations} ->> {key})::timestamptz"
+
+
+def is_unconfirmed(kind: AddressKind, row: str = "") -> str:
+    """The condition that the user in `row` has an address that may be a stranger's. It is never null."""
+    confirmations, key = _confirmation_columns(kind, row)
+    return f"coalesce(not {confirmations} ? {key}, false)"
+
+
+def is_unstated(kind: AddressKind, row: str = "") -> str:
+    """The condition that no caller has said whether the address is confirmed, as for every guest."""
+    confirmations, key = _confirmation_columns(kind, row)
+    return f"({confirmations} is null or {confirmations} -> {key} is not distinct from 'null')"
+
+
+def _confirmation_columns(kind: AddressKind, row: str) -> tuple[str, str]:
+    prefix = f"{row}." if row else ""
+    return f"{prefix}confirmations", compared(kind, prefix + kind.name)
+
+
+def confirmed_in(stored: Mapping[str, Any]) -> dict[str, bool]:
+    """Whether each address in a row of `users` is confirmed, by its field. Unstated ones are left out."""
+    if stored["confirmations"] is None:
+        return {}
+    times = {address.lower(): moment for address, moment in stored["confirmations"].items()}
+    addresses = {name: stored[name].lower() for name in SINGLE_FIELDS if stored[name]}
+    unstated = {address for address, moment in times.items() if moment is None}
+    return {name: address in times for name, address in addresses.items() if address not in unstated}
+
+
 def is_meant(kind: AddressKind, given: str) -> str:
     """The condition that the address in the row `given` can mean the user who is being read.
 
@@ -39,7 +76,8 @@ def is_meant(kind: AddressKind, given: str) -> str:
     """
     earlier = ("external_id", *SINGLE_FIELDS[: SINGLE_KINDS.index(kind)])
     free = " and ".join(f"({given}.{name} is null or {name} is null)" for name in earlier)
-    return f"{is_address(kind, f'{given}.{kind.name}')} and erased_at is null and {free}"
+    has_address = is_address(kind, f"{given}.{kind.name}")
+    return f"{has_address} and erased_at is null and {free} and not {is_unconfirmed(kind)}"
 
 
 def given_rows(types: Mapping[str, str]) -> str:

@@ -34,9 +34,9 @@ from tidings.users.devices.store import DeviceStore, delete_old_removals
 from tidings.users.erasures.store import Eraser
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.workbooks import open_workbooks
+from tidings.users.older_calls.takeovers import CLOSING_SECONDS, Takeovers
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import UserStore
-from tidings.users.people.takeovers import CLOSING_SECONDS, Takeovers
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients.store import RecipientStore

@@ -7,6 +7,7 @@ import msgspec
 
 from tidings.contracts import users
 from tidings.contracts.senders import Sender
+from tidings.users.addresses import FIELDS
 
 _ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")
 _AT = datetime(2026, 11, 20, 9, 30, tzinfo=UTC)
@@ -44,7 +45,7 @@ DESTINATION = users.Destination(
 ADDED_DESTINATION = users.AddedDestination(**msgspec.structs.asdict(DESTINATION))
 ADA = users.User(
     id=_ID,
-    **msgspec.structs.asdict(NEW_ADA),
+    **{name: getattr(NEW_ADA, name) for name in FIELDS},
     preferences=users.Preferences(),
     tokens=[DEVICE],
     created_at=_AT,

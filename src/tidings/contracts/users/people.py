@@ -1,7 +1,7 @@
 """Users, to whom notifications are sent, and their contacts, which channels need to reach them."""
 
 from datetime import datetime
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 from uuid import UUID
 
 from msgspec import UNSET, Meta, UnsetType
@@ -32,6 +32,8 @@ class NewUser(Incoming, WithAddresses, frozen=True, kw_only=True):
     locale: Locale | None = None
     time_zone: TimeZone | None = None
     attributes: dict[str, Any] = {}
+    confirmed: bool | UnsetType = UNSET
+    merge: bool | UnsetType = UNSET
 
 
 class UserPatch(Incoming, frozen=True, kw_only=True):
@@ -47,6 +49,17 @@ class UserPatch(Incoming, frozen=True, kw_only=True):
     locale: Locale | UnsetType | None = UNSET
     time_zone: TimeZone | UnsetType | None = UNSET
     attributes: dict[str, Any] | UnsetType = UNSET
+    confirmed: bool | UnsetType = UNSET
+    merge: bool | UnsetType = UNSET
+
+
+class Identification(UserPatch, frozen=True, kw_only=True):
+    """An account to create or change.
+
+    Fields that you leave out do not change. `null` clears a field. `attributes` are merged.
+    """
+
+    external_id: ExternalId
 
 
 class User(Outgoing, WithAddresses, frozen=True, kw_only=True):
@@ -71,6 +84,40 @@ class User(Outgoing, WithAddresses, frozen=True, kw_only=True):
     created_at: datetime
     updated_at: datetime
     erased_at: datetime | None = None
+    confirmed: dict[str, bool] | UnsetType = UNSET
+    merged_ids: list[UUID] | UnsetType = UNSET
+
+
+UnmergedReason = Literal["merge_off", "test_key", "other_email", "bounced", "unused", "erasure_pending"]
+
+
+class UnmergedGuest(Outgoing, frozen=True, kw_only=True):
+    """A guest who has an address that an account has confirmed, and who was not merged into the account."""
+
+    id: UUID
+    reason: UnmergedReason
+
+
+class IdentifiedUser(User, frozen=True, kw_only=True):
+    """An account after `identify`."""
+
+    unmerged_guests: list[UnmergedGuest] | UnsetType = UNSET
+
+
+class NewConfirmation(Incoming, frozen=True, kw_only=True):
+    """A page of accounts whose addresses you confirm."""
+
+    cursor: UUID | None = None
+    limit: Annotated[int, Meta(ge=1, le=500)] = 200
+
+
+class ConfirmationResult(Outgoing, frozen=True, kw_only=True):
+    """The result for a page of accounts. Continue until `next_cursor` is null."""
+
+    confirmed: int
+    merged: int
+    unmerged_guests: list[UnmergedGuest] = []
+    next_cursor: UUID | None = None
 
 
 class Users(Outgoing, frozen=True, kw_only=True):

@@ -13,11 +13,11 @@ from tidings.contracts.readings import READINGS
 from tidings.contracts.users import AddressedContactQuery, Contact, Preferences
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import is_address
+from tidings.users.older_calls.pairs import PAIRED
+from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.opt_outs.rules import chosen, off_at_addresses, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
-from tidings.users.pairs import PAIRED
 from tidings.users.people.destinations import SEALED_AS_JSON
-from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.store import DEVICE_AS_JSON
 from tidings.users.people.topics import mutes_as_json
 
@@ -72,7 +72,8 @@ _PAIR = f"lateral (select {PAIRED} as ids offset 0) as pair"
 SELECT_CONTACTS = f"{_CONTACT} from users, {_PAIR} where id = any($1) and erased_at is null"
 SELECT_ADDRESSED = f"""
     {_CONTACT} from (
-        select id, external_id, name, locale, time_zone, preferences, taken_over_at, {_OTHER_ADDRESSES}
+        select id, external_id, name, locale, time_zone, preferences, taken_over_at, confirmations,
+            {_OTHER_ADDRESSES}
         from users where id = $1 and erased_at is null
     ) as users, {_PAIR}
 """

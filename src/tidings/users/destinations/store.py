@@ -22,8 +22,8 @@ from tidings.kit.security.encryption import Unsealable
 from tidings.kit.security.standard_webhooks import new_secret
 from tidings.users.changes import note_removed
 from tidings.users.destinations.rules import CheckedDestination, address_for, kept_reason, shown
+from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.people.destinations import destination_key
-from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.store import Forget, lock_user
 from tidings.users.validation import normal_field
 

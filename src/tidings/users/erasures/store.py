@@ -8,11 +8,11 @@ from tidings.kit.audit.store import record
 from tidings.kit.postgres.database import Database
 from tidings.users.addresses import TEXT_FIELDS
 from tidings.users.erasures.filters import remove_from_filters
+from tidings.users.older_calls.pairs import paired_with, related_to
+from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.pairs import paired_with, related_to
 from tidings.users.people.erasures import ADD_ERASURE, IN_ORDER
 from tidings.users.people.identities import LOCK
-from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.store import Forget
 
 ERASE_USER = f"""

@@ -15,6 +15,7 @@ from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.kit.formats.phone_numbers import LONGEST
 from tidings.kit.http.spellings import normalize_input
+from tidings.users.addresses import FIELDS
 from tidings.users.imports.batches import MAX_WARNINGS, Report, note
 from tidings.users.imports.columns import IDENTIFYING, OtherColumns, name_warning
 from tidings.users.imports.consent import Consent, cell_warning, clear_consent_in, consent_in, count_reasons
@@ -50,7 +51,7 @@ _IN_LIST = " ::: "
 _ZONE_SIGNS = {"_slash_": "/", "_hyphen_": "-", "_plus_": "+"}
 """HubSpot spells them out, as in `america_slash_new_york`."""
 _DETAILS = {"locale": "language", "time_zone": "time zone"}
-_FIELDS = {plain(name) for name in NewUser.__struct_fields__}
+_FIELDS = {plain(name) for name in FIELDS}
 _NAMING = IDENTIFYING | {"name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
 _DROPPED = "The line is accepted without the phone number"
 

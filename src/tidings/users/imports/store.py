@@ -25,6 +25,7 @@ from tidings.users.addresses import (
     NAMING_TYPES,
     USER_TYPES,
     address_columns,
+    field_values,
     given_rows,
     naming_columns,
 )
@@ -34,10 +35,10 @@ from tidings.users.imports.batches import Stored, note
 from tidings.users.imports.consent import Consent
 from tidings.users.imports.formats import Row
 from tidings.users.imports.overlaps import ImportForecast, Overlaps, at_former_addresses, replaced_details
+from tidings.users.older_calls.inherited import details_of, unmark_inherited
+from tidings.users.older_calls.placeholders import end_placeholders, settle_placeholders
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.identities import LOCK, attach_ids, find_ids
-from tidings.users.people.inherited import details_of, unmark_inherited
-from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, outgrows_limit
 from tidings.users.people.store import Forget
 from tidings.users.recipients.rules import key_of, updated
@@ -378,5 +379,5 @@ def _one_each(rows: Iterable[Row]) -> dict[str, _Imported]:
 
 
 def _columns(people: Sequence[_Imported]) -> list[list[object]]:
-    rows = [(*msgspec.structs.astuple(one.person), one.readings) for one in people]
+    rows = [(*field_values(one.person), one.readings) for one in people]
     return [list(column) for column in zip(*rows, strict=True)]

@@ -12,8 +12,8 @@ from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import OptOut
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import address_columns, is_address
+from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
-from tidings.users.pairs import PAIRED
 
 SPREAD_AT_ONCE = 500
 

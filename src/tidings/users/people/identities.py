@@ -12,29 +12,49 @@ from tidings.contracts.users import NewUser
 from tidings.kit.ids import new_id, now, uuid_of
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.session_limits import lock_timeout_sql
-from tidings.users.addresses import NAMING_TYPES, address_columns, given_rows, is_meant, naming_columns
-from tidings.users.people.inherited import mark_inherited
+from tidings.users.addresses import (
+    FORMER_ADDRESS_DAYS,
+    NAMING_TYPES,
+    address_columns,
+    compared,
+    confirmed_at,
+    given_rows,
+    is_meant,
+    naming_columns,
+)
+from tidings.users.older_calls.inherited import mark_inherited
 from tidings.users.people.set_times import note_set_times
 
+_GIVEN_NAMES = [f"given.{name}" for name in NAMING_TYPES]
+# The inner limit keeps look-ups fast if thousands of users share an address.
 _BY_ADDRESS = ", ".join(
     f"""
-    case when given.{kind.name} is not null then (
-        select id from users where {is_meant(kind, "given")} order by created_at, id limit 1
+    case when given.{kind.name} is not null and not given.is_stated then (
+        select id from (
+            select id, created_at, {confirmed_at(kind)} as confirmed_at from users
+            where {is_meant(kind, "given")} order by created_at, id limit 100
+        ) as sharing order by confirmed_at, created_at, id limit 1
+    ) end,
+    case when coalesce({", ".join(_GIVEN_NAMES[: place + 1])}) is null then (
+        select user_id from left_addresses
+        where address = {compared(kind, f"given.{kind.name}")}
+            and left_at > now() - interval '{FORMER_ADDRESS_DAYS} days'
     ) end
     """  # noqa: S608 - constants of ours
-    for kind in SINGLE_KINDS
+    for place, kind in enumerate(SINGLE_KINDS)
 )
-# Find the user with the external id, otherwise the first one stored with one of the addresses, otherwise the
-# one with the device.
-# The last `limit` makes PostgreSQL read each user by id. For a plain join, it may read the whole table.
+# Each `limit` makes PostgreSQL read a user by its key. For a plain join, it may read the whole table.
 _MEANT = f"""
     select given.place, {{}}
-    from {given_rows(NAMING_TYPES | {"provider": "text", "token_sha256": "bytea"})}
+    from {given_rows(NAMING_TYPES | {"is_stated": "bool", "provider": "text", "token_sha256": "bytea"})}
+    left join lateral (
+        select coalesce(merged_into, id) as user_id from users where external_id = given.external_id limit 1
+    ) as named on true
     cross join lateral (select * from users where id = coalesce(
-        (select id from users where external_id = given.external_id),
+        named.user_id,
         {_BY_ADDRESS},
         (
-            select owner.id from push_tokens join users owner on owner.id = user_id
+            select owner.id from push_tokens join users owner on owner.id = push_tokens.user_id
             where provider = given.provider and token_sha256 = given.token_sha256 and (
                 coalesce(given.external_id, {address_columns("given")}) is null
                 or coalesce(owner.external_id, {address_columns("owner")}) is null
@@ -42,8 +62,13 @@ _MEANT = f"""
         )
     ) limit 1) as users
 """  # noqa: S608 - the same
-_FIND = _MEANT.format("users.*, (select true from placeholders where user_id = users.id) as is_placeholder")
-_FIND_IDS = _MEANT.format("users.id, users.external_id")
+_FIND = _MEANT.format("""
+    users.*, named.user_id is not null as is_found_by_id,
+    (select true from placeholders where user_id = users.id) as is_placeholder
+""")
+_FIND_IDS = _MEANT.format("""
+    users.id, case when named.user_id is null then users.external_id else given.external_id end as external_id
+""")
 LOCK = "select * from users where id = any($1) and erased_at is null order by id for no key update"
 
 # Users may share an address, so no unique index prevents two requests from storing the same user twice. These
@@ -64,12 +89,16 @@ _ATTACH = """
 """
 
 _FIND_NAMED = """
-    select given.name, case (select erased_at is null from users where id = given.id)
-        when true then given.id
-        when false then null
-        else (select id from users where external_id = given.name and erased_at is null)
-    end as user_id
+    select given.name, (
+        select id from users where erased_at is null and id = coalesce(
+            (select coalesce(merged_into, id) from users where id = given.id),
+            (select coalesce(merged_into, id) from users where external_id = given.name)
+        )
+    ) as user_id
     from unnest($1::text[], $2::uuid[]) as given (name, id)
+"""
+_RELEASE = """
+    delete from left_addresses where address = any(array(select lower(unnest($1::text[]))))
 """
 
 
@@ -91,7 +120,14 @@ Devices = Sequence[DeviceName | None]
 async def find_rows(
     connection: Connection, people: Sequence[NewUser], devices: Devices
 ) -> dict[int, dict[str, Any]]:
-    """The row of each user who is stored, with `is_placeholder`, by the user's place in the list."""
+    """The row of each user who is meant, by the place in the list. The first of these counts.
+
+    1. The user with the external id, or the one into whom that user was merged (`is_found_by_id`).
+    2. For each address: the account that confirmed it first, otherwise the first user who was stored with it,
+       otherwise the account that has recently left it. An account for which it is unconfirmed never counts.
+       With a new external id, only a guest counts, and only if the request has no `confirmed`.
+    3. The user with the device.
+    """
     rows = await connection.fetch(_FIND, *_identifiers(people, devices))
     return {row["place"] - 1: dict(row) for row in rows}
 
@@ -99,7 +135,7 @@ async def find_rows(
 async def find_ids(
     connection: Connection, people: Sequence[NewUser], devices: Devices = ()
 ) -> dict[int, tuple[UUID, str | None]]:
-    """The id and the external id of each user who is stored, by the user's place in the list."""
+    """Like `find_rows`, with only the id and the external id. A merged external id stays as it was given."""
     rows = await connection.fetch(_FIND_IDS, *_identifiers(people, devices)) if people else []
     return {row["place"] - 1: (row["id"], row["external_id"]) for row in rows}
 
@@ -150,6 +186,12 @@ async def attach_ids(
     return attached
 
 
+async def release_former_addresses(connection: Connection, addresses: Collection[str]) -> None:
+    """Take addresses from the accounts that have left them, because someone confirms or subscribes them."""
+    if addresses:
+        await connection.execute(_RELEASE, list(addresses))
+
+
 async def lock_names(connection: Connection, names: Iterable[str]) -> None:
     """Lock addresses or other names until the transaction ends. There are only 256 different locks."""
     if turns := {sha256(name.lower().encode()).digest()[0] for name in names}:
@@ -170,6 +212,7 @@ def _identifiers(people: Sequence[NewUser], devices: Devices) -> list[list[objec
     """The columns by which users are found. PostgreSQL fills shorter ones with nulls."""
     return [
         *naming_columns(people),
+        [one.external_id is not None and isinstance(one.confirmed, bool) for one in people],
         [one and one.provider for one in devices],
         [one and one.digest for one in devices],
     ]

@@ -10,7 +10,7 @@ from uuid import UUID
 
 import asyncpg
 import msgspec
-from msgspec.structs import asdict, astuple
+from msgspec.structs import asdict
 
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.decoding import convert
@@ -22,17 +22,26 @@ from tidings.kit.errors import Conflict, FieldFault, Gone, invalid_fields
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now, uuid_of
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
-from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, is_address
+from tidings.users.addresses import (
+    FIELD_COLUMNS,
+    FIELDS,
+    SUPPRESSIONS,
+    confirmed_in,
+    field_values,
+    is_address,
+)
+from tidings.users.locks import lock_users
+from tidings.users.merged_ids import MERGED_IDS, remaining_id
+from tidings.users.older_calls.inherited import details_of, unmark_inherited, with_inherited
+from tidings.users.older_calls.pairs import PAIRED, related_to
+from tidings.users.older_calls.placeholders import settle_placeholders
+from tidings.users.older_calls.takeovers import TAKEOVER_SECONDS, Takeovers
 from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
-from tidings.users.pairs import PAIRED, related_to
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.identities import attach_ids, find_ids, find_users, taken_ids
-from tidings.users.people.inherited import details_of, unmark_inherited, with_inherited
-from tidings.users.people.placeholders import settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, merged, outgrows_limit
 from tidings.users.people.set_times import details_in, note_set_times
-from tidings.users.people.takeovers import TAKEOVER_SECONDS, Takeovers
 from tidings.users.people.topics import mutes_as_json, topics_of
 from tidings.users.plans import by_key
 from tidings.users.replies.store import replies_of
@@ -55,6 +64,7 @@ _USER = f"""
     ) as tokens,
     {DESTINATIONS_AS_JSON} as destinations,
     {PAIRED} as paired_with,
+    {MERGED_IDS} as merged,
     {REFUSED % "$2"} as refused
 """
 
@@ -67,12 +77,11 @@ ADD_USER = f"insert into users (id, {FIELD_COLUMNS}) values ($1, {_VALUES})"
 ADD_NEW_USER = f"{ADD_USER} on conflict (external_id) do nothing returning id"
 
 PUT_USER = f"{ADD_USER} on conflict (external_id) do update set {_SET_FIELDS} returning id"
-KNOWN_AS = "select id from users where external_id = $1"
-_NAMED = f"select coalesce((select id from users where id = $2), ({KNOWN_AS}))"
+KNOWN_AS = "select coalesce(merged_into, id) from users where external_id = $1"
+_NAMED = f"select coalesce((select coalesce(merged_into, id) from users where id = $2), ({KNOWN_AS}))"
 
-SELECT_USER = f"select {_USER} from users where id = $1"
+SELECT_USER = f"select {_USER} from users where id = {remaining_id('$1')}"
 
-LOCK_USER = "select * from users where id = $1 for no key update"
 _LOCK_KNOWN = "select * from users where external_id = $1 for no key update"
 
 UPDATE_USER = f"update users set {_SET_FIELDS} where id = $1"
@@ -142,9 +151,13 @@ class UserStore:
         user_id = new_id()
         async with self._storing(new) as (connection, taken_over):
             if taken_over is not None:
-                given = {name: value for name, value in asdict(new).items() if value is not None}
+                given = {
+                    name: value
+                    for name, value in zip(FIELDS, field_values(new), strict=True)
+                    if value is not None
+                }
                 return await self._change(connection, taken_over, given, actor=actor, also=["external_id"])
-            if await connection.fetchval(ADD_NEW_USER, user_id, *astuple(new)) is None:
+            if await connection.fetchval(ADD_NEW_USER, user_id, *field_values(new)) is None:
                 raise _taken(new.external_id)
             await record(connection, actor, "user.created", str(user_id), {"fields": fields_given(new)})
             return await self._read(connection, user_id)
@@ -167,7 +180,7 @@ class UserStore:
                 if outgrows_limit(new.attributes, whole.attributes):
                     raise invalid_fields([TOO_MANY_ATTRIBUTES])
                 await unmark_inherited(connection, {known["id"]: details_of(new)})
-            stored: UUID = await connection.fetchval(PUT_USER, proposed, *astuple(whole))
+            stored: UUID = await connection.fetchval(PUT_USER, proposed, *field_values(whole))
             if stored != proposed:
                 await note_set_times(connection, {stored: dict.fromkeys(details_in(asdict(new)), now())})
                 await self.opt_outs.spread(connection, [stored])
@@ -262,7 +275,7 @@ class UserStore:
             Conflict: another user has this external id.
             Unprocessable: the attributes would be too large.
         """
-        given = {name: getattr(patch, name) for name in patch.__struct_fields__}
+        given = {name: getattr(patch, name) for name in FIELDS}
         given = {name: value for name, value in given.items() if value is not msgspec.UNSET}
         async with self.database.transaction() as connection:
             return await self._change(connection, user_id, given, actor=actor)
@@ -288,7 +301,7 @@ class UserStore:
             raise _taken(fields.external_id)
         is_moving = any(name in changed for name in SINGLE_FIELDS)
         async with self.opt_outs.moving(connection, [user_id] if is_moving else []):
-            await connection.execute(UPDATE_USER, user_id, *astuple(fields))
+            await connection.execute(UPDATE_USER, user_id, *field_values(fields))
             await note_set_times(connection, {user_id: times})
             await unmark_inherited(connection, {user_id: times.keys()})
         if changed or also:
@@ -338,11 +351,13 @@ class UserStore:
 async def lock_user(connection: Connection, user_id: UUID) -> asyncpg.Record:
     """Lock a user's row until this transaction ends, and return it.
 
+    For a merged user, it is the row of the remaining user, so continue with the `id` in the row.
+
     Raises:
         NotFound: there is no such user.
         Gone: the user is erased.
     """
-    row = USER.found(await connection.fetchrow(LOCK_USER, user_id), user_id)
+    row = USER.found((await lock_users(connection, [user_id])).get(user_id), user_id)
     if row["erased_at"] is not None:
         raise erased_user(user_id)
     return row
@@ -356,7 +371,9 @@ def erased_user(user_id: object) -> Gone:
 
 
 def _user(row: asyncpg.Record) -> User:
-    user = convert(dict(row), User)
+    fields = dict(row)
+    optional = {"confirmed": confirmed_in(fields), "merged_ids": row["merged"]}
+    user = convert(fields | {name: value for name, value in optional.items() if value}, User)
     if not row["refused"]:
         return user
     return msgspec.structs.replace(
@@ -371,7 +388,7 @@ def fields_given(new: NewUser) -> list[str]:
 
     The audit log must not contain values, because it outlives the user.
     """
-    return [name for name, value in msgspec.structs.asdict(new).items() if value]
+    return [name for name in FIELDS if getattr(new, name)]
 
 
 def _taken(external_id: str | None) -> Conflict:

@@ -5,7 +5,7 @@ from uuid import UUID
 from tidings.contracts.followers import FollowedTopic
 from tidings.contracts.topics import is_prefix, prefixes_of
 from tidings.kit.postgres.database import Connection
-from tidings.users.pairs import PAIRED
+from tidings.users.older_calls.pairs import PAIRED
 
 _LAST_TOPIC = "\U0010ffff" * 200
 

@@ -14,9 +14,9 @@ from tidings.kit.audit.store import record
 from tidings.kit.http.entity_tags import require_tag, tag_of
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.categories.store import categories_by_id
+from tidings.users.older_calls.pairs import paired_with
 from tidings.users.opt_outs.rules import Choice, chosen
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.pairs import paired_with
 from tidings.users.people.store import USER, Forget, erased_user, lock_user
 from tidings.users.preferences.rules import faults_of, with_frequencies
 from tidings.users.validation import refuse

@@ -18,7 +18,7 @@ from tidings.kit.ids import now
 from tidings.users.addresses import FIELDS, TEXT_FIELDS
 from tidings.users.destinations.rules import CheckedDestination, checked_destination
 from tidings.users.devices.rules import Device, checked_device
-from tidings.users.people.inherited import details_of
+from tidings.users.older_calls.inherited import details_of
 from tidings.users.people.set_times import details_in, last_set
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.validation import fit_user
@@ -107,7 +107,8 @@ def each_once(named: Iterable[NamedUser]) -> dict[Key, NamedUser]:
 
 def takes_over(stored: Mapping[str, Any], named: NamedUser) -> bool:
     """Whether a request has a new external id for a user who is stored without one."""
-    return named.person.external_id is not None and stored["external_id"] is None
+    is_new_id = named.person.external_id is not None and not stored["is_found_by_id"]
+    return is_new_id and stored["external_id"] is None
 
 
 def is_up_to_date(stored: Mapping[str, Any], named: NamedUser) -> bool:
@@ -169,7 +170,8 @@ def updated(earlier: NewUser, later: NewUser) -> NewUser:
 
 
 def _given(person: NewUser) -> dict[str, Any]:
-    return {name: value for name, value in msgspec.structs.asdict(person).items() if value is not None}
+    fields = msgspec.structs.asdict(person)
+    return {name: value for name, value in fields.items() if value is not None and value is not msgspec.UNSET}
 
 
 def _may_change(stored: Mapping[str, Any], named: NamedUser) -> bool:

@@ -7,8 +7,6 @@ from operator import itemgetter
 from typing import Any
 from uuid import UUID
 
-from msgspec.structs import astuple
-
 from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users import Contact
 from tidings.kit.audit.entries import AuditedAction
@@ -16,14 +14,14 @@ from tidings.kit.audit.store import record_all
 from tidings.kit.errors import Conflict, FieldFault, Gone
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import FIELD_COLUMNS, FIELDS, NAMING_TYPES, USER_TYPES, given_rows
+from tidings.users.addresses import FIELD_COLUMNS, FIELDS, NAMING_TYPES, USER_TYPES, field_values, given_rows
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
 from tidings.users.devices.store import DeviceStore
+from tidings.users.older_calls.inherited import unmark_inherited
+from tidings.users.older_calls.placeholders import add_placeholders, placeholders_among, settle_placeholders
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.identities import LOCK, attach_ids, find_rows, lock_names
-from tidings.users.people.inherited import unmark_inherited
-from tidings.users.people.placeholders import add_placeholders, placeholders_among, settle_placeholders
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, outgrows_limit
 from tidings.users.people.set_times import note_set_times
 from tidings.users.people.store import Forget, fields_given
@@ -164,7 +162,9 @@ class RecipientStore:
         rows = {row["id"]: dict(row) for row in await connection.fetch(lock, ids)} if ids else {}
         if self.skip_locked and len(rows) < len(ids):
             raise NotStored({key for key, row in known.items() if row["id"] not in rows}, LOCKED)
-        found = _settled({key: rows[row["id"]] for key, row in known.items() if row["id"] in rows}, wanted)
+        found = _settled(
+            {key: row | rows[row["id"]] for key, row in known.items() if row["id"] in rows}, wanted
+        )
         new = {new_id(): key for key in wanted if key not in known and key not in found}
         changed: dict[UUID, Key] = {}
         for key, row in known.items():
@@ -205,7 +205,7 @@ class RecipientStore:
         # In the same order as imports, so that the two cannot deadlock.
         ordered = sorted(new, key=new.__getitem__)
         people = [as_new(wanted[new[user_id]]) for user_id in ordered]
-        added = await connection.fetch(ADD, ordered, *_columns(map(astuple, people)))
+        added = await connection.fetch(ADD, ordered, *_columns(map(field_values, people)))
         stored = {row["id"] for row in added}
         await add_placeholders(connection, [one for one in stored if wanted[new[one]].is_placeholder])
         actions = [

@@ -22,10 +22,10 @@ from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.database import Database
 from tidings.kit.postgres.stores import SqlStore
-from tidings.users.pairs import paired_with
+from tidings.users.older_calls.pairs import paired_with
+from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.identities import find_users, ids_of
-from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.store import Forget, lock_user
 from tidings.users.people.topics import ALTOGETHER, MUTES, range_of, topics_of
 from tidings.users.plans import by_key

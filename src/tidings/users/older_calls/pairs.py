@@ -1,7 +1,7 @@
 """SQL for users who may be the same person.
 
-A pair is a user with an external id, and one who is stored by the same address alone. Related users are less
-certain, so they are only named.
+A pair is a user with an external id, and one who is stored by the same address alone, while no caller has
+said whether the address is confirmed. Related users are less certain, so they are only named.
 """
 
 from typing import Final
@@ -9,7 +9,7 @@ from uuid import UUID
 
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import address_columns, is_address, is_meant
+from tidings.users.addresses import address_columns, is_address, is_meant, is_unstated
 
 # The limit keeps look-ups fast if thousands of users share an address.
 _OTHERS = " union all ".join(
@@ -17,9 +17,11 @@ _OTHERS = " union all ".join(
     select id from (
         select * from users other
         where users.{kind.name} is not null and {is_address(kind, f"users.{kind.name}")} and erased_at is null
+            and {is_unstated(kind, "users")}
         order by created_at, id limit 100
     ) as other
     where {is_meant(kind, "users")} and (external_id is null) <> (users.external_id is null)
+        and {is_unstated(kind)}
     """  # noqa: S608 - constants of ours
     for kind in SINGLE_KINDS
 )
@@ -43,7 +45,8 @@ _UNCLAIMED = " union ".join(
     for place, kind in enumerate(SINGLE_KINDS)
 )
 _RELATED = f"""
-    select array({_UNCLAIMED} except select unnest(users.id || {PAIRED}) order by 1) from users where id = $1
+    select array({_UNCLAIMED} except select unnest(users.id || {PAIRED}) order by 1) from users
+    where id = $1 and confirmations is null
 """  # noqa: S608 - the same
 
 

@@ -14,7 +14,7 @@ from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
-from tidings.users.pairs import paired_with
+from tidings.users.older_calls.pairs import paired_with
 
 CLOSING_SECONDS: Final = 2.0
 """How long the gateway may take to close an inbox."""
