@@ -34,6 +34,7 @@ from tidings.users.devices.store import DeviceStore, delete_old_removals
 from tidings.users.erasures.store import Eraser
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.workbooks import open_workbooks
+from tidings.users.merges.store import Merger
 from tidings.users.older_calls.takeovers import CLOSING_SECONDS, Takeovers
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import UserStore
@@ -64,6 +65,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         contact_cache = ContactCache(redis, database)
         forget = contact_cache.forget
         opt_outs = OptOuts(settings.service_secrets, forget)
+        merger = Merger(forget, opt_outs, max_devices=settings.max_devices)
         replies = ReplyStore(database, settings.retention_days)
         destinations = DestinationStore(database, forget, settings.service_secrets)
         preferences = PreferencesStore(database, forget, opt_outs)
@@ -116,6 +118,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     database,
                     people,
                     Eraser(database, forget, opt_outs),
+                    merger,
                     mutes,
                     FollowerStore(database),
                     contacts,

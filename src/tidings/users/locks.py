@@ -43,3 +43,9 @@ async def lock_users(connection: Connection, user_ids: Collection[UUID]) -> dict
             return {row["asked_id"]: row for row in rows}
         # A merge was first. Waiting for its remaining user while holding these rows could deadlock.
         await connection.execute("rollback to lock_users")
+
+
+async def lock_remaining_id(connection: Connection, user_id: UUID) -> UUID:
+    """Lock the user that an id leads to, and return that user's id. An unknown id is returned as it is."""
+    row = (await lock_users(connection, [user_id])).get(user_id)
+    return user_id if row is None else row["id"]

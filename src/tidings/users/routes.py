@@ -14,7 +14,7 @@ from tidings.users.devices import api as devices
 from tidings.users.erasures import api as erasing
 from tidings.users.imports import api as imports
 from tidings.users.people import api as people
-from tidings.users.people import erasures, search, time_zone_changes
+from tidings.users.people import erasures, merges, search, time_zone_changes
 from tidings.users.preferences import api as preferences
 from tidings.users.recipients import api as recipients
 from tidings.users.replies import api as replies
@@ -32,6 +32,8 @@ API = HttpApi(
         *people.routes,
         *erasing.routes,
         *erasures.routes,
+        *merges.routes,
+        *merges.internal_routes,
         *time_zone_changes.routes,
         *imports.routes,
         *devices.routes,

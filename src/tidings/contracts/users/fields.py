@@ -4,6 +4,9 @@ from typing import Annotated
 
 from msgspec import Meta
 
+MAX_ATTRIBUTES_BYTES = 2 * 1024 * 1024
+"""As much as one request can contain, so that a user whom you read can also be replaced."""
+
 OR_NUMBER = Meta(extra={"spelling": "id"})
 """Marks a text that can be the id of a user. In JSON, a whole number then means its digits."""
 

@@ -21,6 +21,7 @@ from tidings.users.audiences.store import AUDIENCE, AudienceStore
 from tidings.users.audiences.walk import FIRST, LAST, Span, count_users, steps
 from tidings.users.audiences.warnings import warnings_about
 from tidings.users.contacts.store import DETAILS
+from tidings.users.merged_ids import remaining_ids
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.identities import find_users, ids_of
 from tidings.users.people.store import USER, PageQuery, UserStore
@@ -33,20 +34,20 @@ SAMPLE = 10
 # Held until the commit, so that the audience cannot be deleted meanwhile.
 _LOCK_AUDIENCE = "select number, filter is null as is_list from audiences where id = $1 for key share"
 # In the same order everywhere, so that two requests cannot deadlock.
-_ADD = """
+_ADD = f"""
     insert into audience_members (audience, user_id)
-    select $1, id from users where id = any($2::uuid[]) and erased_at is null order by id
+    select $1, id from users where id = any({remaining_ids("$2")}) and erased_at is null order by id
     on conflict do nothing returning user_id
-"""
-_REMOVE = """
+"""  # noqa: S608 - constants of ours
+_REMOVE = f"""
     delete from audience_members where audience = $1 and user_id = any(
         array(
-            select user_id from audience_members where audience = $1 and user_id = any($2::uuid[])
+            select user_id from audience_members where audience = $1 and user_id = any({remaining_ids("$2")})
             order by user_id for update
         )
     )
     returning user_id
-"""
+"""  # noqa: S608 - the same
 _CHECK = """
     select {member} as member, array[{conditions}]::boolean[] as met, {details} as details
     from users where id = {user_id}

@@ -111,6 +111,8 @@ class ContactCache:
 
     async def keep(self, contacts: Mapping[UUID, Contact], generation: bytes | None) -> None:
         """Cache contacts, unless they have changed meanwhile. Get `generation` before you read their rows."""
+        # Changes only bar the id of the remaining user, so a contact is never cached under a merged id.
+        contacts = {user_id: one for user_id, one in contacts.items() if one.user_id == user_id}
         if contacts and generation:
             values = [generation + msgspec.msgpack.encode(compact(one)) for one in contacts.values()]
             try:

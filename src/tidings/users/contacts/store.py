@@ -47,7 +47,8 @@ _SHARED_KINDS = ", ".join(
 )
 _CONTACT = f"""
     select
-        id as user_id, external_id, name, locale, time_zone, preferences, taken_over_at, {_ADDRESSES},
+        id as user_id, external_id, name, locale, time_zone, preferences, {_ADDRESSES},
+        asked_id, asked.taken_over_at,
         coalesce(
             (
                 select json_agg({DEVICE_AS_JSON} order by id) from push_tokens
@@ -69,12 +70,21 @@ _CONTACT = f"""
 """
 # The `offset` makes PostgreSQL find the pair once, instead of once for each use.
 _PAIR = f"lateral (select {PAIRED} as ids offset 0) as pair"
-SELECT_CONTACTS = f"{_CONTACT} from users, {_PAIR} where id = any($1) and erased_at is null"
+# A takeover only concerns the notifications to the id that was taken over, also after a merge.
+_ASKED = """
+    (
+        select id as asked_id, coalesce(merged_into, id) as remaining_id, taken_over_at
+        from users where id = any($1)
+    ) as asked
+"""
+# The `offset` makes PostgreSQL read each user by id. For a plain join, it may read the whole table.
+_REMAINING = "from users where id = remaining_id and erased_at is null offset 0"
+SELECT_CONTACTS = f"{_CONTACT} from {_ASKED}, lateral (select * {_REMAINING}) as users, {_PAIR}"
 SELECT_ADDRESSED = f"""
-    {_CONTACT} from (
-        select id, external_id, name, locale, time_zone, preferences, taken_over_at, confirmations,
+    {_CONTACT} from {_ASKED}, lateral (
+        select id, external_id, name, locale, time_zone, preferences, confirmations,
             {_OTHER_ADDRESSES}
-        from users where id = $1 and erased_at is null
+        {_REMAINING}
     ) as users, {_PAIR}
 """
 
@@ -89,11 +99,11 @@ DETAILS: Final = f"""
     )))
 """
 """The details of a user that templates get as `person`."""
-_DETAILS = f"select id::text, {DETAILS} from users where id = any($1) and erased_at is null"
+_DETAILS = f"select asked_id::text, {DETAILS} from {_ASKED}, lateral (select * {_REMAINING}) as users"
 
 
 class ContactStore:
-    """Reads contacts."""
+    """Reads contacts. Under the id of a merged user, it returns the contact of the remaining user."""
 
     def __init__(self, database: Database, opt_outs: OptOuts) -> None:
         self._database = database
@@ -109,7 +119,9 @@ class ContactStore:
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
         """A user's contact with another address, and with the suppressions and opt-outs of that address."""
         addresses = [getattr(query, name) for name in SINGLE_FIELDS]
-        row = await self._database.fetchrow(SELECT_ADDRESSED, query.user_id, self._opt_outs.keys, *addresses)
+        row = await self._database.fetchrow(
+            SELECT_ADDRESSED, [query.user_id], self._opt_outs.keys, *addresses
+        )
         return None if row is None else _contact(row)
 
     async def details(self, user_ids: Collection[UUID]) -> dict[str, dict[str, Any]]:
@@ -119,7 +131,7 @@ class ContactStore:
     async def read(self, connection: Connection, user_ids: Collection[UUID]) -> dict[UUID, Contact]:
         """The contacts of users, inside a transaction."""
         rows = await connection.fetch(SELECT_CONTACTS, list(user_ids), self._opt_outs.keys)
-        return {row["user_id"]: _contact(row) for row in rows}
+        return {row["asked_id"]: _contact(row) for row in rows}
 
 
 def _contact(row: asyncpg.Record) -> Contact:

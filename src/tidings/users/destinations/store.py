@@ -22,6 +22,8 @@ from tidings.kit.security.encryption import Unsealable
 from tidings.kit.security.standard_webhooks import new_secret
 from tidings.users.changes import note_removed
 from tidings.users.destinations.rules import CheckedDestination, address_for, kept_reason, shown
+from tidings.users.locks import lock_remaining_id
+from tidings.users.merged_ids import remaining_id
 from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.people.destinations import destination_key
 from tidings.users.people.store import Forget, lock_user
@@ -43,8 +45,9 @@ _ADD = """
 """
 _ONE = "select * from destinations where user_id = $1 and id = $2 for update"
 # Rows are locked in the order of their ids, so that two workers cannot deadlock.
-_SHARED = """
-    select * from destinations where key = (select key from destinations where user_id = $1 and id = $2)
+_SHARED = f"""
+    select * from destinations
+    where key = (select key from destinations where user_id = {remaining_id("$1")} and id = $2)
     order by id for update
 """
 _REMOVE = """
@@ -94,7 +97,7 @@ class DestinationStore:
         self, connection: Connection, user_id: UUID, new: CheckedDestination, *, actor: str
     ) -> tuple[AddedDestination, bool]:
         """The same, inside a transaction that is about to end. Its errors leave the transaction usable."""
-        await lock_user(connection, user_id)
+        user_id = (await lock_user(connection, user_id))["id"]
         key = await destination_key(connection, new.address)
         stored = {row["key"]: row for row in await connection.fetch(_OF_USERS, [user_id])}
         known = stored.get(key)
@@ -131,6 +134,7 @@ class DestinationStore:
     async def remove(self, user_id: UUID, destination_id: UUID, reason: str | None, *, actor: str) -> None:
         """Remove one user's destination. Removing it twice is not an error."""
         async with self._database.transaction() as connection:
+            user_id = await lock_remaining_id(connection, user_id)
             rows = await connection.fetch(_ONE, user_id, destination_id)
             await self._remove(connection, rows, kept_reason(reason), actor)
 

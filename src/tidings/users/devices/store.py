@@ -13,6 +13,7 @@ from tidings.kit.audit.store import record_all
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.devices.rules import Device
+from tidings.users.locks import lock_remaining_id
 from tidings.users.people.store import DEVICE_AS_JSON, Forget, lock_user
 
 REASON_CHARACTERS = 200
@@ -101,7 +102,7 @@ class DeviceStore:
     ) -> tuple[PushToken, bool]:
         """The same, inside a transaction that is about to end."""
         # Devices of one user are added one after the other, because the limit applies to all of them.
-        await lock_user(connection, user_id)
+        user_id = (await lock_user(connection, user_id))["id"]
         proposed = new_id()
         had_by = await connection.fetchval(HAD_BY, device.provider, device.digest)
         (row,) = await connection.fetch(
@@ -124,6 +125,7 @@ class DeviceStore:
         """
         kept = reason and reason.replace("\0", "")[:REASON_CHARACTERS]
         async with self._database.transaction() as connection:
+            user_id = await lock_remaining_id(connection, user_id)
             gone = await connection.fetch(REMOVE_DEVICE, user_id, token_id, kept)
             await record_all(connection, actor, [_removed(user_id, row["id"]) for row in gone])
             await self._forget(connection, [user_id])

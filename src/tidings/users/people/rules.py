@@ -6,14 +6,13 @@ from typing import Any
 import msgspec
 
 from tidings.contracts.scopes import Scope
+from tidings.contracts.users.fields import MAX_ATTRIBUTES_BYTES
 from tidings.contracts.users.people import NewUser, User, UserPatch
 from tidings.contracts.users.preferences import Preferences
 from tidings.kit.errors import FieldFault
 from tidings.kit.security.auth import Principal
 from tidings.users.addresses import TEXT_FIELDS
 
-MAX_ATTRIBUTES_BYTES = 2 * 1024 * 1024
-"""As much as one request can contain, so that a user whom you read can also be replaced."""
 TOO_MANY_ATTRIBUTES = FieldFault(
     field="$.attributes",
     message=f"With the stored ones, they have more than {MAX_ATTRIBUTES_BYTES:,} bytes as JSON. Remove some",

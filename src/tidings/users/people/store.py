@@ -225,6 +225,10 @@ class UserStore:
         async with self.database.connection() as connection:
             return await self._read(connection, user_id)
 
+    async def read_user(self, connection: Connection, user_id: UUID) -> User:
+        """The same, inside a transaction."""
+        return await self._read(connection, user_id)
+
     async def id_of(self, name: str) -> UUID:
         """The id of the user with this `id` or `external_id`.
 

@@ -22,7 +22,8 @@ from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.database import Database
 from tidings.kit.postgres.stores import SqlStore
-from tidings.users.older_calls.pairs import paired_with
+from tidings.users.merged_ids import MERGED_IDS, remaining_id
+from tidings.users.older_calls.pairs import PAIRED, paired_with
 from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.identities import find_users, ids_of
@@ -48,7 +49,7 @@ _REMOVE = """
     select count(*) from removed
 """
 _REMOVE_USERS = _REMOVE.format("topic = $1 and user_id = any($2::uuid[])")
-_REMOVE_TOPICS = _REMOVE.format("user_id = $1 and topic between $2 and $3")
+_REMOVE_TOPICS = _REMOVE.format(f"user_id = {remaining_id('$1')} and topic between $2 and $3")
 _FOLLOWERS = f"""
     select user_id, external_id, name, since,
         exists (select from {MUTES} and topic = any($2) and {ALTOGETHER}) as muted
@@ -63,6 +64,7 @@ _ALL = f"""
         where topic = $1 and (select true from {MUTES} and topic = any($2) limit 1)
     )
 """
+_OTHER_IDS = f"select {PAIRED} || {MERGED_IDS} from users where id = $1"
 
 _GIVEN = "unnest($2::text[], $3::text[], $4::text[])"
 _ADD_MUTES = f"insert into mutes select $1::uuid, * from {_GIVEN} on conflict do nothing returning true"
@@ -134,7 +136,7 @@ class FollowerStore(SqlStore):
             found = await find_users(connection, names) if names else {}
             actor_id = found.get(query.actor or "")
             named = {name: user_id for name in query.names if (user_id := found[name])}
-            paired = await paired_with(connection, actor_id) if actor_id else []
+            paired = await connection.fetchval(_OTHER_IDS, actor_id) if actor_id else []
             known = Participants(actor_id=actor_id, paired_with_actor=paired, named=named)
             if query.topic is None:
                 return known
@@ -162,7 +164,7 @@ class MuteStore:
             Conflict: `too_many_mutes`.
         """
         async with by_key(self._database) as connection:
-            await lock_user(connection, user_id)
+            user_id = (await lock_user(connection, user_id))["id"]
             pair = [user_id, *await paired_with(connection, user_id)]
             added = len(await connection.fetch(_ADD_MUTES, user_id, *_columns(changes.add)))
             removed = len(set(await connection.fetch(_REMOVE_MUTES, pair, *_columns(changes.remove))))

@@ -20,6 +20,7 @@ from tidings.users.validation import DOMAIN
 _IN_TABLE = "exists (select from {} where user_id = users.id offset 0)"
 _TABLES = {"tokens": "push_tokens", "destinations": "destinations"}
 _MEMBER = "exists (select from audience_members where audience = {} and user_id = users.id offset 0)"
+_MERGED_INTO = "array(select merged_into from users where external_id = any({}) and merged_into is not null)"
 _RECEIVERS = "any(array(select number from broadcast_lists where broadcast_id = any({})))"
 
 _SCRIPT: Final = "-[A-Z][a-z]{3}"
@@ -158,7 +159,10 @@ class _Compiler:
             # `de` also means `de-AT`.
             tags = "|".join(map(locale_pattern, condition.value))
             return f"{column} ~ {self._value(f'^({tags})(-|$)', 'text')}"
-        return f"{column} = any({self._value(condition.value, 'text[]')})"
+        values = self._value(condition.value, "text[]")
+        if condition.field is Field.EXTERNAL_ID:
+            return f"{column} = any({values}) or users.id = any({_MERGED_INTO.format(values)})"
+        return f"{column} = any({values})"
 
     def _created_at(self, condition: Condition) -> str:
         sign = "<" if condition.operator in {Operator.LESS, Operator.BEFORE_DAYS} else ">"

@@ -1,0 +1,1 @@
+"""Merges, which join two users who are the same person."""

@@ -1,0 +1,169 @@
+"""Combines two rows of `users`: the remaining user's values win, and the merged user's fill gaps."""
+
+from collections.abc import Mapping
+from datetime import datetime
+from hashlib import sha256
+from typing import Any, Final
+
+import msgspec
+
+from tidings.contracts.channels import SINGLE_FIELDS
+from tidings.contracts.users.fields import MAX_ATTRIBUTES_BYTES
+from tidings.users.addresses import TEXT_FIELDS
+from tidings.users.origins import Origin
+
+Row = Mapping[str, Any]
+
+COMBINED_COLUMNS: Final = (
+    *TEXT_FIELDS,
+    "attributes",
+    "readings",
+    "preferences",
+    "set_at",
+    "confirmations",
+    "origin",
+    "used_at",
+    "former_addresses",
+    "inherited_details",
+    "matched_address_sha256",
+)
+_ORIGINS: Final = (Origin.TEST_SEND, Origin.SEND, None, Origin.STORED)
+_EMPTY: Final[tuple[object, ...]] = (None, "", [], {})
+
+
+def combine_users(remaining: Row, merged: Row) -> dict[str, Any]:
+    """The row of the remaining user after the merge."""
+    gaps = {name: merged[name] for name in TEXT_FIELDS if merged[name] and not remaining[name]}
+    combined = {**remaining, **gaps}
+    combined |= _combine_attributes(combined, merged)
+    combined["preferences"] = _combine_preferences(remaining["preferences"], merged["preferences"])
+    combined["former_addresses"] = _former_addresses(combined, merged) or None
+    combined["confirmations"] = _combine_confirmations(combined, remaining, merged)
+    combined["origin"] = max(remaining["origin"], merged["origin"], key=_ORIGINS.index)
+    combined["used_at"] = max(remaining["used_at"], merged["used_at"])
+
+    before = _details_of(remaining)
+    gained = [name for name, value in _details_of(combined).items() if value != before.get(name)]
+    # A detail keeps its age, so that a request from before the merge can still replace an older value.
+    times = merged["set_at"] or {"": merged["updated_at"].isoformat()}
+    kept_times = {name: times.get(name, times[""]) for name in gained if name not in before}
+    combined["set_at"] = (remaining["set_at"] or {"": remaining["updated_at"].isoformat()}) | kept_times
+    if merged["external_id"] is None:
+        combined |= _inherit_details(combined, gained)
+    return combined
+
+
+def discarded_details(combined: Row, merged: Row) -> list[str]:
+    """The names of the merged user's details that gave way to other values."""
+    kept = _details_of(combined)
+    preserved = {name for name in SINGLE_FIELDS if (merged[name] or "").lower() == kept.get(name, "").lower()}
+    for name in merged["attributes"]:
+        if _unite_tags(combined, merged, name) == _tags_of(combined, name):
+            preserved.add(f"attributes.{name}")
+    details = [name for name, value in _details_of(merged).items() if value != kept.get(name)]
+    for name in ("quiet_hours", "frequency_caps"):
+        rules = merged["preferences"].get(name)
+        if rules and rules != combined["preferences"][name]:
+            details.append(f"preferences.{name}")
+    return [name for name in details if name not in preserved]
+
+
+def own_addresses(user: Row) -> dict[str, str | None]:
+    """A user's addresses without unconfirmed ones, with the times of their confirmations."""
+    stated = user["confirmations"]
+    return dict.fromkeys(_addresses_of(user)) if stated is None else stated
+
+
+def _combine_confirmations(combined: Row, *users: Row) -> dict[str, str | None] | None:
+    """An address is confirmed if either user has confirmed it, and unconfirmed if it was neither's own."""
+    if all(user["confirmations"] is None for user in users):
+        return None
+    confirmations = {}
+    for address in _addresses_of(combined):
+        times = [own[address] for own in map(own_addresses, users) if address in own]
+        if times:
+            confirmations[address] = min(filter(None, times), key=datetime.fromisoformat, default=None)
+    return confirmations
+
+
+def _details_of(user: Row) -> dict[str, Any]:
+    """The details that have a value, by their names in `set_at`."""
+    fields = {name: user[name] for name in TEXT_FIELDS if user[name] and name != "external_id"}
+    attributes = user["attributes"].items()
+    return fields | {f"attributes.{name}": value for name, value in attributes if _has_attribute(user, name)}
+
+
+def _has_attribute(user: Row, name: str) -> bool:
+    return user["attributes"].get(name) not in _EMPTY and "nothing" not in user["readings"].get(name, ())
+
+
+def _combine_attributes(remaining: Row, merged: Row) -> dict[str, Any]:
+    """The columns `attributes` and `readings`; neither if the attributes would be too large."""
+    attributes = dict(remaining["attributes"])
+    readings = dict(remaining["readings"])
+    for name, value in merged["attributes"].items():
+        reading = merged["readings"].get(name, {})
+        if "name" in reading and str(value).lower() not in (remaining["name"] or "").lower():
+            continue  # an imported first or last name gives way together with the whole name
+        if not _has_attribute(remaining, name):
+            attributes[name] = value
+            readings[name] = reading
+        elif (tags := _unite_tags(remaining, merged, name)) and tags != _tags_of(remaining, name):
+            attributes[name] = tags
+            readings[name] = {}
+    if len(msgspec.json.encode(attributes)) > MAX_ATTRIBUTES_BYTES:
+        return {}
+    return {"attributes": attributes, "readings": {name: one for name, one in readings.items() if one}}
+
+
+def _unite_tags(remaining: Row, merged: Row, name: str) -> list[Any] | None:
+    """The tags that either user has in an attribute; None if it does not contain tags."""
+    users = (remaining, merged)
+    is_tags = name.lower() == "tags" or any("tags" in user["readings"].get(name, ()) for user in users)
+    if not is_tags or not all(isinstance(user["attributes"].get(name), str | list) for user in users):
+        return None
+    own = _tags_of(remaining, name)
+    known = set(map(str, own))
+    return own + [tag for tag in _tags_of(merged, name) if str(tag) not in known]
+
+
+def _tags_of(user: Row, name: str) -> list[Any]:
+    if not _has_attribute(user, name):
+        return []
+    value = user["readings"].get(name, {}).get("tags", user["attributes"][name])
+    return value if isinstance(value, list) else [value]
+
+
+def _combine_preferences(remaining: Row, merged: Row) -> dict[str, Any]:
+    """Preferences, or a part of them. A switch that either user has turned off is off."""
+    combined = dict(remaining)
+    for name, value in merged.items():
+        if value is False or combined.get(name) in _EMPTY:
+            combined[name] = value
+        elif isinstance(value, dict):
+            combined[name] = _combine_preferences(combined[name], value)
+    return combined
+
+
+def _former_addresses(combined: Row, merged: Row) -> list[str]:
+    present = _addresses_of(combined)
+    known = [
+        *_addresses_of(merged),
+        *(combined["former_addresses"] or ()),
+        *(merged["former_addresses"] or ()),
+    ]
+    return [address for address in dict.fromkeys(known) if address not in present]
+
+
+def _addresses_of(user: Row) -> list[str]:
+    return [user[name].lower() for name in SINGLE_FIELDS if user[name]]
+
+
+def _inherit_details(combined: Row, gained: list[str]) -> dict[str, Any]:
+    """The columns that make `PUT` keep a guest's details, as after a takeover (older_calls/inherited.py)."""
+    addresses = _addresses_of(combined)
+    if not (gained and addresses):
+        return {}
+    digest = sha256(addresses[0].encode()).digest()
+    earlier = combined["inherited_details"] if combined["matched_address_sha256"] == digest else []
+    return {"inherited_details": sorted({*earlier, *gained}), "matched_address_sha256": digest}
