@@ -15,6 +15,8 @@ from tidings.inbox.arrivals.provider import InboxConfig, InboxProvider
 from tidings.inbox.arrivals.store import ArrivalStore
 from tidings.inbox.engagement.store import NEXT_REPORT, EngagementStore, ReportsDue
 from tidings.inbox.items.store import ItemStore
+from tidings.inbox.merges.store import NEXT_MERGE, MergeStore
+from tidings.inbox.merges.worker import InboxMerger
 from tidings.inbox.people import LISTENER, NEWS
 from tidings.inbox.retention.store import NEXT_EXPIRY, NEXT_STRAGGLERS, RetentionStore
 from tidings.inbox.retention.worker import Trimmer, follow_erasures
@@ -48,11 +50,13 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
         open_collaborators(Channel.INBOX, settings) as given,
     ):
         trimmer = Trimmer(RetentionStore(database), most=settings.max_messages)
+        merges = MergeStore(database)
+        merger = InboxMerger(merges, given.users, trimmer.note, after=await merges.last_received())
         changes = InboxChanges()
         due = ReportsDue()
         provider = InboxProvider(ArrivalStore(database), trimmer.note)
         providers = providers_in_order({provider.name: InboxConfig()})
-        jobs = _jobs(settings, database, given, trimmer=trimmer, changes=changes, due=due)
+        jobs = _jobs(settings, database, given, trimmer=trimmer, merger=merger, changes=changes, due=due)
         production = settings.environment == "production"
         async with (
             open_runtime(InboxChannel(given.renderer, provider), providers, given) as runtime,
@@ -61,7 +65,7 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
                 runtime,
                 API,
                 database_checks(database, settings.database_url, schema="inbox", production=production),
-                provides=[database.barrier, ItemStore(database), changes, due, AuditLog(database)],
+                provides=[database.barrier, ItemStore(database), merger, changes, due, AuditLog(database)],
                 checks={"postgresql": database.ping},
                 on_stop=[changes.end_streams],
             ) as app,
@@ -76,6 +80,7 @@ def _jobs(
     given: Collaborators,
     *,
     trimmer: Trimmer,
+    merger: InboxMerger,
     changes: InboxChanges,
     due: ReportsDue,
 ) -> Jobs:
@@ -83,7 +88,7 @@ def _jobs(
     url = settings.database_direct_url or settings.database_url
     reports = partial(EngagementStore(database).hand_over, given.reporter)
     old = partial(store.delete_old, days=settings.retention_days)
-    erasures = partial(follow_erasures, store, given.users)
+    erasures = partial(follow_erasures, store, given.users, merger.feed)
     jobs = [
         listener_job(
             url, NEWS, changes.receive, name=LISTENER, wakeup=changes.listener, is_wanted=changes.has_feeds
@@ -93,6 +98,7 @@ def _jobs(
         Job("expired_messages", store.hide_expired, due=NEXT_EXPIRY, pause=1, waits="expired_messages_stay"),
         Job("old_messages", old, every=600, waits="old_messages_stay"),
         Job("erasures", erasures, every=5, waits="erasures_wait", outages=(RemoteProblem,)),
+        Job("merges", merger.apply_next, due=NEXT_MERGE, wakeup=merger.wakeup, waits="merges_wait"),
         Job("stragglers", store.erase_stragglers, due=NEXT_STRAGGLERS, waits="erasures_wait"),
         audit_retention(database, settings.audit_retention_days),
     ]

@@ -49,6 +49,7 @@ _MAX_PREFIX_BYTES = 100
 # One letter each, and ids of 22 characters, so that links stay short.
 _USER, _CATEGORY, _SENDER, _ADDRESS, _TOPIC = "u", "c", "s", "a", "t"
 _NOTIFICATION, _DEVICE, _EXPIRES = "n", "d", "x"
+_ADDRESS_ONLY = "o"
 
 _IN_TEXT = re.compile(rf"((?:{UNSUBSCRIBE}|{PREFERENCES})(?:/|%2[Ff]))((?:[A-Za-z0-9_-]|%5[Ff]){{40,}})")
 _BLANK = re.compile("x{40,}")
@@ -69,7 +70,8 @@ class RecipientLink(msgspec.Struct, frozen=True):
 
     `sender` is the id of the sender of the message, and `address` is the email address or phone number that
     got it. Links of builds before 1.0 may have neither, and their channel is email. `topic` is the topic or
-    prefix that the page offers to mute. Only links in emails have a `notification_id`.
+    prefix that the page offers to mute. Only links in emails have a `notification_id`. With `address_only`,
+    the link acts for the address, and must neither open nor change the user's preferences.
     """
 
     user_id: UUID
@@ -79,6 +81,7 @@ class RecipientLink(msgspec.Struct, frozen=True):
     address: str | None = None
     topic: str | None = None
     notification_id: UUID | None = None
+    address_only: bool = False
 
 
 class _Content(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
@@ -94,6 +97,7 @@ class _Content(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True)
     sender: str | None = None
     topic: str | None = None
     notification: UUID | None = None
+    address_only: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,6 +118,7 @@ def unsubscribe_path(
     address: str | None = None,
     topic: str | None = None,
     notification_id: UUID | None = None,
+    address_only: bool = False,
 ) -> str:
     """The path for turning off a category on a channel, or the whole channel, below the gateway's public URL.
 
@@ -127,7 +132,7 @@ def unsubscribe_path(
         prefix = None
     if notification_id and user_id == TEST_USER:
         notification_id = TEST_USER  # an inert link is as long as the real one
-    link = RecipientLink(user_id, category, sender, channel, address, prefix, notification_id)
+    link = RecipientLink(user_id, category, sender, channel, address, prefix, notification_id, address_only)
     return _path(secret, UNSUBSCRIBE, link)
 
 
@@ -191,6 +196,7 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
         address,
         content.topic,
         content.notification,
+        content.address_only,
     )
 
 
@@ -252,12 +258,17 @@ def _path(secret: str, purpose: str, link: RecipientLink) -> str:
             _ADDRESS: None if sealed is None else as_text(sealed),
             _TOPIC: link.topic,
             _NOTIFICATION: None if link.notification_id is None else _short(link.notification_id),
+            _ADDRESS_ONLY: "" if link.address_only else None,
         }
         token = sign(secret, purpose, {name: value for name, value in claims.items() if value is not None})
     else:
-        content = _Content(user, link.channel, link.category, sealed, link.sender, link.topic)
+        content = _Content(
+            user, link.channel, link.category, sealed, link.sender, link.topic, None, link.address_only
+        )
         fields = msgspec.structs.astuple(content)
-        token = sign_bytes(secret, purpose, msgspec.msgpack.encode(fields[: -1 if link.topic else -2]))
+        if not link.address_only:
+            fields = fields[: -2 if link.topic else -3]
+        token = sign_bytes(secret, purpose, msgspec.msgpack.encode(fields))
     page = UNSUBSCRIBE if purpose == MUTE else purpose
     # Some networks change underscores in text messages.
     return f"/{page}/{token.replace('_', '%5F') if is_by_phone else token}"
@@ -290,7 +301,9 @@ def _decoded(encoded: bytes) -> _Content:
         user = _long(found[_USER]).bytes
         category, sender, topic = map(found.get, (_CATEGORY, _SENDER, _TOPIC))
         notification = _long(found[_NOTIFICATION]) if _NOTIFICATION in found else None
-        return _Content(user, Channel.EMAIL, category, sealed, sender, topic, notification)
+        return _Content(
+            user, Channel.EMAIL, category, sealed, sender, topic, notification, _ADDRESS_ONLY in found
+        )
     except (KeyError, ValueError, msgspec.DecodeError) as error:
         raise InvalidLink("The token names no user") from error
 

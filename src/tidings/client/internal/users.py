@@ -48,6 +48,7 @@ from tidings.contracts.users import (
     SuppressionReason,
     Suppressions,
 )
+from tidings.contracts.users.merges import Merge, Merges
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.breaker import CallBreaker
 from tidings.kit.redis.hash_slots import with_hash_tag
@@ -90,7 +91,7 @@ class UsersClient:
         self._new_categories: TTLCache[str, Category] = TTLCache(MAX_IDS, NEW_SECONDS)
         self._unknown_categories: TTLCache[str, bool] = TTLCache(MAX_IDS, LEASE_SECONDS)
         self._senders: dict[str, Sender] = {}
-        self._existing: TTLCache[str, bool] = TTLCache(MAX_EXISTING, EXISTING_SECONDS)
+        self._existing: TTLCache[str, str] = TTLCache(MAX_EXISTING, EXISTING_SECONDS)
         self._lookups = Batcher(self._look_up, isolating=True)
         self._details: Batcher[Sequence[str], dict[str, Details]] = Batcher(self._look_up_details)
 
@@ -129,13 +130,16 @@ class UsersClient:
         answer = await self._http.call("POST", "/contacts/addressed", body=query, attempts=3)
         return answer.read(Contacts).contacts.get(str(query.user_id))
 
-    async def exists(self, user_id: str) -> bool:
-        """Whether there is such a user. Users who were found are remembered for a minute."""
-        if user_id in self._existing:
-            return True
-        found = await self.contact(user_id) is not None
-        if found:
-            self._existing[user_id] = True
+    async def find_id(self, user_id: str) -> str | None:
+        """The id of a user, or of the remaining user after a merge; None if there is no such user.
+
+        Ids that were found are remembered for a minute. One that is merged in that time still reaches the
+        remaining user.
+        """
+        found = self._existing.get(user_id)
+        if found is None and (contact := await self.contact(user_id)):
+            found = str(contact.user_id)
+            self._existing[user_id] = found
         return found
 
     async def category(self, category_id: str) -> Category | None:
@@ -262,6 +266,15 @@ class UsersClient:
     async def erasures(self, *, after: int) -> Erasures:
         """Users who were erased after the erasure with this number; 0 for the first page."""
         return await self._http.read(Erasures, "/erasures", params={"after": str(after)})
+
+    async def merges(self, *, after: int) -> list[Merge]:
+        """The next merges after the one with this number; 0 for the first page."""
+        try:
+            return (await self._http.read(Merges, "/merges", params={"after": str(after)})).merges
+        except RemoteProblem as refused:
+            if refused.problem.status != HTTPStatus.NOT_FOUND:
+                raise
+            return []  # release 1.0 has no merges
 
     async def moves(self, *, after: int) -> Moves:
         """Users whose time zone or `every` changed after this number; 0 for the first page."""

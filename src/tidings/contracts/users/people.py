@@ -151,6 +151,8 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     destinations: list[SealedDestination] = []
     mutes: list[StoredMute] = []
     taken_over_at: datetime | None = None
+    is_other_address: bool = False
+    """The message names another address than the confirmed one, so its links must not open the account."""
     last_notifications: list[UUID] | UnsetType = UNSET
 
     def was_taken_over_after(self, notification_id: UUID, channel: Channel) -> bool:
@@ -255,6 +257,8 @@ class Erasures(Outgoing, frozen=True, kw_only=True):
     """The next erasures, oldest first. Continue with the last `number`. If the list is empty, ask later."""
 
     erasures: list[Erasure]
+    last_merge: int = 0
+    """The number of the newest merge, so that one poll serves both lists."""
 
 
 class Moves(Outgoing, frozen=True, kw_only=True):

@@ -69,7 +69,15 @@ class ContentRenderer(Generic[Content, Target]):
         if named or not category.required or (message.content and message.content.fill_unsubscribe_url):
             user_id = TEST_USER if inert else contact.user_id
             address = CHANNELS[message.channel].address_of(contact)
-            links |= self.links.build_links(user_id, category, sender, message, address, named=named)
+            links |= self.links.build_links(
+                user_id,
+                category,
+                sender,
+                message,
+                address,
+                named=named,
+                address_only=contact.is_other_address,
+            )
         if not template.provided and not message.is_digest:
             return AddedVariables(links, {})
         variables = await self.provided.look_up(template, message, contact, sender)

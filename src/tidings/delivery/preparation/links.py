@@ -26,18 +26,31 @@ class RecipientLinks:
         address: str | None,
         *,
         named: Collection[str],
+        address_only: bool = False,
     ) -> dict[str, str]:
         """Build a message's signed unsubscribe, preferences and mute links, by template variable name.
 
         `unsubscribe_url` is always built. `named` contains the names of the other links that are wanted:
         `preferences_url`, or `mute_url` for a message with a topic. If recipients cannot turn off the
         category, `unsubscribe_url` and `preferences_url` both lead to the preferences, and there is no
-        `mute_url`.
+        `mute_url`. With `address_only`, both only unsubscribe the address, and there is no `mute_url`.
         """
         brand = None if sender == DEFAULT_SENDER and category.sender is None else sender
         secret = self._secret
         channel = message.channel
         topic = message.topic
+        if address_only:
+            path = unsubscribe_path(
+                secret,
+                user_id,
+                None if category.required else category.id,
+                brand,
+                channel=channel,
+                address=address,
+                notification_id=message.notification_id,
+                address_only=True,
+            )
+            return dict.fromkeys(("unsubscribe_url", "preferences_url"), self._public_url + path)
         links = {}
         if "preferences_url" in named or category.required:
             path = preferences_path(secret, user_id, brand, channel=channel, address=address)

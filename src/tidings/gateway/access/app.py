@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 
+from tidings.client.internal.users import UsersClient
 from tidings.gateway.access.audit.api import AuditLogReader
 from tidings.gateway.access.credentials.app import build_credentials
 from tidings.gateway.access.idempotency.middleware import IdempotencyMiddleware
@@ -12,6 +13,8 @@ from tidings.gateway.access.idempotency.responses import ResponseEncryption
 from tidings.gateway.access.idempotency.store import ResponseStore
 from tidings.gateway.access.limits.middleware import open_limits
 from tidings.gateway.access.limits.usage import CallerLimits
+from tidings.gateway.access.merges.store import MergeStore
+from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.access.upgrades import IntakeGate
 from tidings.gateway.parts import READ_TIMEOUT, Connections, Parts
 from tidings.kit.audit.store import AuditLog
@@ -26,6 +29,7 @@ class AccessParts(Parts):
 
     authenticator: Authenticator
     limits: CallerLimits
+    merged_users: MergedUsers
     concerns: Mapping[str, Check]
     """The checks of settings and API keys that must not be used in production."""
 
@@ -39,7 +43,9 @@ async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
     settings = connections.settings
     database = connections.database
     tokens = connections.tokens
-    credentials = await build_credentials(connections)
+    users = UsersClient(connections.services(max(READ_TIMEOUT, settings.look_up_seconds))["users"])
+    merged_users = MergedUsers(database, users, after=await MergeStore(database).last_received())
+    credentials = await build_credentials(connections, merged_users)
     responses = ResponseStore(
         database,
         lifetime=timedelta(hours=settings.idempotency_hours),
@@ -51,11 +57,13 @@ async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
         yield AccessParts(
             authenticator=credentials.authenticator,
             limits=limits,
+            merged_users=merged_users,
             concerns=production_checks(settings, api_keys=credentials.check_bootstrap_keys),
             provides=[
                 *credentials.provides,
                 tokens,
                 limits,
+                merged_users,
                 idempotency,
                 connections.upgrade_gate,
                 IntakeGate(connections.upgrade_gate, connections.front_ends(READ_TIMEOUT).get("intake")),

@@ -59,7 +59,7 @@ async def open_front(
                 ),
                 TemplateCategories(UsersClient(connections.services()["users"])),
                 webhooks,
-                UserExports(database, inboxes),
+                UserExports(database, inboxes, access.merged_users.feed),
                 counts,
                 ServicePages(connections.services(READ_SECONDS), document),
                 diagnosed,

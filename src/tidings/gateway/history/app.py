@@ -5,6 +5,7 @@ import asyncpg
 from tidings.client.internal.templates import TemplatesClient
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.queues import STATUS_QUEUE
+from tidings.gateway.access.app import AccessParts
 from tidings.gateway.history.events.feed import CHANNEL, EventFeed
 from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.history.explain.outages import OutageFinder
@@ -28,7 +29,7 @@ from tidings.kit.jobs import Job
 from tidings.kit.listener import listener_job
 
 
-def build_history(connections: Connections, notifications: NotificationParts) -> Parts:
+def build_history(connections: Connections, access: AccessParts, notifications: NotificationParts) -> Parts:
     """Build the status consumer, event streams, search and statistics of the gateway."""
     settings = connections.settings
     database = connections.database
@@ -43,7 +44,7 @@ def build_history(connections: Connections, notifications: NotificationParts) ->
         provides=[
             EngagementRecorder(TrackingStore(notifications.states), settings.service_secrets),
             SearchStore(database),
-            UserIdResolver(users, SearchStore(database)),
+            UserIdResolver(users, SearchStore(database), access.merged_users),
             ExpectedSubjects(database, TemplatesClient(connections.services()["templates"])),
             TemplatesClient(connections.services()["templates"]),
             events,

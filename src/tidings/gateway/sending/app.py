@@ -83,7 +83,7 @@ def build_sending(
     digests = DigestReconciler(database, users, states, dispatcher.enqueue)
     claims = ClaimStore(database)
     canceller = Canceller(CancelStore(database, states), ledger)
-    removals = RemovalCanceller(RemovalStore(database), canceller, digests)
+    removals = RemovalCanceller(RemovalStore(database), canceller, digests, access.merged_users)
     acceptor = RequestAcceptor(store, dispatcher, resolver, removals)
     broadcasts = build_broadcasts(
         database,
@@ -92,6 +92,7 @@ def build_sending(
         canceller,
         recorder=notifications.callbacks.recorder,
         users=users,
+        merges=access.merged_users.feed,
         providers=ProviderReader(connections.services()),
     )
     return SendingParts(

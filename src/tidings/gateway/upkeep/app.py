@@ -8,6 +8,7 @@ import asyncpg
 from tidings.client.http import RemoteProblem
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.queues import topology
+from tidings.gateway.access.app import AccessParts
 from tidings.gateway.notifications.app import NotificationParts
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.cancel.ledger import CancelLedger
@@ -19,7 +20,7 @@ from tidings.kit.jobs import Job, Wakeup
 
 
 async def build_upkeep(
-    connections: Connections, notifications: NotificationParts, ledger: CancelLedger
+    connections: Connections, access: AccessParts, notifications: NotificationParts, ledger: CancelLedger
 ) -> Parts:
     """Build the jobs for retention and erasure, and the gauges.
 
@@ -33,7 +34,7 @@ async def build_upkeep(
     history = HistoryEraser(database, notifications.states, ledger)
     # Two jobs, so that other erasures are received while a long history is erased, and alternate with it.
     received = Wakeup()
-    receive = partial(receive_erasures, history, users, received)
+    receive = partial(receive_erasures, history, users, access.merged_users.feed, received)
     apply = partial(history.apply_next, unsettled_after=timedelta(seconds=settings.erasure_seconds))
     erasing = partial(
         Job, waits="erasures_wait", failed="erasing_failed", outages=(RemoteProblem, asyncpg.PostgresError)

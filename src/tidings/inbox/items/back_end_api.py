@@ -1,6 +1,7 @@
 """The inbox of any user, for the back end of your application."""
 
 from typing import Annotated
+from uuid import UUID
 
 from litestar.di import NamedDependency
 from litestar.params import PathParameter, QueryParameter
@@ -9,6 +10,7 @@ from tidings.contracts.inboxes import InboxCounts, InboxPage
 from tidings.inbox.items.api import INVALID, UNKNOWN, Before, Category, Limit, Status, Topic, position_before
 from tidings.inbox.items.examples import COUNTS, PAGE
 from tidings.inbox.items.store import MESSAGE, ItemStore
+from tidings.inbox.merges.worker import InboxMerger
 from tidings.inbox.people import Part, Person
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import IdInPath, Resource
@@ -18,6 +20,7 @@ from tidings.kit.security.auth import AuthenticatedRequest, requires
 USER = Resource("user", code="unknown_user")
 
 Items = NamedDependency[ItemStore]
+Merger = NamedDependency[InboxMerger]
 UserInPath = Annotated[
     str,
     PathParameter(
@@ -48,6 +51,7 @@ async def read_inbox_of_user(
     user_id: UserInPath,
     request: AuthenticatedRequest,
     item_store: Items,
+    merger: Merger,
     status: Status = "all",
     topic: Topic = None,
     category: Category = None,
@@ -57,6 +61,7 @@ async def read_inbox_of_user(
 ) -> InboxPage:
     """Lists messages as the user sees them, but with dots for secrets. Nothing is marked."""
     person = _person(user_id, request, sandbox=sandbox)
+    await _apply_merges(merger, person.user_id)
     position = position_before(before)
     listed = await item_store.page(Part(person, topic, category), status, before=position, limit=limit)
     return listed.page
@@ -68,27 +73,36 @@ async def count_messages_of_user(
     user_id: UserInPath,
     request: AuthenticatedRequest,
     item_store: Items,
+    merger: Merger,
     topic: Topic = None,
     category: Category = None,
     sandbox: Sandbox = False,
 ) -> InboxCounts:
     """Returns the number for the bell, for pages that your server renders."""
+    await _apply_merges(merger, USER.id_of(user_id))
     [counts] = await item_store.counts([Part(_person(user_id, request, sandbox=sandbox), topic, category)])
     return counts
 
 
 @routes.delete("/{item_id:str}", summary="Withdraw a message", errors={404: f"`unknown_user`, or {UNKNOWN}"})
 async def withdraw_message(
-    user_id: UserInPath, item_id: IdInPath, request: AuthenticatedRequest, item_store: Items
+    user_id: UserInPath, item_id: IdInPath, request: AuthenticatedRequest, item_store: Items, merger: Merger
 ) -> None:
     """Removes a message from the inbox, such as an offer that is sold out.
 
     The notification remains. Its fallback is cancelled, unless it is already being sent.
     """
     caller = request.user
+    await _apply_merges(merger, USER.id_of(user_id))
     await item_store.withdraw(
         USER.id_of(user_id), MESSAGE.id_of(item_id), only_tests=caller.sandbox, actor=caller.owner
     )
+
+
+async def _apply_merges(merger: InboxMerger, user_id: UUID) -> None:
+    """Move the messages of merged users now, because the caller may just have merged them."""
+    await merger.feed.try_to_catch_up()
+    await merger.complete_inbox(user_id)
 
 
 def _person(user_id: str, request: AuthenticatedRequest, *, sandbox: bool) -> Person:

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
+from tidings.client.internal.merges import MergeFeed
 from tidings.client.internal.users import UsersClient
 from tidings.inbox.arrivals.store import Arrived
 from tidings.inbox.people import Person
@@ -37,9 +38,10 @@ class Trimmer:
         await self._store.trim(people, most=self._most)
 
 
-async def follow_erasures(store: RetentionStore, users: UsersClient) -> bool:
-    """Delete the messages of the next erased users; returns whether there were any."""
+async def follow_erasures(store: RetentionStore, users: UsersClient, merges: MergeFeed) -> bool:
+    """Delete the messages of the next erased users, and store new merges; returns whether to continue."""
     page = await users.erasures(after=await store.last_received())
     if page.erasures:
         await store.erase(page.erasures)
+    await merges.catch_up_to(page.last_merge)
     return bool(page.erasures)

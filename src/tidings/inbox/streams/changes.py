@@ -13,10 +13,13 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
 from litestar.response import Stream
 
+from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.contracts.inboxes import ChangedInboxes, CountedInboxes, InboxOwner, InboxOwners, InboxPage
 from tidings.inbox.items.store import ItemStore
+from tidings.inbox.merges.worker import InboxMerger
 from tidings.inbox.people import Part, Person, people_in
 from tidings.kit.concurrency.timeouts import is_set_within
+from tidings.kit.errors import Unavailable
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
 from tidings.kit.jobs import Wakeup
@@ -118,11 +121,20 @@ async def count_inboxes(
 async def export_messages(
     user_id: FromPath[UUID],
     item_store: NamedDependency[ItemStore],
+    merger: NamedDependency[InboxMerger],
     *,
     sandbox: Sandbox = False,
     before: Position = None,
 ) -> InboxPage:
-    """For the export of a user's data: a page of all messages."""
+    """For the export of a user's data: a page of all messages, including those of merged users."""
+    if before is None:
+        try:
+            await merger.feed.catch_up()
+        except (RemoteUnavailable, RemoteProblem) as error:
+            raise Unavailable(
+                f"The user service is not responding: {error}", code="users_unavailable"
+            ) from error
+        await merger.complete_inbox(user_id)
     listed = await item_store.page(Part(Person(user_id, sandbox)), None, before=before, limit=EXPORTED)
     return listed.page
 

@@ -110,16 +110,20 @@ class AudienceSlices:
         if sender != DEFAULT_SENDER:
             SENDER.found(await senders.find(sender), sender)
         contacts, _ = await finder.find(query.user_ids)
-        ids = [
-            user_id
+        # The contact of a merged user is that of the remaining user.
+        ids = {
+            user_id: contact.user_id
             for user_id, contact in contacts.items()
             if _fate_of(contact, category, sender, query.channel) == "reachable"
-        ]
+        }
         statement = _KEYS.format(key=_key(query.channel), has_address=has_address(query.channel))
         async with self.database.transaction(limit=KEYS_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
-            rows = await connection.fetch(statement, ids)
-        return Reachable(address_keys={UUID(bytes=user_id.bytes): key for user_id, key in rows})
+            rows = await connection.fetch(statement, list(ids.values()))
+        keys = {row[0]: row[1] for row in rows}
+        return Reachable(
+            address_keys={UUID(bytes=asked.bytes): keys[one] for asked, one in ids.items() if one in keys}
+        )
 
     async def reach(self, audience_id: str, query: AudienceReachQuery, *, live: bool) -> AudienceReach:
         """Count how many of the next users of an audience can get a notification, and why others cannot.

@@ -14,6 +14,7 @@ from support.world import World
 from tidings.client.http import ServiceHttp, open_session
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Reason, Status
+from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
@@ -211,7 +212,8 @@ async def test_users_service_rejects_the_gateway(
     ):
         users = UsersClient(ServiceHttp(session, world.users.url, lambda: "expired", seconds=PATIENCE))
         recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
-        lister = AudienceLister(database, users, BroadcastStates(database, recorder))
+        merges = MergedUsers(database, users, after=0).feed
+        lister = AudienceLister(database, users, BroadcastStates(database, recorder), merges)
         await admin.execute(START, UUID(broadcast_id))
         assert not await lister.list_next_part()
     assert (await caster.read(broadcast_id))["status"] == "running"

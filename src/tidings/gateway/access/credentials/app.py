@@ -23,6 +23,7 @@ from tidings.gateway.access.credentials.signing_keys import SigningKeys, Signing
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.credentials.token_api import TokenExchange
 from tidings.gateway.access.credentials.verification import ApiKeyVerifier, TokenVerifier
+from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.http.service import Check
@@ -41,7 +42,7 @@ class CredentialParts(Parts):
     check_bootstrap_keys: Check
 
 
-async def build_credentials(connections: Connections) -> CredentialParts:
+async def build_credentials(connections: Connections, merged_users: MergedUsers) -> CredentialParts:
     """Register the bootstrap API keys from the environment, and build the verifiers of all credentials."""
     settings = connections.settings
     database = connections.database
@@ -66,7 +67,9 @@ async def build_credentials(connections: Connections) -> CredentialParts:
         check_bootstrap_keys=api_keys.check_bootstrap_keys,
         jobs=[Job("key_uses", store_uses, every=60, flush=store_uses, waits="key_uses_not_stored")],
         provides=[
-            RecipientTokenVerifier(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
+            RecipientTokenVerifier(
+                AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users, merged_users
+            ),
             sessions,
             _build_id_token_verifier(settings, connections.session),
             session_store,

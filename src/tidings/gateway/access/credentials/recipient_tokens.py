@@ -23,6 +23,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.credentials.management import check_grantable_scopes
 from tidings.gateway.access.credentials.secrets import ANY_PREFIX, SECRET_CLAIM, DigestSealer
 from tidings.gateway.access.credentials.verification import ApiKeyVerifier
+from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.access.outages import requiring_service
 from tidings.kit.errors import FieldFault, Unauthenticated, invalid_field, invalid_fields
 from tidings.kit.ids import uuid_of
@@ -87,7 +88,7 @@ class RecipientClaimsBuilder:
         with requiring_service("users", to="look up the recipient"):
             if given.user_id is not None:
                 stored = await self._find_stored_user(given.user_id)
-                if stored.user_id == uuid_of(given.user_id):
+                if await self._is_our_id(given.user_id):
                     return given, stored
                 given = TokenRecipient(external_id=given.user_id)
             # A new user is stored, so that the bell works before the first message.
@@ -99,6 +100,11 @@ class RecipientClaimsBuilder:
             faults = [(f"$.recipient{one.field.removeprefix('$')}", one.message) for one in found.errors]
             raise invalid_fields([FieldFault(field=field, message=message) for field, message in faults])
         return given, found
+
+    async def _is_our_id(self, name: str) -> bool:
+        """Whether `name` is the `id` of a user, who may be merged, and not an `external_id`."""
+        user_id = uuid_of(name)
+        return user_id is not None and await self._users.contact(str(user_id)) is not None
 
     async def _find_stored_user(self, name: str) -> FoundRecipient:
         """The user with this `id`, otherwise the one with this `external_id`."""
@@ -133,13 +139,14 @@ class RecipientTokenVerifier:
     api_keys: ApiKeyVerifier
     secrets: DigestSealer
     users: UsersClient
+    merged_users: MergedUsers
 
     async def check(self, header: str | None) -> Principal:
         """Verify the recipient token in an `Authorization` header, and return its user.
 
         Raises:
             Unauthenticated: there is no token, or it is not valid, not one of a recipient, or has expired, or
-                its API key was revoked or got another secret.
+                its API key was revoked or got another secret, or its user was merged into another one.
             Unavailable: the database is not responding.
         """
         scheme, _, token = (header or "").partition(" ")
@@ -159,8 +166,10 @@ class RecipientTokenVerifier:
             raise Unauthenticated(
                 "The API key behind this token was revoked or rotated, or has expired", code="invalid_token"
             )
+        user_id = str(await self._resolve_user_id(claims))
+        await self.refuse_merged_user(user_id)
         return Principal(
-            owner=str(await self._resolve_user_id(claims)),
+            owner=user_id,
             kind="recipient",
             scopes=frozenset(str(claims["scope"]).split()),
             sandbox=claims.get("sandbox") is True,
@@ -168,32 +177,44 @@ class RecipientTokenVerifier:
             senders=key.senders,
         )
 
-    async def build_key_check(self, header: str | None) -> Callable[[], Awaitable[bool]]:
-        """A function that checks the API key behind a valid token again, at little cost.
+    async def refuse_merged_user(self, user_id: str) -> None:
+        """Raise `Unauthenticated` if the user of a token was merged into another one."""
+        if await self.merged_users.is_merged(user_id):
+            message = "The user of this token was merged into another user. Create a new token"
+            raise Unauthenticated(message, code="invalid_token")
+
+    async def build_recheck(self, header: str | None, user_id: str) -> Callable[[], Awaitable[bool]]:
+        """A function that checks the API key and the user of a valid token again, at little cost.
 
         Raises:
             Unauthenticated, Unavailable: as for `check`.
         """
         claims = await self.tokens.claims((header or "").partition(" ")[2])
-        return partial(self._is_key_valid, self._unseal_key_digest(claims), claims)
+        return partial(self._is_still_valid, self._unseal_key_digest(claims), claims, user_id)
 
     async def _resolve_user_id(self, claims: Mapping[str, Any]) -> UUID:
         """The id of the user whose inbox a token opens.
 
         A token may have been issued for a placeholder user, who has only an `external_id`. That `external_id`
-        is looked up again, because it may since have been assigned to a user with an address.
+        is looked up again, because it may since have been assigned to a user with an address. If it was
+        merged into another account, it leads there too, but the token must not.
         """
-        user_id = None
+        user_id = UUID(claims["sub"])
         if _PLACEHOLDER_CLAIM in claims:
             wanted = WantedRecipient(
                 to=Recipient(external_id=claims[_PLACEHOLDER_CLAIM]), actor=claims[_KEY_CLAIM]
             )
             with suppress(RemoteUnavailable, RemoteProblem):  # inboxes work without the user service
-                user_id = (await self.users.recipients.token_holder(wanted)).user_id
-        return user_id or UUID(claims["sub"])
+                holder = (await self.users.recipients.token_holder(wanted)).user_id
+                contact = None if holder in {None, user_id} else await self.users.contact(str(holder))
+                if contact and contact.external_id == claims[_PLACEHOLDER_CLAIM]:
+                    return contact.user_id
+        return user_id
 
     def _unseal_key_digest(self, claims: Mapping[str, Any]) -> bytes | None:
         return self.secrets.unseal(claims["jti"], claims.get(SECRET_CLAIM, ""))
 
-    async def _is_key_valid(self, digest: bytes | None, claims: Mapping[str, Any]) -> bool:
+    async def _is_still_valid(self, digest: bytes | None, claims: Mapping[str, Any], user_id: str) -> bool:
+        if await self.merged_users.is_merged(user_id):
+            return False
         return await self.api_keys.find_for_token(digest, claims[_KEY_CLAIM]) is not None

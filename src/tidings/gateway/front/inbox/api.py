@@ -20,6 +20,7 @@ from litestar.types import Method
 from tidings.contracts.inboxes import InboxPart
 from tidings.contracts.scopes import RECIPIENT_SCOPE, Scope
 from tidings.gateway.access.credentials.recipient_tokens import INBOX, PREFERENCES, RecipientTokenVerifier
+from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.front.inbox.cors import PATH
 from tidings.gateway.front.inbox.feed import CountFeed
 from tidings.gateway.front.inbox.streams import open_count_stream
@@ -32,7 +33,7 @@ from tidings.kit.security.auth import AuthenticatedRequest, ServiceTokens, only_
 TIMEOUT = aiohttp.ClientTimeout(total=20, sock_connect=2)
 MAX_BODY_BYTES = 64 * 1024
 REQUEST_HEADERS = ("if-match", "if-none-match", "accept", "accept-language")
-RESPONSE_HEADERS = ("content-type", "retry-after", "etag", "cache-control", "vary")
+RESPONSE_HEADERS = ("content-type", "retry-after", "etag", "cache-control", "vary", "tidings-warning")
 MODULE_TIMEOUT = aiohttp.ClientTimeout(total=10)
 MODULE_HEADERS = (
     "access-control-allow-origin",
@@ -58,6 +59,14 @@ async def require_preferences_scope(
     if PREFERENCES not in connection.user.scopes:
         message = "This token does not open preferences. Create it with `preferences: true`"
         raise Forbidden(message, code="missing_scope")
+
+
+async def require_unmerged_user(connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler) -> None:
+    """Check the newest merges too, because the user service would follow one to the remaining user."""
+    recipients = collaborator(connection.scope, RecipientTokenVerifier)
+    with requiring_service("users", to="check the token"):
+        await recipients.merged_users.feed.catch_up()
+    await recipients.refuse_merged_user(connection.user.owner)
 
 
 @route(
@@ -92,7 +101,7 @@ async def follow_counts(
     except msgspec.ValidationError as error:
         message = f"The filter is not valid: {error}"
         raise Unprocessable(message, code="invalid_request") from error
-    permission = await recipients.build_key_check(request.headers.get("authorization"))
+    permission = await recipients.build_recheck(request.headers.get("authorization"), caller.owner)
     return open_count_stream(caller, part, count_feed, permission)
 
 
@@ -148,7 +157,7 @@ def _user_service_route(
     @route(
         f"{PATH}/{part}",
         http_method=methods,
-        guards=[require_recipient_token, require_preferences_scope],
+        guards=[require_recipient_token, require_preferences_scope, require_unmerged_user],
         status_code=200,
         include_in_schema=False,
         request_max_body_size=MAX_BODY_BYTES,

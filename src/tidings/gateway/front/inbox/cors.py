@@ -12,7 +12,10 @@ from litestar.types import ASGIApp, Message, Receive, Scope, Send
 PATH: Final = "/v1/inbox"
 _ANY_ORIGIN: Final = [
     (b"access-control-allow-origin", b"*"),
-    (b"access-control-expose-headers", b"ETag, Retry-After, RateLimit, RateLimit-Policy, X-Correlation-ID"),
+    (
+        b"access-control-expose-headers",
+        b"ETag, Retry-After, RateLimit, RateLimit-Policy, Tidings-Warning, X-Correlation-ID",
+    ),
 ]
 _PREFLIGHT: Final = [
     *_ANY_ORIGIN,

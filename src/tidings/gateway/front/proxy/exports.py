@@ -14,11 +14,13 @@ from litestar.response.streaming import ASGIStreamingResponse
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.inboxes import InboxesClient
+from tidings.client.internal.merges import MergeFeed
 from tidings.contracts.inboxes import InboxItem, InboxOwner
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import Notification, NotificationFilter
 from tidings.contracts.secrets import hidden
 from tidings.contracts.users.people import ExportedContent, WaitingBroadcast
+from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
@@ -50,6 +52,7 @@ class UserExports:
 
     database: Database
     inboxes: InboxesClient | None
+    merges: MergeFeed
 
     async def complete(
         self, request: Request[Principal, None, State], response: ASGIResponse, planner: SchedulePlanner
@@ -69,6 +72,8 @@ class UserExports:
         export = msgspec.json.decode(response.body, type=_Fields)
         if "exported_at" not in export:  # the user whose external id is "export"
             return response
+        with requiring_service("users", to="find the data of merged users"):
+            await self.merges.catch_up()
         return ASGIStreamingResponse(
             iterator=await self._build_export(export, planner, only_tests=request.user.sandbox),
             media_type="application/json",
@@ -184,8 +189,9 @@ select id, {WHOLE_MESSAGE.format(row="n")} as message from notifications n
 where id = any($1::uuid[]) and id between $2 and $3 and redacted_at is null order by id desc
 """  # noqa: S608 - a constant of ours
 _WAITING = """
-select b.id, b.request ->> 'name' as name, b.status, b.sandbox, r.due_at
+select distinct on (b.id) b.id, b.request ->> 'name' as name, b.status, b.sandbox, r.due_at
 from broadcast_recipients r join broadcasts b on b.id = r.broadcast_id
-where r.user_id = $1 and r.due_at is not null and b.finished_at is null and (b.sandbox or not $2)
-order by b.id
+where r.user_id = any($1::uuid || other_user_ids($1::uuid::text)::uuid[])
+    and r.due_at is not null and b.finished_at is null and (b.sandbox or not $2)
+order by b.id, r.due_at
 """

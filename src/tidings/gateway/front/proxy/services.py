@@ -11,6 +11,7 @@ from litestar.di import NamedDependency
 from litestar.handlers import HTTPRouteHandler
 from litestar.response.base import ASGIResponse
 
+from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.front.proxy.categories import TemplateCategories
 from tidings.gateway.front.proxy.changes import MAX_READ_BYTES, ForwardedChangeValidator
 from tidings.gateway.front.proxy.exports import UserExports
@@ -34,7 +35,16 @@ LIMIT = aiohttp.ClientTimeout(total=None, sock_connect=2, sock_read=10)
 MAX_BODY_BYTES = 64 * 1024 * 1024
 MAX_UNREAD_BYTES = 1024**3
 REQUEST_HEADERS = ("if-match", "if-none-match", "accept")
-RESPONSE_HEADERS = ("content-type", "location", "retry-after", "etag", "cache-control", "vary", "link")
+RESPONSE_HEADERS = (
+    "content-type",
+    "location",
+    "retry-after",
+    "etag",
+    "cache-control",
+    "vary",
+    "link",
+    "tidings-warning",
+)
 FORWARDED = {
     "users": ("users", "audiences", "categories", "senders", "suppressions", "replies", "topics"),
     "templates": ("templates", "partials"),
@@ -103,6 +113,7 @@ def _forwarding_route(name: str) -> HTTPRouteHandler:
         forwarded_changes: NamedDependency[ForwardedChangeValidator],
         user_exports: NamedDependency[UserExports],
         user_ids: NamedDependency[UserIdResolver],
+        merged_users: NamedDependency[MergedUsers],
         planner: NamedDependency[SchedulePlanner],
         canceller: NamedDependency[Canceller],
         removals: NamedDependency[RemovalCanceller],
@@ -120,8 +131,17 @@ def _forwarding_route(name: str) -> HTTPRouteHandler:
             path, response.status_code, user_ids
         ):
             upgrade_gate.require("own ids in this path", since=FORMAT_OF_1_0)
+        if request.method != "GET" and b'"merged_ids"' in response.body:  # the write may have merged users
+            await merged_users.feed.try_to_catch_up()
         if request.method == "DELETE":
-            await cancel_fallback(unquote(path), response.status_code, request.user, search_store, canceller)
+            await cancel_fallback(
+                unquote(path),
+                response.status_code,
+                request.user,
+                search_store=search_store,
+                canceller=canceller,
+                merged_users=merged_users,
+            )
         response = await cancel_for_removed(request, response, removals)
         response = await template_categories.warn(request, response)
         return await user_exports.complete(request, response, planner)

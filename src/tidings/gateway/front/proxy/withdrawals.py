@@ -15,6 +15,7 @@ from tidings.contracts.codes import Status
 from tidings.contracts.followers import ChangedFollowers
 from tidings.gateway.access.credentials.recipient_tokens import INBOX
 from tidings.gateway.access.credentials.visibility import if_visible_to
+from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.removals.worker import RemovalCanceller
@@ -47,7 +48,13 @@ async def cancel_for_removed(
 
 
 async def cancel_fallback(
-    path: str, status: int, caller: Principal, search_store: SearchStore, canceller: Canceller
+    path: str,
+    status: int,
+    caller: Principal,
+    *,
+    search_store: SearchStore,
+    canceller: Canceller,
+    merged_users: MergedUsers,
 ) -> None:
     """Cancel the fallback (a later try on another channel) of an inbox message that the caller deleted.
 
@@ -65,7 +72,8 @@ async def cancel_fallback(
     first = if_visible_to(caller, await search_store.notification(notification_id))
     if first is None or first.fallback_id is None or first.channel != INBOX:
         return
-    has_arrived = first.status in {Status.SENT, Status.DELIVERED} and first.user_id == str(user_id)
+    user_ids = await merged_users.with_other_ids([str(user_id)])
+    has_arrived = first.status in {Status.SENT, Status.DELIVERED} and first.user_id in user_ids
     if status == HTTPStatus.NO_CONTENT or has_arrived:
         with suppress(Conflict, NotFound):  # it is too late
             await canceller.cancel(first.fallback_id, REASON, caller)

@@ -123,9 +123,9 @@ async def follow_notifications(
 ) -> Stream:
     """Streams each new step of the notifications that match all filters, as server-sent events."""
     position = parse_feed_position(last_event_id)
+    wanted_users = await _resolve_user_filter(user_id, user_ids) if user_id else []
     asked: dict[str, Any] = {
         "channel": channel,
-        "user_id": user_id and await _resolve_user_filter(user_id, user_ids),
         "template_id": template_id,
         "digest_id": digest_id,
     }
@@ -133,6 +133,8 @@ async def follow_notifications(
 
     def matches_filter(step: NotificationStep) -> bool:
         if (status and step.status not in status) or (request.user.sandbox and not step.sandbox):
+            return False
+        if wanted_users and step.user_id not in wanted_users:
             return False
         if topic and not covers(topic, step.topic or ""):
             return False
@@ -144,9 +146,10 @@ async def follow_notifications(
     )
 
 
-async def _resolve_user_filter(name: str, user_ids: UserIdResolver) -> str:
-    """Resolve the `user_id` of a stream's filter to the `id` in events. An unknown id matches no event."""
-    return await user_ids.find_for_filter(name) or normalize_id(name)
+async def _resolve_user_filter(name: str, user_ids: UserIdResolver) -> list[str]:
+    """Resolve the `user_id` of a stream's filter to its ids in events. An unknown id matches no event."""
+    user_id = await user_ids.find_for_filter(name) or normalize_id(name)
+    return await user_ids.merged_users.with_other_ids([user_id])
 
 
 def _build_permission_check(request: AuthenticatedRequest) -> Permission:

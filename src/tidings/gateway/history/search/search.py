@@ -72,14 +72,22 @@ class SearchQueryBuilder:
     """A search for notifications: the parts of its statement, and their `values`.
 
     `before`: the id at which the previous page ended. `only_tests`: include only notifications sent with test
-    keys, whatever the filter says.
+    keys, whatever the filter says. `other_ids`: further ids of the filter's user, from merges.
     """
 
     def __init__(
-        self, wanted: NotificationFilter, *, before: UUID | None, only_tests: bool, limit: int
+        self,
+        wanted: NotificationFilter,
+        *,
+        before: UUID | None,
+        only_tests: bool,
+        limit: int,
+        other_ids: Sequence[str],
     ) -> None:
         self.values: list[object] = []
         self._wanted = wanted
+        self._other_ids = other_ids
+        self._user_ids = [*stored_forms(wanted.user_id or ""), *other_ids]
         self._tests = only_tests or wanted.sandbox is True
         self._limit = limit
         # Ids begin with their time, so the primary key finds a time; `accepted_at` is exact to the
@@ -132,7 +140,7 @@ class SearchQueryBuilder:
     def _conditions(self, *, without: Sequence[str] = ()) -> list[str]:
         """SQL conditions for the filter, except for the columns in `without`."""
         given = {name: getattr(self._wanted, name) for name in _CONDITIONS if name not in without}
-        forms = stored_forms(given.get("user_id") or "")
+        forms = self._user_ids if given.get("user_id") else []
         several = len(forms) > 1
         if given.get("user_id"):
             given["user_id"] = None if several else forms[0]
@@ -157,7 +165,7 @@ class SearchQueryBuilder:
             return None
         given = [wanted.user_id, wanted.template_id, wanted.channel, wanted.reason]
         several = len(given) - given.count(None) + self._tests > 1
-        if not (several or wanted.status or wanted.bounced or wanted.broadcast_id):
+        if not (several or self._other_ids or wanted.status or wanted.bounced or wanted.broadcast_id):
             return None
         if wanted.broadcast_id or self._tests:
             return _BY_BROADCAST if wanted.broadcast_id else _TESTS_BY_STATUS
@@ -174,7 +182,7 @@ class SearchQueryBuilder:
             "status": statuses,
             "channel": [wanted.channel] if wanted.channel else list(Channel),
             "template_id": [wanted.template_id],
-            "user_id": stored_forms(wanted.user_id or ""),
+            "user_id": self._user_ids,
             "reason": [wanted.reason],
             "broadcast_id": [wanted.broadcast_id],
         }

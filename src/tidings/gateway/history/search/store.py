@@ -17,6 +17,7 @@ from tidings.contracts.messages import DeliveryMessage, RecordedRecipient
 from tidings.contracts.notifications import Notification, NotificationFilter, TimelineEvent
 from tidings.contracts.secrets import hidden_address, json_path
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
+from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.lookup import LOOKUP_TIMEOUT, look_up
 from tidings.gateway.history.search.search import SearchQueryBuilder
 from tidings.gateway.history.search.subjects import find_subjects
@@ -70,7 +71,10 @@ class SearchStore(SqlStore):
 
         `only_tests`: include only notifications sent with test keys.
         """
-        search = SearchQueryBuilder(wanted, before=before, only_tests=only_tests, limit=limit)
+        other_ids = await read_other_ids(self._database, wanted.user_id)
+        search = SearchQueryBuilder(
+            wanted, before=before, only_tests=only_tests, limit=limit, other_ids=other_ids
+        )
         statement = f"select {_SHOWN} from {search.source} order by id desc limit {limit:d}"
         async with self._database.connection() as connection, connection.transaction(readonly=True):
             await connection.execute(search.settings)

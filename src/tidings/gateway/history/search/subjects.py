@@ -14,6 +14,7 @@ from uuid import UUID
 
 from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.subjects import SubjectSearch
+from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.search import SearchQueryBuilder
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.kit.errors import invalid_field
@@ -53,7 +54,10 @@ async def find_subjects(
         raise invalid_field("$.text", "The text needs at least one word, and cannot contain U+0000")
     values: list[object]
     if only_tests or wanted != NotificationFilter():
-        search = SearchQueryBuilder(wanted, before=before, only_tests=only_tests, limit=MAX_FILTERED)
+        other_ids = await read_other_ids(connection, wanted.user_id)
+        search = SearchQueryBuilder(
+            wanted, before=before, only_tests=only_tests, limit=MAX_FILTERED, other_ids=other_ids
+        )
         most = MAX_FILTERED
         source = _FILTERED.format(search.source)
         values = search.values

@@ -10,6 +10,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.followers import ParticipantQuery
 from tidings.contracts.notifications import NotificationFilter
+from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.history.search.store import SearchStore
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import may_be_ours, normalize_id, uuid_of
@@ -26,6 +27,7 @@ class UserIdResolver:
 
     users: UsersClient
     notifications: SearchStore
+    merged_users: MergedUsers
 
     async def find(self, name: str) -> str | None:
         """The `id` of a user; None if there is no such user, or the user is erased.
@@ -46,12 +48,14 @@ class UserIdResolver:
     async def find_for_filter(self, name: str) -> str | None:
         """Resolve the `id` or `external_id` in a search filter to the user's `id`; None if it is unknown.
 
-        The user service is called, unless `name` looks like one of our ids and has notifications. If the
-        service is down, a name that only looks like one of our ids gives None instead of an error.
+        The user is looked up, unless `name` looks like one of our ids and has notifications. If the user
+        service is down, a name that only looks like one of our ids gives None instead of an error. New
+        merges are fetched first, because a filter matches all ids of a person.
 
         Raises:
             Unavailable: as `find`, if the name cannot be our id.
         """
+        await self.merged_users.feed.try_to_catch_up()
         if may_be_ours(name) and await self._has_notifications(normalize_id(name)):
             return normalize_id(name)
         try:

@@ -12,6 +12,7 @@ from uuid import UUID
 
 import asyncpg
 
+from tidings.gateway.access.merges.store import map_other_ids
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
@@ -64,6 +65,12 @@ class _HeldKey:
         """Record the notification that holds this `dedupe_key` for a user."""
         self.by_user[user_id] = notification_id
         self.addresses[user_id] = address
+
+    def inherit(self, user_id: str, other_ids: Sequence[str]) -> None:
+        """Let a user hold this `dedupe_key`, if the same person held it under another id before a merge."""
+        for other in other_ids:
+            if other in self.by_user and user_id not in self.by_user:
+                self.add(user_id, self.by_user[other], self.addresses[other])
 
     def holder_for(self, claim: BusinessKeyClaim) -> DedupeHolder | None:
         """The earlier notification of which this claim is a duplicate; None if it is not a duplicate."""
@@ -134,12 +141,17 @@ async def _load_held_keys(
             key.add(one.user_id, one.notification_id, one.address)
     if earlier:
         users = [one.user_id for one in claims]
+        others = await map_other_ids(connection, users)
+        users += [one for ids in others.values() for one in ids]
         joined = await connection.fetch(_READ_JOINED, list(earlier), users)
         keys = earlier | {row["notification_id"]: earlier[row["first_id"]] for row in joined}
         for row in joined:  # They hold the key even if their notifications were deleted.
             earlier[row["first_id"]].add(row["user_id"], row["notification_id"], None)
         for row in await connection.fetch(_READ_RECIPIENTS, *span_of(keys)):
             keys[row["id"]].add(row["user_id"], row["id"], row["address"])
+        for one in claims:
+            if key := held.get((one.owner, one.dedupe_key)):
+                key.inherit(one.user_id, others.get(one.user_id, ()))
     return held
 
 

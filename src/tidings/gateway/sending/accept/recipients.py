@@ -153,7 +153,7 @@ class RecipientFinder:
             Unprocessable: `unknown_user`.
         """
         try:
-            exists = await self._users.exists(user_id)
+            exists = await self._users.find_id(user_id) is not None
         except (RemoteUnavailable, RemoteProblem) as error:
             log.warning("accepted_unchecked", what="user", error=str(error))
             return
@@ -194,8 +194,8 @@ class RecipientFinder:
         """The user with this `id`, otherwise the one with this `external_id`. No user is created."""
         # `may_be_ours` is only the quicker check.
         if may_be_ours(name) or uuid_of(name):
-            user_id = normalize_id(name)
-            if await self._users.exists(user_id):
+            user_id = await self._users.find_id(normalize_id(name))
+            if user_id is not None:
                 return user_id
         if not _may_be_external_id(name):
             return None
@@ -278,7 +278,7 @@ class RecipientFinder:
         erased = await self._erased_ids(name for index, name in names.items() if found[index].user_id)
         for (index, name), contact in zip(names.items(), contacts, strict=True):
             if contact is not None:
-                found[index] = FoundRecipient(user_id=UUID(name))
+                found[index] = FoundRecipient(user_id=contact.user_id)
             elif name in erased:
                 found[index] = _UNNAMED
         return found

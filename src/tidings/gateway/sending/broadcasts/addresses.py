@@ -36,7 +36,7 @@ async def deduplicate_addresses(
     skipped = {one.user_id: one.details for one in moved if one.user_id not in holders}
     addresses = [present[user_id] for user_id in skipped]
     await connection.execute(_SKIP, broadcast_id, list(skipped), addresses, list(skipped.values()))
-    await _count_skipped(connection, broadcast_id, len(skipped))
+    await count_skipped(connection, broadcast_id, len(skipped))
     await requeue_skipped_duplicates(
         connection, broadcast_id, [one.address for one in changed if one.address]
     )
@@ -64,10 +64,11 @@ async def requeue_skipped_duplicates(
 ) -> None:
     """Make users due again who were skipped as duplicates of these addresses, which are free now."""
     again = await connection.fetchval(_MAKE_DUE, broadcast_id, addresses)
-    await _count_skipped(connection, broadcast_id, -again)
+    await count_skipped(connection, broadcast_id, -again)
 
 
-async def _count_skipped(connection: Connection, broadcast_id: UUID, change: int) -> None:
+async def count_skipped(connection: Connection, broadcast_id: UUID, change: int) -> None:
+    """Count `change` more recipients as duplicates, and as many fewer as pending."""
     changes = Counter({(PENDING, ""): -change, (SKIPPED, SkipReason.SAME_ADDRESS.value): change})
     await change_counts(connection, broadcast_id, changes)
 

@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 
+from tidings.client.internal.merges import MergeFeed
 from tidings.client.internal.users import UsersClient
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
@@ -54,6 +55,7 @@ def build_broadcasts(
     *,
     recorder: CallbackRecorder,
     users: UsersClient,
+    merges: MergeFeed,
     providers: ProviderReader,
 ) -> BroadcastParts:
     """Build the background jobs that send and manage broadcasts, and the objects that their routes use.
@@ -64,10 +66,12 @@ def build_broadcasts(
     planner = BroadcastPlanner(resolver, users)
     counter = AudienceCounter(users, resolver.templates, providers)
     dry_runs = CompleteDryRuns(database, counter)
-    lister = AudienceLister(database, users, states)
+    lister = AudienceLister(database, users, states, merges)
     receivers = ReceiverCopier(database, users)
     finisher = BroadcastFinisher(users, states)
-    sender = BroadcastSender(database, acceptor, RunningChecks(users, resolver.templates), finisher, states)
+    sender = BroadcastSender(
+        database, acceptor, RunningChecks(users, resolver.templates), finisher, states, merges
+    )
     halter = BroadcastHalter(database, canceller, finisher, states)
     pauser = AutoPauser(database, states)
     replacer = RevisionReplacer(database, canceller)

@@ -194,7 +194,9 @@ from broadcast_recipients r left join lateral (
     select * from notifications
     where user_id = r.user_id::text and broadcast_id is not distinct from $1 order by id desc limit 1
 ) as n on true
-where r.user_id = $2 and r.broadcast_id is not distinct from $1
+where r.user_id = any($2::uuid || other_user_ids($2::uuid::text)::uuid[])
+    and r.broadcast_id is not distinct from $1
+order by n.id desc nulls last, r.due_at limit 1
 """
 _WITH_REVISION = f"""
 select position as id, n.*, (

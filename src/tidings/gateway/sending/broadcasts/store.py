@@ -199,7 +199,10 @@ BY_ID: Final = f"select {SHOWN} from broadcasts where id = $1 and ($2::text is n
 _PAGE = f"""
 select {SHOWN} from broadcasts
 where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
-    and ($5::uuid is null or id in (select broadcast_id from broadcast_recipients where user_id = $5))
+    and ($5::uuid is null or id in (
+        select broadcast_id from broadcast_recipients
+        where user_id = any($5 || other_user_ids($5::text)::uuid[])
+    ))
 order by id desc limit $4
 """
 _MESSAGE = "select message from broadcasts where id = $1 and status <> 'stopped' and message <> '{}'"

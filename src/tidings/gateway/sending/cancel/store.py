@@ -11,6 +11,7 @@ from tidings.contracts.codes import Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import NotificationFilter
 from tidings.gateway.access.credentials.visibility import owner_filter_for
+from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.search import SearchQueryBuilder
 from tidings.gateway.notifications.progress import LockedNotification
 from tidings.gateway.notifications.states import WAITING, Locked, NotificationStates, lock
@@ -54,7 +55,10 @@ async def _select_by_filter(
         return Selection([], 0, [])
     max_count = MAX_CANCELS + MAX_LEFT
     waiting = msgspec.structs.replace(wanted, status=statuses)
-    search = SearchQueryBuilder(waiting, before=before, only_tests=caller.sandbox, limit=max_count)
+    other_ids = await read_other_ids(connection, wanted.user_id)
+    search = SearchQueryBuilder(
+        waiting, before=before, only_tests=caller.sandbox, limit=max_count, other_ids=other_ids
+    )
     await connection.execute(search.settings)
     statement = f"select id from {search.source} order by id desc limit {max_count:d}"
     ids = [row["id"] for row in await connection.fetch(statement, *search.values)]

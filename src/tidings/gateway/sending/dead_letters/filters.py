@@ -107,7 +107,7 @@ _CONDITIONS = {
     "channel": "channel = {}",
     "template_id": "template_id = {}",
     "provider": "(last_provider = {0} or last_provider is null and provider = {0})",
-    "user_id": "user_id = any({}::text[])",
+    "user_id": "user_id = any({0}::text[] || other_user_ids(({0}::text[])[1]))",
     "replayed": "(cardinality(replayed_as) > 0) = {}",
 }
 

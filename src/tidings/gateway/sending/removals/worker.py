@@ -13,6 +13,7 @@ from uuid import UUID
 from tidings.contracts.cancels import MAX_CANCELS, CancelItem
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.topics import covers
+from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.store import CancelTerms
 from tidings.gateway.sending.digests.following import DigestReconciler
@@ -31,7 +32,10 @@ class RemovalCanceller:
     Every step can be repeated, by several gateways at once.
     """
 
-    def __init__(self, store: RemovalStore, canceller: Canceller, digests: DigestReconciler) -> None:
+    def __init__(
+        self, store: RemovalStore, canceller: Canceller, digests: DigestReconciler, merged_users: MergedUsers
+    ) -> None:
+        self._merged_users = merged_users
         self._store = store
         self._canceller = canceller
         self._digests = digests
@@ -42,7 +46,10 @@ class RemovalCanceller:
         Raises:
             Unavailable: PostgreSQL or Redis is not responding, so some may still be sent.
         """
-        removal = FollowerRemoval(new_id(), list(map(str, user_ids)), topic, caller.owner, now())
+        removed_at = now()
+        await self._merged_users.feed.try_to_catch_up()
+        all_ids = await self._merged_users.with_other_ids(list(map(str, user_ids)))
+        removal = FollowerRemoval(new_id(), all_ids, topic, caller.owner, removed_at)
         await self._store.add(removal)
         return sum(item.problem is None for item in await self._cancel_waiting(removal))
 

@@ -14,6 +14,7 @@ from tidings.contracts.base import given
 from tidings.contracts.contents import INLINE_ID
 from tidings.contracts.key_order import in_order, key_order_of
 from tidings.contracts.schedules import NewSchedule, Schedule, ScheduleStatus
+from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, start_in_utc
 from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.kit.audit.entries import AuditedAction
@@ -90,7 +91,9 @@ class ScheduleStore(SqlStore):
 
     async def of_user(self, user_id: UUID, *, only_tests: bool) -> list[Schedule]:
         """The schedules of all owners for one recipient, oldest first."""
-        rows = await self._database.fetch(_READ_OF_USER, list(spellings_of(user_id)), only_tests)
+        user_ids = [user_id, *map(UUID, await read_other_ids(self._database, str(user_id)))]
+        names = [name for one in user_ids for name in spellings_of(one)]
+        rows = await self._database.fetch(_READ_OF_USER, names, only_tests)
         return [_schedule_from_row(row).schedule for row in rows]
 
     async def find(self, schedule_id: UUID, owner: str | None) -> StoredSchedule | None:

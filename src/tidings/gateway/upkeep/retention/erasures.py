@@ -10,6 +10,7 @@ import asyncpg
 import structlog
 from prometheus_client import Counter
 
+from tidings.client.internal.merges import MergeFeed
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
@@ -279,10 +280,13 @@ update erasures set cancelled = $2, redacted = $3, applied_at = $4, look_again_a
 """
 
 
-async def receive_erasures(store: HistoryEraser, users: UsersClient, received: Wakeup) -> bool:
-    """Store the next page of erasures of the user service; returns whether there were any."""
+async def receive_erasures(
+    store: HistoryEraser, users: UsersClient, merges: MergeFeed, received: Wakeup
+) -> bool:
+    """Store the next page of erasures of the user service, and new merges; returns whether to continue."""
     page = await users.erasures(after=await store.last_received())
     if page.erasures:
         await store.add(page.erasures)
         received.wake()
+    await merges.catch_up_to(page.last_merge)
     return bool(page.erasures)

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from tidings.contracts.broadcasts import PERSON, BroadcastStatus, OncePer
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warm_up import MAX_LIMIT, WarmUp
+from tidings.gateway.access.merges.store import map_other_ids
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.broadcasts.addresses import deduplicate_addresses
 from tidings.gateway.sending.broadcasts.corrections.retrying import FAILURES, read_sendable
@@ -26,13 +27,13 @@ from tidings.gateway.sending.broadcasts.warm_up import SKIPPED_STATES, keep_quot
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.database import Connection, Database
 
-OTHER_NOTIFICATION: Final = f"""coalesce(
-    (select format('the notification %s (%s)', id, status) from notifications n where user_id = {{user}}
+OTHER_NOTIFICATION: Final = f"""(select min(coalesce(
+    (select format('the notification %s (%s)', id, status) from notifications n where user_id = person_id
         and coalesce(broadcast_id, retried_in, case when replay_of is not null then broadcast_of(id) end)
             = {{broadcast}} and {MAY_REACH} and (id > {{original}} or {SENT_OR_WAITING}) limit 1),
-    (select 'a notification left to send' from broadcast_recipients where user_id = {{user}}::uuid
+    (select 'a notification left to send' from broadcast_recipients where user_id = person_id::uuid
         and broadcast_id is not distinct from {{broadcast}} and due_at is not null)
-)"""  # noqa: S608 - a constant of ours
+)) from unnest({{user}} || other_user_ids({{user}})) as person_id)"""  # noqa: S608 - a constant of ours
 """SQL for the words for a notification with which a `broadcast` may reach a `user`; null if there is none.
 
 The caller has decided to send the `original` again, although its outcome, or an earlier one, may be unknown.
@@ -175,6 +176,7 @@ async def admit_repeats(
     allowed, limit_error = await broadcast.remaining_repeats(connection, begin=True)
     wanted = [(row.message.user_id, row.replay_of, claim and claim.address) for row, claim in repeats]
     existing = await connection.fetch(_EXISTING, broadcast_id, *zip(*wanted, strict=True))
+    other_ids = await map_other_ids(connection, [one.row.message.user_id for one in repeats])
     outcomes: list[NewRow | Conflict] = []
     replaced = {}
     admitted = 0
@@ -203,7 +205,7 @@ async def admit_repeats(
                     present[DueRecipient(UUID(user_id), held, None)] = address
             counted_in = broadcast_id if replaces_old else None
             outcomes.append(replace(row, broadcast_id=counted_in, send_at=broadcast.time_after(admitted)))
-            taken |= {user_id, address or user_id}
+            taken |= {user_id, address or user_id, *other_ids.get(user_id, ())}
             # The counts only show a warm-up that it has less quota if a skipped notification is replaced.
             uncounted += int(not replaces_old or status in FAILURES)
             admitted += 1

@@ -14,10 +14,12 @@ import msgspec
 import structlog
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.merges import MergeFeed
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.audiences import AudienceDefinition, AudienceSlice, AudienceSliceQuery
 from tidings.contracts.broadcasts import PERSON, NewBroadcast
 from tidings.gateway.sending.broadcasts.counts import change_counts
+from tidings.gateway.sending.broadcasts.listing.merged_members import build_merged_member_queries
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, ListedRecipient, recipient_lister
 from tidings.gateway.sending.broadcasts.states import CAN_LIST, STARTING, BroadcastStates
@@ -48,7 +50,10 @@ class _AudiencePart(msgspec.Struct, frozen=True):
 class AudienceLister:
     """Reads the audiences of broadcasts that have started."""
 
-    def __init__(self, database: Database, users: UsersClient, states: BroadcastStates) -> None:
+    def __init__(
+        self, database: Database, users: UsersClient, states: BroadcastStates, merges: MergeFeed
+    ) -> None:
+        self._merges = merges
         self._database = database
         self._states = states
         self._users = users
@@ -81,7 +86,7 @@ class AudienceLister:
             ):
                 await self._database.execute(_TRY_SOON, part.id, limit=BACKGROUND_TIMEOUT)
                 return True
-            found = await self._users.audience_slice(request.audience, query, live=not part.sandbox)
+            found = await self._read_members(part, query)
         except (RemoteUnavailable, RemoteProblem) as error:
             if not isinstance(error, RemoteProblem) or error.code != UNKNOWN_AUDIENCE:
                 log.warning("audience_waits", broadcast_id=str(part.id), error=str(error))
@@ -93,6 +98,20 @@ class AudienceLister:
         lister = recipient_lister(request, part.planned_start)
         await self._store_recipients(part.id, part.listed_after, found, [lister(one) for one in found.people])
         return True
+
+    async def _read_members(self, part: _AudiencePart, query: AudienceSliceQuery) -> AudienceSlice:
+        """Read the next part of an audience, including users into whom its members have just been merged."""
+        audience = part.request.audience
+        found = await self._users.audience_slice(audience, query, live=not part.sandbox)
+        if part.listed_after is None:
+            return found
+        await self._merges.catch_up()
+        people = list(found.people)
+        for one in await build_merged_member_queries(
+            self._database, part.id, query, found, since=part.started_at
+        ):
+            people += (await self._users.audience_slice(audience, one, live=not part.sandbox)).people
+        return msgspec.structs.replace(found, people=people)
 
     async def _store_recipients(
         self, broadcast_id: UUID, after: UUID | None, found: AudienceSlice, listed: Sequence[ListedRecipient]

@@ -15,10 +15,12 @@ import msgspec
 import structlog
 from cachetools import LRUCache
 
+from tidings.client.internal.merges import MergeFeed
 from tidings.client.internal.users import Details
 from tidings.contracts.broadcasts import PERSON, OncePer
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warm_up import WarmUp
+from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.storage.short_rows import short_rows
 from tidings.gateway.notifications.store import add_notifications
@@ -39,6 +41,7 @@ from tidings.gateway.sending.broadcasts.rules import (
 from tidings.gateway.sending.broadcasts.running.auto_pause import WATCHED
 from tidings.gateway.sending.broadcasts.running.checks import PauseReason, RunningChecks
 from tidings.gateway.sending.broadcasts.running.ending import UNCHECKED_SECONDS, BroadcastFinisher
+from tidings.gateway.sending.broadcasts.running.merged_recipients import skip_merged_duplicates
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.warm_up import read_warm_up_quota
 from tidings.kit.errors import Unavailable
@@ -126,6 +129,7 @@ class BroadcastSender:
     checks: RunningChecks
     finisher: BroadcastFinisher
     states: BroadcastStates
+    merges: MergeFeed
     _speeds: LRUCache[tuple[UUID, int], WorkerSpeed] = field(default_factory=lambda: LRUCache(MAX_MEASURED))
 
     async def send_next_batch(self) -> bool:
@@ -163,6 +167,9 @@ class BroadcastSender:
             is_sending = user_ids or count_untried(counts) + count_on_hold(counts)
             present = await self.checks.fetch_addresses(common, user_ids) if is_sending else {}
             people = await self._fetch_missing_user_details(connection, broadcast_id, common, user_ids)
+            if user_ids:
+                with requiring_service("users", to="find merged recipients"):
+                    await self.merges.catch_up()
         except Unavailable as error:
             log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=error.detail)
             await connection.execute(_POSTPONE, broadcast_id, UNCHECKED_SECONDS)
@@ -217,6 +224,7 @@ async def _create_notifications(
         raise _DueRecipientsChanged
     if broadcast.request.once_per != OncePer.PERSON:
         due = await deduplicate_addresses(connection, broadcast_id, due, present)
+    due = await skip_merged_duplicates(connection, broadcast_id, due)
     common = msgspec.structs.replace(broadcast.message.of_broadcast(broadcast_id), accepted_at=now())
     rows = _build_rows(broadcast, common, due, people)
     if not rows:

@@ -1,0 +1,1 @@
+"""The gateway's copy of the list of merged users."""

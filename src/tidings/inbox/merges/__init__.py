@@ -1,0 +1,1 @@
+"""Moves the messages of merged users to the remaining users."""
