@@ -15,6 +15,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
 from tidings.contracts.keys import NewApiKey
+from tidings.contracts.notifications import NewNotification
 from tidings.contracts.scopes import Role
 from tidings.contracts.templates import NewTemplate, TemplateContent
 from tidings.contracts.users import NewUser
@@ -76,6 +77,43 @@ async def test_sending_a_broadcast(stack, page, check, audience):
         assert len(await stack.inbox(f"{reader}@{audience}.example")) == 1
     await page.get_by_role("link", name="Show all notifications").click()
     await expect(page.locator("tbody tr")).to_have_count(2)
+
+
+@pytest.mark.parametrize("includes", [False, True])
+async def test_one_off_recipients_are_left_out_unless_included(stack, page, check, audience, includes):
+    """The confirmation shows how many addresses have only received a message."""
+    domain = f"{audience}.example"
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.notifications.send(
+            NewNotification(
+                channel=Channel.EMAIL, to=f"bo@{domain}", template_id="welcome", variables=WELCOME
+            )
+        )
+        await tidings.audiences.put(
+            domain, NewAudience(name=domain, filter={"field": "domain", "is": domain})
+        )
+    await page.goto(f"/broadcasts/new?audience={domain}&source=own")
+    await page.get_by_label("Include one-off recipients").set_checked(includes)
+    await page.get_by_role("button", name="Continue").click()
+    await page.get_by_label("Subject").fill("Spring sale")
+    await page.get_by_label("Text", exact=True).fill("It starts on Monday.")
+    await page.get_by_role("button", name="Continue").click()
+    await page.get_by_role("button", name="Check before sending").click()
+    await page.get_by_role("button", name=f"Send to at most {3 if includes else 2} users").wait_for()
+    await expect(page.get_by_role("row", name="in the first step 1")).to_have_count(0 if includes else 1)
+    await check()
+
+
+async def test_the_category_of_a_list_is_preselected(page, check, audience):
+    """A list gets its category on its own page."""
+    await page.goto(f"/audiences/{audience}")
+    await page.get_by_label("Category").select_option("general")
+    await page.get_by_role("button", name="Save", exact=True).click()
+    await page.get_by_text("Saved.").wait_for()
+    await check()
+    await page.goto(f"/broadcasts/new?audience={audience}&source=own")
+    await page.get_by_role("button", name="Continue").click()
+    await expect(page.get_by_label("Category")).to_have_value("general")
 
 
 async def test_unsent_broadcast_is_offered_again(page, audience):

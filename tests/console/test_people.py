@@ -91,6 +91,44 @@ async def test_a_suppressed_address(page, tidings, ada):
     assert "?" not in page.url
 
 
+async def test_categories_that_do_not_arrive_are_not_shown_as_on(page, tidings, ada, check):
+    """The page names each cause, and saving it turns nothing off."""
+    await tidings.suppressions.add(NewSuppression(email=ada.email, reason=SuppressionReason.UNSUBSCRIBE))
+    before = await tidings.users.change_preferences(ada.id, PreferencesPatch(push=False))
+    await page.goto(f"/people/{ada.id}/preferences")
+    row = page.get_by_role("row").filter(has=page.locator('[value="marketing/inbox"]'))
+    for cause in ("Email not sent (suppressed)", "not sent (channel is off)", "not sent (not set up)"):
+        await expect(row).to_contain_text(cause)
+    await expect(row.get_by_role("checkbox")).to_have_count(1)
+    await check()
+    await page.get_by_role("button", name="Save preferences").click()
+    await page.get_by_text("Saved.").wait_for()
+    assert await tidings.users.preferences(ada.id) == before
+
+
+async def test_two_users_are_merged_after_a_preview(page, tidings, ada, check):
+    """The preview changes nothing. After the merge, the other user's page leads to the person."""
+    other = await tidings.users.add(
+        NewUser(name="<b>A. King</b>", email=f"king-{ada.email}", attributes={"plan": "pro"})
+    )
+    await page.goto(f"/people/{ada.id}/details")
+    await page.get_by_role("link", name="Merge with another user").click()
+    await page.get_by_label("Address or ID of the other user").fill(ada.email)
+    await page.get_by_role("button", name="Preview merge").click()
+    await page.get_by_text("No other user has this address or ID").wait_for()
+    await page.get_by_label("Address or ID of the other user").fill(other.email)
+    await page.get_by_role("button", name="Preview merge").click()
+    names = page.get_by_role("row", name="Name").get_by_role("cell")
+    await expect(names).to_have_text([ada.name, other.name, ada.name])
+    await check()
+    assert (await tidings.users.read(other.id)).id == other.id
+    await page.get_by_role("button", name="Merge users").click()
+    await page.get_by_text("The two users are now one").wait_for()
+    assert (await tidings.users.read(ada.id)).attributes == {"plan": "pro"}
+    await page.goto(f"/people/{other.id}")
+    assert page.url.endswith(f"/people/{ada.id}")
+
+
 async def test_changing_preferences(page, tidings, ada, check):
     """Channels, categories and quiet hours can be changed. The person's own opt-outs have no switch."""
     news, offers = f"news-{uuid4().hex}", f"offers-{uuid4().hex}"
@@ -102,7 +140,8 @@ async def test_changing_preferences(page, tidings, ada, check):
     await page.get_by_role("link", name="Preferences").click()
     letter = page.get_by_role("row").filter(has_text=news)
     await letter.get_by_text("email off since today (opted out)").wait_for()
-    assert await letter.get_by_role("checkbox").count() == len(Channel) - 1
+    await expect(letter.locator("label")).to_contain_text(["Push", "Inbox"])
+    assert await letter.get_by_label("email").count() == 0
     # Another change to a switch meanwhile must stay.
     await tidings.users.change_preferences(ada.id, PreferencesPatch(push=False))
     await page.get_by_role("row").filter(has_text=offers).get_by_label("email").uncheck()

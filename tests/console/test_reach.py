@@ -29,7 +29,9 @@ def test_reasons_why_a_person_cannot_be_reached():
     bounced = Contact(user_id=ID, email_suppressed=SuppressionReason.HARD_BOUNCE, preferences=Preferences())
     off = msgspec.structs.replace(ADA, preferences=Preferences(email=False))
     refused = msgspec.structs.replace(off, opt_outs=[OptOut(channel=Channel.EMAIL, since=AT)])
-    people = ((NOBODY, None), (ADA, bounced), (off, None), (refused, None))
+    nowhere = Contact(user_id=ID, preferences=Preferences())
+    silent = Contact(user_id=ID, email=ADA.email, preferences=off.preferences)
+    people = ((NOBODY, nowhere), (ADA, bounced), (off, silent), (refused, silent))
     found = [reach_of(*one, [], [*Channel]) for one in people]
     assert [one.gets for one in found] == [[Channel.INBOX]] * 4
     assert [one.lacks[Channel.EMAIL] for one in found] == [

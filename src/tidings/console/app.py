@@ -35,6 +35,7 @@ from tidings.console.overview.findings import Findings
 from tidings.console.people import api as people
 from tidings.console.people import changes as person_changes
 from tidings.console.people import destinations as person_destinations
+from tidings.console.people import merging as person_merging
 from tidings.console.providers import api as providers
 from tidings.console.replies import api as replies
 from tidings.console.results import api as results
@@ -77,6 +78,7 @@ PAGES = [
     *people.routes,
     *person_changes.routes,
     *person_destinations.routes,
+    *person_merging.routes,
     *providers.routes,
     *replies.routes,
     *results.routes,

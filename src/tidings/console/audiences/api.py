@@ -18,6 +18,7 @@ from tidings.console.audiences.conditions import (
     in_words,
     typed_draft,
 )
+from tidings.console.layout.choices import categories_of
 from tidings.console.layout.forms import without_id
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import SEVERAL, people_known_as
@@ -93,7 +94,7 @@ async def show_audience(
     page = _AudiencePage(context, audience)
     members = {"field": "audience", "is": audience.id}
     return await page.show(
-        draft_of(audience.name, audience.filter),
+        _stored_draft(audience),
         matches=await context.tidings.audiences.preview(members) if count else None,
         why=await page.why(person.strip()),
         asked=person,
@@ -118,7 +119,7 @@ async def change_members(audience_id: FromPath[str], context: SignedIn) -> Respo
     form = context.form
     audience = await context.tidings.audiences.read(audience_id)
     page = _AudiencePage(context, audience)
-    draft = draft_of(audience.name, None)
+    draft = _stored_draft(audience)
     named = form.text("people").split()
     removing = form.text("do") == "remove"
     fault = "" if named else "Enter at least one address or ID"
@@ -141,7 +142,7 @@ async def delete_audience(audience_id: FromPath[str], context: SignedIn) -> Resp
     if isinstance(deleted, Rejection):
         audience = await context.tidings.audiences.read(audience_id)
         page = _AudiencePage(context, audience)
-        return await page.show(draft_of(audience.name, audience.filter), faults={"delete": deleted.detail})
+        return await page.show(_stored_draft(audience), faults={"delete": deleted.detail})
     return redirect("/audiences")
 
 
@@ -165,6 +166,7 @@ class _AudiencePage:
             broadcasts=await broadcast_names(
                 self._context, [{"field": KINDS[row.kind].field} for row in draft.rows if row.kind in KINDS]
             ),
+            categories=await categories_of(self._context) if draft.is_list else [],
             why=why,
             **values,
         )
@@ -174,7 +176,7 @@ class _AudiencePage:
         if not all(row.is_complete for row in draft.rows):
             return await self.show(draft, faults={"filter": "Complete each condition, or remove it"})
         try:
-            new = NewAudience(name=draft.name, filter=draft.filter)
+            new = NewAudience(name=draft.name, filter=draft.filter, category=draft.category or None)
             saved = await submit(self._context.tidings.audiences.put(audience_id, new), only=INVALID)
         except ValueError as error:
             return await self.show(draft, faults={"filter": str(error)})
@@ -216,9 +218,13 @@ def _explained(checked: CheckedCondition, broadcasts: Mapping[str, str]) -> dict
     return {"words": in_words(condition, broadcasts), "json": condition, "fits": checked.met != negated}
 
 
+def _stored_draft(audience: Audience) -> Draft:
+    return draft_of(audience.name, audience.filter, audience.category or "")
+
+
 def _field(path: str) -> str:
     """The part of the form that an error is about."""
-    return "name" if path == "name" else "filter"
+    return path if path in {"name", "category"} else "filter"
 
 
 def _summary(audience: Audience, broadcasts: Mapping[str, str]) -> str:

@@ -55,6 +55,8 @@ KINDS: Final[Mapping[str, Kind]] = {
         f"lacks-{channel}": Kind(f"Cannot get {label.plural}", "has", "is", value=channel, negated=True)
         for channel, label in CHANNELS.items()
     },
+    "one-off": Kind("Is a one-off recipient", "one_off", "is", value=True),
+    "not-one-off": Kind("Is not a one-off recipient", "one_off", "is", value=False),
     "member": Kind("Is in the audience", "audience", "is", f"ID of an audience. {_SEVERAL}"),
     "no-member": Kind(
         "Is not in the audience", "audience", "is", f"ID of an audience. {_SEVERAL}", negated=True
@@ -153,11 +155,12 @@ def _spelled(value: Any) -> Any:  # noqa: ANN401 - any JSON
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Draft:
-    """The name, and the conditions or the `json`. A list has neither."""
+    """The name, and the conditions or the `json`. A list has neither, but can have a `category`."""
 
     name: str = ""
     id: str = ""
     is_list: bool = False
+    category: str = ""
     every: bool = True
     rows: list[Row] = field(default_factory=list)
     json: str | None = None
@@ -179,13 +182,13 @@ class Draft:
             raise ValueError(f"This is not a JSON object: {error}") from error
 
 
-def draft_of(name: str, source: dict[str, Any] | None) -> Draft:
+def draft_of(name: str, source: dict[str, Any] | None, category: str = "") -> Draft:
     """The draft that shows a stored audience.
 
     It is JSON if the form cannot show the filter, because it contains groups in groups or other comparisons.
     """
     if source is None:
-        return Draft(name=name, is_list=True)
+        return Draft(name=name, is_list=True, category=category)
     group = next((one for one in ("all", "any") if isinstance(source.get(one), list)), None)
     conditions = [source] if group is None else source[group]
     rows = [row for row in map(_row, conditions) if row]
@@ -202,6 +205,7 @@ def typed_draft(form: Form) -> Draft:
         name=form.text("name").strip(),
         id=form.text("id").strip(),
         is_list=form.text("is") == "list",
+        category=form.text("category").strip(),
         every=form.text("every") != "any",
         rows=[row for row in rows if row.kind],
         json=form.text("json") if "json" in form.fields else None,

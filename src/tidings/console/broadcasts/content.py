@@ -9,11 +9,13 @@ import msgspec
 from tidings.console.layout.choices import categories_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.submitting import or_none
 from tidings.console.sending.draft import NotificationDraft, draft_of
 from tidings.console.variables.fields import is_below
 from tidings.console.variables.reading import values_of
 from tidings.console.variables.shapes import shape_of
 from tidings.console.variables.typed import JSON, ROOT, typed_of
+from tidings.contracts.base import is_slug
 from tidings.contracts.broadcasts import PERSON, Broadcast, BroadcastNotification
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
@@ -131,9 +133,18 @@ async def _own(context: RequestContext, form: Form, saved: BroadcastNotification
         replace(draft, channel=channel),
         saved,
         own=msgspec.structs.replace(before, **{channel: part}),
-        category=form.text("category").strip() or usual,
+        category=form.text("category").strip() or await _list_category(context, form) or usual,
         categories=categories,
     )
+
+
+async def _list_category(context: RequestContext, form: Form) -> str | None:
+    """The category of the chosen audience, if it is a list that has one."""
+    audience_id = form.text("audience").strip()
+    if not is_slug(audience_id):
+        return None
+    audience = await or_none(context.tidings.audiences.read(audience_id))
+    return audience.category or None if audience else None
 
 
 async def content_fields(context: RequestContext, broadcast: Broadcast) -> dict[str, str]:

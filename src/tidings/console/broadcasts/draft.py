@@ -21,7 +21,7 @@ from tidings.kit.ids import now
 STEPS: Final = ("who", "what", "when", "check")
 """The last one is the confirmation."""
 FIELDS: Final = {
-    "who": ("audience", "name"),
+    "who": ("audience", "name", "include_one_off"),
     "when": ("start", "time", "late", "time_zone", "personal", *PACE_FIELDS.values()),
     "check": ("sure",),
 }
@@ -82,6 +82,7 @@ class BroadcastDraft:
             per_second=self.pace.per_second,
             warm_up=self.pace.warm_up,
             once_per=OncePer.PERSON if self.form.text("personal") else OncePer.ADDRESS,
+            skip_one_off=not self.form.text("include_one_off"),
             confirm_required=confirm_required,
         )
 

@@ -27,7 +27,7 @@ async def people_with(context: RequestContext, user_ids: Iterable[str]) -> dict[
     page = await optional(
         context.tidings.users.find(ids=wanted.values()).page(limit=len(wanted)), Users(users=[])
     )
-    found = {user.id: user for user in page.users}
+    found = {own: user for user in page.users for own in (user.id, *(user.merged_ids or ()))}
     return {user_id: found[own] for user_id, own in wanted.items() if own in found}
 
 

@@ -99,6 +99,8 @@ async def person(
             return redirect(address_of(f"/people/{own.users[0].id}", **asked))
         return context.render("people/unknown.html", status=404, user_id=user_id)
     known, sent, topics, recent = found
+    if known.user.id != UUID(user_id):  # The user was merged into another one.
+        return redirect(address_of(known.path, **asked))
     path = f"/people/{user_id}"
     return context.render(
         "people/notifications.html",

@@ -12,7 +12,7 @@ from litestar.response import Redirect
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import HEADERS, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
-from tidings.console.layout.submitting import Rejection, submit
+from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.layout.words import indented
 from tidings.console.people import preference_rows
 from tidings.console.people.person import read_person
@@ -123,6 +123,7 @@ async def _preferences_page(
     user_id: UUID, context: RequestContext, *, form: Form | None = None, **values: object
 ) -> Response[str]:
     known = await read_person(context, user_id, all_categories=True)
+    choices = await or_none(context.tidings.users.choices(user_id), only={"erased_user"})
     held = msgspec.to_builtins(known.user.preferences.quiet_hours)
     hours = [*(held if form is None else preference_rows.hours_in(form)), preference_rows.NEW_HOURS]
     quiet = preference_rows.quiet_channels
@@ -132,7 +133,11 @@ async def _preferences_page(
         "people/preferences.html",
         known=known,
         preference_rows=preference_rows.rows_of(
-            known.user, known.categories, known.channels, form.texts("on") if form else None
+            known.user,
+            known.categories,
+            known.channels,
+            choices.obstacles if choices else [],
+            form.texts("on") if form else None,
         ),
         hours=[{**row, "quiet": quiet(row, with_quiet_hours)} for row in hours],
         with_quiet_hours=with_quiet_hours,

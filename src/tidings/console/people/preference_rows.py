@@ -22,6 +22,8 @@ from tidings.contracts.users import (
     StoredChoice,
     User,
 )
+from tidings.contracts.users.choices import CategoryObstacle
+from tidings.contracts.users.consent import ObstacleReason
 from tidings.kit.errors import Malformed
 
 NEW_HOURS: Final = msgspec.to_builtins(QuietHours(start="", end=""))
@@ -32,16 +34,26 @@ FREQUENCIES: Final = {
     Frequency.DAY: "Daily",
     Frequency.WEEK: "Weekly",
 }
+BLOCKED_BECAUSE: Final[Mapping[str, str]] = {
+    ObstacleReason.CHANNEL_SWITCHED_OFF: "channel is off",
+    ObstacleReason.SENDER_SWITCHED_OFF: "sender is off",
+    ObstacleReason.CATEGORY_SWITCHED_OFF: "off for this address",
+    ObstacleReason.NO_ADDRESS: "not set up",
+}
 
 
 @dataclass(frozen=True, slots=True)
 class Switch:
-    """One switch: whether the person gets this on a channel. Only the person can undo an own opt-out."""
+    """One switch: whether the person gets this on a channel. Only the person can undo an own opt-out.
+
+    `blocked_because` says why nothing arrives although the switch itself is on.
+    """
 
     name: str
     channel: Channel
     on: bool
     refused_since: datetime | None
+    blocked_because: str | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,15 +71,20 @@ def rows_of(
     user: User,
     categories: Iterable[Category],
     channels: Collection[Channel],
+    obstacles: Iterable[CategoryObstacle],
     turned: Collection[str] | None = None,
 ) -> list[PreferenceRow]:
     """All switches. Those in `turned` have the state from the form."""
     refused = {(one.category, one.channel): one.since for one in user.opt_outs}
+    blocked = {
+        (one.category, one.channel): BLOCKED_BECAUSE.get(one.reason, "suppressed") for one in obstacles
+    }
 
     def switch(category: str | None, channel: Channel, *, on: bool) -> Switch:
         name = f"{category or ''}/{channel}"
         since = refused.get((category, channel))
-        return Switch(name, channel, on if since or turned is None else name in turned, since)
+        cause = blocked.get((category, channel)) if on and category else None
+        return Switch(name, channel, on if since or turned is None else name in turned, since, cause)
 
     whole = [switch(None, channel, on=getattr(user.preferences, channel)) for channel in channels]
     description = "A channel that is off here is off for every category below"

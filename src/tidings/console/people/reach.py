@@ -8,9 +8,12 @@ from typing import Final, Literal
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Category, Contact, SuppressionReason, User
+from tidings.contracts.users.consent import ObstacleReason, find_obstacle
 
 MAX_SHOWN: Final = 3
 """How many categories are named before the others are only counted."""
+ANY_SENDER: Final = ""
+"""No sender has this id. Senders that are off are listed with the categories, because others still arrive."""
 
 Why = Literal["absent", "refused", "off", "suppressed"]
 
@@ -61,16 +64,15 @@ def reach_of(
 
 
 def _lack(user: User, contact: Contact | None, channel: Channel) -> UnreachableChannel | None:
-    if not CHANNELS[channel].reaches(user):
+    if contact is None or not CHANNELS[channel].reaches(user):
         return UnreachableChannel("absent")
-    if not getattr(user.preferences, channel):
+    obstacle = find_obstacle(contact, None, channel, ANY_SENDER)
+    if obstacle is None:
+        return None
+    if obstacle.reason == ObstacleReason.CHANNEL_SWITCHED_OFF:
         since = _refused_since(user, None, channel)
         return UnreachableChannel("refused" if since else "off", since)
-    if contact is None:
-        return None
-    reason = contact.suppression_on(channel)
-    is_suppressed = reason if CHANNELS[channel].single_kind else not CHANNELS[channel].reaches(contact)
-    return UnreachableChannel("suppressed", reason=reason) if is_suppressed else None
+    return UnreachableChannel("suppressed", reason=contact.suppression_on(channel))
 
 
 def _switched_off(
