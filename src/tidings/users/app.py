@@ -31,6 +31,7 @@ from tidings.users.contacts.pause import confirm_after_pause
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
 from tidings.users.devices.store import DeviceStore, delete_old_removals
+from tidings.users.erasures.pending_store import OVERDUE_SECONDS
 from tidings.users.erasures.store import Eraser
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.workbooks import open_workbooks
@@ -82,6 +83,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
             gateway or None, has_inbox=Channel.INBOX in settings.channels, enabled=settings.take_over_guests
         )
         people = UserStore(database, forget, opt_outs, takeovers)
+        eraser = Eraser(database, forget, opt_outs)
         centre = PreferenceCentre(
             settings.service_secrets,
             people=people,
@@ -106,7 +108,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                 ),
             ],
         )
-        jobs = _jobs(settings, database, opt_outs, replies, destinations)
+        jobs = _jobs(settings, database, opt_outs, replies, destinations, eraser=eraser)
         async with jobs.running(loops=background):
             app = build_app(
                 API,
@@ -117,8 +119,8 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     database.barrier,
                     database,
                     people,
-                    Eraser(database, forget, opt_outs),
                     merger,
+                    eraser,
                     mutes,
                     FollowerStore(database),
                     contacts,
@@ -154,6 +156,8 @@ def _jobs(
     opt_outs: OptOuts,
     reply_store: ReplyStore,
     destinations: DestinationStore,
+    *,
+    eraser: Eraser,
 ) -> Jobs:
     old_removals = partial(delete_old_removals, database, settings.retention_days)
     jobs = [
@@ -167,6 +171,7 @@ def _jobs(
         Job("removed_devices", old_removals, every=3600, waits="removed_devices_wait"),
         Job("old_replies", reply_store.delete_old, every=3600, waits="old_replies_wait"),
         Job("old_seals", destinations.seal_again, every=600, waits="old_seals_wait"),
+        Job("overdue_erasures", eraser.complete_overdue, every=OVERDUE_SECONDS, waits="erasures_wait"),
         audit_retention(database, settings.audit_retention_days),
     ]
     return Jobs("users", jobs)

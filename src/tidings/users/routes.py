@@ -12,6 +12,7 @@ from tidings.users.contacts import api as contacts
 from tidings.users.destinations import api as destinations
 from tidings.users.devices import api as devices
 from tidings.users.erasures import api as erasing
+from tidings.users.erasures import pending_api as pending_erasures
 from tidings.users.imports import api as imports
 from tidings.users.people import api as people
 from tidings.users.people import erasures, merges, search, time_zone_changes
@@ -34,6 +35,7 @@ API = HttpApi(
         *erasures.routes,
         *merges.routes,
         *merges.internal_routes,
+        *pending_erasures.routes,
         *time_zone_changes.routes,
         *imports.routes,
         *devices.routes,

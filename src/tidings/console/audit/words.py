@@ -55,6 +55,7 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "user.created": Phrase("added", "person"),
     "user.replaced": Phrase("replaced the details of", "person"),
     "user.changed": Phrase("changed the details of", "person"),
+    "user.erasure_requested": Phrase("requested the erasure of", "person"),
     "user.erased": Phrase("erased", "person"),
     "user_history.erased": Phrase("deleted personal data from the notifications of", "person"),
     "users.imported": Phrase("imported users"),

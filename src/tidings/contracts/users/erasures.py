@@ -10,6 +10,8 @@ from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.users.fields import ExternalId
 
 MAX_ADDRESSES = 20
+LAST_NOTIFICATIONS_HEADER = "Tidings-Last-Notifications"
+"""From the gateway to the user service: the ids that `after` stands for, as a JSON list."""
 
 
 class NewErasure(Incoming, frozen=True, kw_only=True):
@@ -27,3 +29,10 @@ class ErasureResult(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
 
     erased: list[UUID]
     erase_by: datetime | None = None
+
+
+class PendingErasure(Outgoing, frozen=True, kw_only=True):
+    """An erasure that waits until these notifications are finished."""
+
+    id: UUID
+    notification_ids: list[UUID]

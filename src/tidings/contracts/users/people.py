@@ -155,6 +155,10 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     """The message names another address than the confirmed one, so its links must not open the account."""
     last_notifications: list[UUID] | UnsetType = UNSET
 
+    def is_blocked_by_erasure(self, notification_id: UUID) -> bool:
+        """Whether the user's erasure only waits for other notifications, so this one must not be sent."""
+        return self.last_notifications is not UNSET and notification_id not in self.last_notifications
+
     def was_taken_over_after(self, notification_id: UUID, channel: Channel) -> bool:
         """Whether a notification would reach the inbox, devices or destinations of a later external id."""
         at = self.taken_over_at

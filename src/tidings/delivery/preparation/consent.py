@@ -57,6 +57,9 @@ def check_consent(
 
     A category that recipients cannot turn off is also sent in quiet hours, like critical messages.
     """
+    if contact.is_blocked_by_erasure(message.notification_id):
+        trace.note(Step.CONTACT, Verdict.STOPPED, "the user is being erased")
+        return Suppressed(Reason.USER_ERASED, "The user is being erased, and only gets a last notification")
     if contact.was_taken_over_after(message.notification_id, channel):
         text = "The notification was accepted before an external id took over the user"
         trace.note(Step.ADDRESS, Verdict.STOPPED, "an external id has taken over the user")

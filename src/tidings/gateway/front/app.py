@@ -17,6 +17,7 @@ from tidings.gateway.front.diagnosis.collector import FindingsGauge
 from tidings.gateway.front.inbox.feed import CountFeed
 from tidings.gateway.front.proxy.categories import TemplateCategories
 from tidings.gateway.front.proxy.changes import ForwardedChangeValidator
+from tidings.gateway.front.proxy.erasures import LastNotifications
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder
 from tidings.gateway.front.proxy.webhooks import open_webhooks
@@ -58,6 +59,7 @@ async def open_front(
                     connections.services(), KeyStore(database), broadcasts.needs, broadcasts.receivers
                 ),
                 TemplateCategories(UsersClient(connections.services()["users"])),
+                LastNotifications(database),
                 webhooks,
                 UserExports(database, inboxes, access.merged_users.feed),
                 counts,

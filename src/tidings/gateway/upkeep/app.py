@@ -14,6 +14,7 @@ from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.upkeep.monitoring.gauges import HEALTH_TIMEOUT, gauge_readings
 from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, HistoryEraser, receive_erasures
+from tidings.gateway.upkeep.retention.pending_erasures import release_erasures
 from tidings.gateway.upkeep.retention.worker import RetentionWorker
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.jobs import Job, Wakeup
@@ -36,6 +37,7 @@ async def build_upkeep(
     received = Wakeup()
     receive = partial(receive_erasures, history, users, access.merged_users.feed, received)
     apply = partial(history.apply_next, unsettled_after=timedelta(seconds=settings.erasure_seconds))
+    release = partial(release_erasures, database, connections.services()["users"])
     erasing = partial(
         Job, waits="erasures_wait", failed="erasing_failed", outages=(RemoteProblem, asyncpg.PostgresError)
     )
@@ -49,6 +51,7 @@ async def build_upkeep(
     )
     return Parts(
         jobs=[
+            erasing("release_erasures", release, every=settings.erasure_seconds),
             erasing("receive_erasures", receive, every=settings.erasure_seconds),
             erasing("apply_erasures", apply, due=NEXT_ERASURE, wakeup=received, polls=True),
             ageing("retention", retention.delete, wakeup=retention.wakeup),

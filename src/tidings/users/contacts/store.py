@@ -17,6 +17,7 @@ from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.opt_outs.rules import chosen, off_at_addresses, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
+from tidings.users.pending_erasures import LAST_NOTIFICATIONS
 from tidings.users.people.destinations import SEALED_AS_JSON
 from tidings.users.people.store import DEVICE_AS_JSON
 from tidings.users.people.topics import mutes_as_json
@@ -62,6 +63,7 @@ _CONTACT = f"""
         ) as tokens,
         {SEALED_AS_JSON} as destinations,
         {mutes_as_json("pair.ids")} as mutes,
+        {LAST_NOTIFICATIONS} as last_notifications,
         {REFUSED % "$2"} as refused,
         case when external_id is null and pair.ids <> '{{}}' then array(
             select jsonb_build_array(own.preferences, array[{_SHARED_KINDS}])
@@ -135,7 +137,10 @@ class ContactStore:
 
 
 def _contact(row: asyncpg.Record) -> Contact:
-    contact = convert(dict(row), Contact)
+    fields = dict(row)
+    if fields["last_notifications"] is None:
+        del fields["last_notifications"]
+    contact = convert(fields, Contact)
     if not (row["refused"] or row["paired_preferences"]):
         return contact
     preferences = with_opt_outs(contact.preferences, row["refused"], contact.tokens)

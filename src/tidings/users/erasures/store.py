@@ -1,19 +1,34 @@
 """SQL that erases users."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from itertools import chain
 from uuid import UUID
 
+from asyncpg import Record
+
+from tidings.contracts.channels import SINGLE_KINDS
 from tidings.kit.audit.store import record
-from tidings.kit.postgres.database import Database
+from tidings.kit.errors import Conflict
+from tidings.kit.ids import uuid_of
+from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import TEXT_FIELDS
+from tidings.users.erasures import pending_store
+from tidings.users.erasures.address_store import (
+    AddressUse,
+    delete_unowned_data,
+    find_address_uses,
+    remove_former_addresses,
+)
 from tidings.users.erasures.filters import remove_from_filters
+from tidings.users.locks import IN_ORDER, lock_users
 from tidings.users.older_calls.pairs import paired_with, related_to
 from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.people.erasures import ADD_ERASURE, IN_ORDER
-from tidings.users.people.identities import LOCK
-from tidings.users.people.store import Forget
+from tidings.users.people.erasures import ADD_ERASURE
+from tidings.users.people.identities import lock_names
+from tidings.users.people.store import USER, Forget
 
 ERASE_USER = f"""
     update users set
@@ -30,40 +45,202 @@ _COPY_MUTES = """
     where user_id = $1 and id = any($2) and erased_at is null on conflict do nothing
 """
 
+# Unlike other look-ups, this one must not lead from a merged user to the remaining one.
+_NAMED = (
+    "select coalesce((select id from users where id = $2), (select id from users where external_id = $1))"
+)
+_MERGED = "select id from users where merged_into = any($1) order by id"
+_CLEAR_EXTERNAL_IDS = "update users set external_id = null, updated_at = now() where id = any($1)"
+
+
+@dataclass(frozen=True, slots=True)
+class ErasureOutcome:
+    """The users whom an erasure covers, and its deadline if it waits.
+
+    `shared_addresses` are those of its addresses that another account has or had.
+    """
+
+    user_ids: list[UUID]
+    erase_by: datetime | None
+    shared_addresses: set[str]
+
+
+@dataclass(frozen=True, slots=True)
+class _LockedPerson:
+    """The locked rows of the users to erase, the named addresses, and their uses by users who remain."""
+
+    rows: list[Record]
+    addresses: Sequence[str]
+    other_uses: list[AddressUse]
+
+    @property
+    def user_ids(self) -> list[UUID]:
+        return [row["id"] for row in self.rows]
+
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Eraser:
-    """Erases users."""
+    """Erases users. Repeating an erasure is harmless."""
 
     database: Database
     forget: Forget
     opt_outs: OptOuts
 
-    async def erase_user(self, user_id: UUID, *, actor: str, include_paired: bool = False) -> list[UUID]:
-        """Erase all personal data, and keep the id with `erased_at`; returns paired and related users.
+    async def erase_person(
+        self, external_id: str | None, addresses: Sequence[str], *, after: Sequence[UUID], actor: str
+    ) -> ErasureOutcome:
+        """Erase an account and the guests at `addresses`, or store that this waits for notifications.
 
-        Only those who remain are returned. Repeating it is harmless. The suppression list keeps the address,
-        and opt-outs keep its digest, so that nothing is sent to the address if it is imported again.
+        If `after` is empty, the erasure is immediate, even if an earlier one waits.
+
+        Raises:
+            Conflict: `merged_user`.
         """
         async with self.database.transaction() as connection:
+            account_id = await connection.fetchval(_NAMED, external_id, None)
+            person = await _lock_person(connection, [account_id] if account_id else [], addresses)
+            merged_ids = await _find_merged_ids(connection, person.user_ids)
+            erase_by = None
+            if after:
+                erase_by = await self._postpone_erasure(connection, person, after, actor=actor)
+            else:
+                await self._erase_locked_person(connection, person, actor=actor)
+        shared = {use.address for use in person.other_uses if not use.is_guest}
+        return ErasureOutcome([*person.user_ids, *merged_ids], erase_by, shared)
+
+    async def erase_user(
+        self, name: str, *, only_external: bool = False, include_paired: bool, actor: str
+    ) -> list[UUID]:
+        """Erase the user with this `id` or `external_id`; returns the paired and related users who remain.
+
+        Raises:
+            NotFound: there is no such user.
+            Conflict: `merged_user`.
+        """
+        async with self.database.transaction() as connection:
+            as_id = None if only_external else uuid_of(name)
+            found = None if "\0" in name else await connection.fetchval(_NAMED, name, as_id)
+            user_id = USER.found(found, name)
             others = await paired_with(connection, user_id) if include_paired else []
-            rows = await connection.fetch(LOCK, [user_id, *others])
+            locked = await _lock_present_users(connection, [user_id], others)
             # Read again, because another external id may have taken over a user before the lock.
-            paired, related = await paired_with(connection, user_id), await related_to(connection, user_id)
-            erased = [row["id"] for row in rows if row["id"] in {user_id, *paired}]
-            # The mutes of an address stay with the external ids that have it.
-            alone = [row["id"] for row in rows if row["id"] in erased and row["external_id"] is None]
-            heirs = {one: await paired_with(connection, one) for one in alone}
-            for one in erased:
-                await self.opt_outs.outlive(connection, one)
-                await remove_from_filters(connection, one)
-                await end_placeholders(connection, [one])
-                for statement in (ERASE_USER, ERASE_DEVICES, ERASE_REMOVED_DEVICES):
-                    await connection.execute(statement, one)
-                await record(connection, actor, "user.erased", str(one))
-            await self.forget(connection, [*erased, *paired, *chain.from_iterable(heirs.values())])
-            # The lock keeps the numbers of erasures in order, and no heir is being erased at the same time.
-            await connection.execute(IN_ORDER)
-            await connection.executemany(_COPY_MUTES, heirs.items())
-            await connection.executemany(ADD_ERASURE, [(one,) for one in erased])  # last before the commit
+            paired = await paired_with(connection, user_id)
+            related = await related_to(connection, user_id)
+            erased = {one: row for one, row in locked.items() if one in {user_id, *paired}}
+            await self._erase_rows(connection, list(erased.values()), actor=actor)
         return [one for one in (*paired, *related) if one not in erased]
+
+    async def complete_pending(self, erasure_id: UUID) -> None:
+        """Carry out an erasure that has waited for its last notifications."""
+        async with self.database.transaction() as connection:
+            pending = await pending_store.read_pending(connection, erasure_id)
+            if pending is None:
+                return
+            user_ids, addresses, actor = pending
+            person = await _lock_person(connection, user_ids, addresses)
+            # If another process was first, a guest who is at an address now came after the erasure.
+            if await pending_store.read_pending(connection, erasure_id):
+                # A process of release 1.0 may have erased a user without ending the wait.
+                await pending_store.delete_pending(connection, user_ids, [])
+                await self._erase_locked_person(connection, person, actor=actor)
+
+    async def complete_overdue(self) -> bool:
+        """Carry out some erasures whose deadline has come; returns whether there were any."""
+        overdue = await pending_store.list_overdue(self.database)
+        for erasure_id in overdue:
+            await self.complete_pending(erasure_id)
+        return bool(overdue)
+
+    async def _postpone_erasure(
+        self, connection: Connection, person: _LockedPerson, after: Sequence[UUID], *, actor: str
+    ) -> datetime | None:
+        """Store an erasure that waits; returns its deadline, or None if it covers nothing."""
+        await end_placeholders(connection, person.user_ids)
+        added = await pending_store.add_pending(
+            connection, person.user_ids, person.addresses, after, actor=actor
+        )
+        for user_id in added:
+            await record(connection, actor, "user.erasure_requested", str(user_id))
+        await self.forget(connection, person.user_ids)
+        return await pending_store.find_deadline(connection, person.user_ids, person.addresses)
+
+    async def _erase_locked_person(
+        self, connection: Connection, person: _LockedPerson, *, actor: str
+    ) -> None:
+        """Erase a person's users, and the copies of their addresses outside these users."""
+        former_users = [use.user_id for use in person.other_uses if use.is_former]
+        await remove_former_addresses(connection, person.addresses, former_users)
+        await delete_unowned_data(connection, [*person.addresses, *_list_addresses(person.rows)])
+        await pending_store.delete_pending(connection, [], person.addresses)
+        await self._erase_rows(connection, person.rows, actor=actor)
+
+    async def _erase_rows(self, connection: Connection, rows: Sequence[Record], *, actor: str) -> None:
+        """Erase locked users and all who were merged into them. Their ids stay, with `erased_at`.
+
+        The suppression list keeps an address, and opt-outs keep its digest, so that nothing is sent to the
+        address if it is imported again.
+        """
+        user_ids = [row["id"] for row in rows]
+        merged_ids = await _find_merged_ids(connection, user_ids)
+        pairs = {one: await paired_with(connection, one) for one in user_ids}
+        for one in (*user_ids, *merged_ids):
+            await remove_from_filters(connection, one)
+            await record(connection, actor, "user.erased", str(one))
+        for one in user_ids:
+            await self.opt_outs.outlive(connection, one)
+            await end_placeholders(connection, [one])
+            for statement in (ERASE_USER, ERASE_DEVICES, ERASE_REMOVED_DEVICES):
+                await connection.execute(statement, one)
+        await connection.execute(_CLEAR_EXTERNAL_IDS, merged_ids)
+        await pending_store.delete_pending(connection, user_ids, [])
+        await self.forget(connection, [*user_ids, *chain.from_iterable(pairs.values())])
+        # The lock keeps the numbers of erasures in order, and no heir is being erased at the same time.
+        await connection.execute(IN_ORDER)
+        # The mutes of a guest stay with the accounts that have the address.
+        heirs = [(row["id"], pairs[row["id"]]) for row in rows if row["external_id"] is None]
+        await connection.executemany(_COPY_MUTES, heirs)
+        await connection.executemany(ADD_ERASURE, [(one,) for one in (*user_ids, *merged_ids)])
+
+
+async def _lock_person(
+    connection: Connection, user_ids: Sequence[UUID], addresses: Sequence[str]
+) -> _LockedPerson:
+    """Lock users, addresses, and all users who have or had these addresses."""
+    await lock_names(connection, addresses)
+    uses = await find_address_uses(connection, addresses)
+    locked = await _lock_present_users(connection, user_ids, [use.user_id for use in uses])
+    # Read again, because a guest may have become an account, or moved, before the lock.
+    uses = [use for use in await find_address_uses(connection, addresses) if use.user_id in locked]
+    guest_ids = sorted(use.user_id for use in uses if use.is_guest and not use.is_former)
+    erased = {one: locked[one] for one in (*user_ids, *guest_ids) if one in locked}
+    return _LockedPerson(list(erased.values()), addresses, [use for use in uses if use.user_id not in erased])
+
+
+async def _lock_present_users(
+    connection: Connection, named_ids: Sequence[UUID], other_ids: Sequence[UUID]
+) -> dict[UUID, Record]:
+    """Lock users; returns the rows of those who are not erased, by their own ids.
+
+    Raises:
+        Conflict: a user in `named_ids` was merged. Cleaning up that account must not erase the person.
+    """
+    locked = await lock_users(connection, {*named_ids, *other_ids})
+    present = {asked_id: row for asked_id, row in locked.items() if row["erased_at"] is None}
+    for asked_id, row in present.items():
+        if asked_id in named_ids and row["id"] != asked_id:
+            message = (
+                f"This user was merged into the user {row['id']}, so nothing was erased. To erase the "
+                "person, erase that user"
+            )
+            raise Conflict(message, code="merged_user")
+    return {row["id"]: row for row in present.values()}
+
+
+async def _find_merged_ids(connection: Connection, user_ids: Sequence[UUID]) -> list[UUID]:
+    return [row["id"] for row in await connection.fetch(_MERGED, user_ids)]
+
+
+def _list_addresses(rows: Sequence[Record]) -> list[str]:
+    """The present and former addresses of users."""
+    present = [kind.key(row[kind.name]) for row in rows for kind in SINGLE_KINDS if row[kind.name]]
+    return [*present, *chain.from_iterable(row["former_addresses"] or () for row in rows)]

@@ -17,8 +17,6 @@ from tidings.kit.security.auth import only_services, requires
 PAGE = 200
 After = Annotated[int, QueryParameter(ge=0, le=2**63 - 1, description="the number of the last one known")]
 
-# The number is taken under the lock, which is held until the commit. So no smaller number can appear later.
-IN_ORDER = "select pg_advisory_xact_lock(hashtext(current_schema || '.erasures'))"
 NO_ERASURES = "select pg_advisory_xact_lock_shared(hashtext(current_schema || '.erasures'))"
 ADD_ERASURE = "insert into erasures (user_id, erased_at) values ($1, now())"
 SELECT_ERASURES = """

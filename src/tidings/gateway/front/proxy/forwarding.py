@@ -41,6 +41,8 @@ class ForwardingPolicy:
     headers: Mapping[str, str]
     response_headers: Collection[str]
     timeout: aiohttp.ClientTimeout
+    body: bytes | None = None
+    """The body, if the gateway has already taken it from the request's stream."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +72,7 @@ class Forwarder:
             response = await self.session.request(
                 request.method,
                 URL(self.urls[policy.service].rstrip("/") + policy.path, encoded=True),
-                data=upload.parts() if has_body else None,
+                data=upload.parts() if has_body and policy.body is None else policy.body,
                 headers=headers,
                 skip_auto_headers=AUTOMATIC_HEADERS,
                 timeout=policy.timeout,

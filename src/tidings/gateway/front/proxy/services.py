@@ -14,6 +14,7 @@ from litestar.response.base import ASGIResponse
 from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.front.proxy.categories import TemplateCategories
 from tidings.gateway.front.proxy.changes import MAX_READ_BYTES, ForwardedChangeValidator
+from tidings.gateway.front.proxy.erasures import LastNotifications
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.gateway.front.proxy.withdrawals import cancel_fallback, cancel_for_removed
@@ -118,6 +119,7 @@ def _forwarding_route(name: str) -> HTTPRouteHandler:
         canceller: NamedDependency[Canceller],
         removals: NamedDependency[RemovalCanceller],
         template_categories: NamedDependency[TemplateCategories],
+        last_notifications: NamedDependency[LastNotifications],
         upgrade_gate: NamedDependency[UpgradeGate],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
@@ -125,7 +127,8 @@ def _forwarding_route(name: str) -> HTTPRouteHandler:
             upgrade_gate.require("`include_paired`", since=FORMAT_OF_1_0)
         await forwarded_changes.check(name, request)
         path = await _resolve_inbox_path(request.scope["raw_path"].decode("ascii"), user_ids)
-        call = forwarder.forward(request, _forwarding_policy(request, path.removeprefix("/v1"), tokens))
+        policy = _forwarding_policy(request, path.removeprefix("/v1"), tokens)
+        call = forwarder.forward(request, await last_notifications.add_to_policy(request, policy))
         response = await (until_caller_leaves(call) if _IMPORT.fullmatch(path) else call)
         if upgrade_gate.is_closed_for(FORMAT_OF_1_0) and await _is_external_id_unsupported(
             path, response.status_code, user_ids

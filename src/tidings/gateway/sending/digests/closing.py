@@ -63,7 +63,7 @@ class _ClosingPlan:
         channel = Channel(events[0].channel)
         rest = []
         for event in events:
-            if contact is None:
+            if contact is None or contact.is_blocked_by_erasure(event.id):
                 self.left_out[event] = Reason.USER_ERASED
             elif contact.was_taken_over_after(event.id, channel):
                 self.left_out[event] = Reason.USER_TAKEN_OVER

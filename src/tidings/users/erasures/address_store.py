@@ -1,0 +1,64 @@
+"""SQL that finds and removes the addresses of an erasure. They are in the form in which they are compared."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from uuid import UUID
+
+from tidings.contracts.channels import SINGLE_KINDS
+from tidings.kit.postgres.database import Connection
+from tidings.users.addresses import compared
+
+_PRESENT = " union all ".join(
+    f"""
+    select id, {compared(kind, kind.name)}, external_id is null, false from users
+    where {compared(kind, kind.name)} = any($1::text[]) and {kind.name} is not null and erased_at is null
+    """
+    for kind in SINGLE_KINDS
+)
+_USES = f"""
+    {_PRESENT} union all
+    select id, address, external_id is null, true from users, unnest(former_addresses) as address
+    where former_addresses && $1 and address = any($1)
+"""
+_REMOVE_FORMER = """
+    update users set former_addresses = nullif(
+        array(select address from unnest(former_addresses) as address where address <> all($1::text[])), '{}'
+    )
+    where id = any($2) and former_addresses && $1
+"""
+_DELETE_REPLIES = "update replies set deleted_at = now() where phone = any($1) and user_id is null"
+_DELETE_EXPIRED_SUPPRESSIONS = [
+    f"""
+    delete from {kind.suppression_table} where {compared(kind, kind.name)} = any($1) and expires_at <= now()
+    """
+    for kind in SINGLE_KINDS
+]
+
+
+@dataclass(frozen=True, slots=True)
+class AddressUse:
+    """A present or former address of a user."""
+
+    user_id: UUID
+    address: str
+    is_guest: bool
+    is_former: bool
+
+
+async def find_address_uses(connection: Connection, addresses: Sequence[str]) -> list[AddressUse]:
+    """The users who have or had these addresses."""
+    rows = await connection.fetch(_USES, addresses) if addresses else []
+    return [AddressUse(*row) for row in rows]
+
+
+async def remove_former_addresses(
+    connection: Connection, addresses: Sequence[str], user_ids: Sequence[UUID]
+) -> None:
+    """Remove addresses from the past of other, locked users, who may have typed them by mistake."""
+    await connection.execute(_REMOVE_FORMER, addresses, user_ids)
+
+
+async def delete_unowned_data(connection: Connection, addresses: Sequence[str]) -> None:
+    """Delete the expired suppressions of addresses, and their replies that belong to no user."""
+    for statement in (_DELETE_REPLIES, *_DELETE_EXPIRED_SUPPRESSIONS):
+        await connection.execute(statement, addresses)
