@@ -57,13 +57,8 @@ def check_consent(
 
     A category that recipients cannot turn off is also sent in quiet hours, like critical messages.
     """
-    if contact.is_blocked_by_erasure(message.notification_id):
-        trace.note(Step.CONTACT, Verdict.STOPPED, "the user is being erased")
-        return Suppressed(Reason.USER_ERASED, "The user is being erased, and only gets a last notification")
-    if contact.was_taken_over_after(message.notification_id, channel):
-        text = "The notification was accepted before an external id took over the user"
-        trace.note(Step.ADDRESS, Verdict.STOPPED, "an external id has taken over the user")
-        return Suppressed(Reason.USER_TAKEN_OVER, text)
+    if gone := _check_user_remains(message, contact, channel, trace):
+        return gone
     sender = sender_of(message, category).id
     obstacle = find_refusal(contact, category, channel, sender, message.topic)
     if obstacle and obstacle.is_suppression:
@@ -112,6 +107,20 @@ def _trace_preferences(
     trace.note(Step.CATEGORY_PREFERENCE, Verdict.PASSED, category.id)
     if message.topic is not None:
         trace.note(Step.MUTING, Verdict.STOPPED if obstacle else Verdict.PASSED)
+
+
+def _check_user_remains(
+    message: DeliveryMessage, contact: Contact, channel: Channel, trace: Trace
+) -> Suppressed | None:
+    """Stop a message whose user is being erased, or may have become another person."""
+    if contact.is_blocked_by_erasure(message.notification_id):
+        trace.note(Step.ADDRESS, Verdict.STOPPED, "the user is being erased")
+        return Suppressed(Reason.USER_ERASED, "The user is being erased, and only gets a last notification")
+    if contact.was_taken_over_after(message.notification_id, channel):
+        text = "The notification was accepted before an external id took over the user"
+        trace.note(Step.ADDRESS, Verdict.STOPPED, "an external id has taken over the user")
+        return Suppressed(Reason.USER_TAKEN_OVER, text)
+    return None
 
 
 def _check_quiet_hours(

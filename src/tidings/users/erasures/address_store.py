@@ -21,9 +21,11 @@ _USES = f"""
     where former_addresses && $1 and address = any($1)
 """
 _REMOVE_FORMER = """
-    update users set former_addresses = nullif(
-        array(select address from unnest(former_addresses) as address where address <> all($1::text[])), '{}'
-    )
+    update users set former_addresses = nullif(array(
+        select former from unnest(former_addresses) as former
+        where former <> all($1::text[])
+            or exists (select from left_addresses where address = former and user_id = users.id)
+    ), '{}')
     where id = any($2) and former_addresses && $1
 """
 _DELETE_REPLIES = "update replies set deleted_at = now() where phone = any($1) and user_id is null"
@@ -54,7 +56,7 @@ async def find_address_uses(connection: Connection, addresses: Sequence[str]) ->
 async def remove_former_addresses(
     connection: Connection, addresses: Sequence[str], user_ids: Sequence[UUID]
 ) -> None:
-    """Remove addresses from the past of other, locked users, who may have typed them by mistake."""
+    """Remove addresses from the past of other, locked users, unless these had confirmed them."""
     await connection.execute(_REMOVE_FORMER, addresses, user_ids)
 
 

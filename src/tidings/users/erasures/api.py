@@ -2,20 +2,72 @@
 
 from uuid import UUID
 
+import msgspec
 from litestar import Response
 from litestar.di import NamedDependency
-from litestar.params import FromPath
+from litestar.params import FromPath, JSONBody
 
-from tidings.kit.http.examples import WithoutBody
+from tidings.contracts.channels import SINGLE_KINDS, kind_of
+from tidings.contracts.sms import PHONE_NUMBER
+from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER, ErasureResult, NewErasure
+from tidings.contracts.warnings import RequestWarning, warning_headers
+from tidings.kit.errors import FieldFault, invalid_field
+from tidings.kit.http.examples import WithoutBody, example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, requires
+from tidings.users import examples
 from tidings.users.erasures.store import Eraser
-from tidings.users.people.api import UNKNOWN_USER, IncludePaired, Store, UserInPath
+from tidings.users.people.api import INVALID, UNKNOWN_USER, IncludePaired, Phones, UserInPath
+from tidings.users.phone_numbers import PhoneNumbers
+from tidings.users.validation import address_forms, refuse, unstorable
 
 MAX_LINKS = 20
 """Proxies reject a response whose headers have more than a few KiB."""
 
-routes = Routes("/users", guards=[requires("users:write")], tags=["users"])
+MERGED_USER = "`merged_user`"
+_EXAMPLE = example_of(
+    request=NewErasure(external_id="customer-4799", addresses=["eve@example.com"]),
+    response_body=ErasureResult(erased=[examples.ADA.id]),
+)
+
+routes = Routes("/users", guards=[requires("users:write")], errors={409: MERGED_USER}, tags=["users"])
+
+
+@routes.post(
+    "/erase",
+    summary="Erase a person",
+    status_code=200,
+    operation_class=_EXAMPLE,
+    errors={422: f"`unknown_notification`, {INVALID}"},
+)
+async def erase_person(
+    data: JSONBody[NewErasure],
+    eraser: NamedDependency[Eraser],
+    phone_numbers: Phones,
+    request: AuthenticatedRequest,
+) -> Response[ErasureResult]:
+    """Erases an account, the guests at `addresses`, and all users who were merged into them.
+
+    Other accounts are never erased. If one has such an address, the header `Tidings-Warning` says so. The call
+    is safe to repeat: if Tidings does not know the person, `erased` is empty.
+
+    With `after`, the erasure waits for that notification for up to an hour, and nothing else is sent to the
+    person.
+    """
+    if data.external_id is None and not data.addresses:
+        raise invalid_field("$", "Name the person with an `external_id`, `addresses` or both")
+    refuse(unstorable(data))
+    addresses = _normalise_addresses(data.addresses, phone_numbers)
+    after = _read_last_notifications(request) if data.after else []
+    outcome = await eraser.erase_person(data.external_id, addresses, after=after, actor=request.user.owner)
+    message = "Another account has or had this address, and is not erased. You can erase it by its own id"
+    warnings = [
+        RequestWarning(code="address_of_other_account", field=f"$.addresses[{index}]", message=message)
+        for index, address in enumerate(addresses)
+        if address in outcome.shared_addresses
+    ]
+    result = ErasureResult(erased=outcome.user_ids, erase_by=outcome.erase_by)
+    return Response(result, headers=warning_headers(warnings))
 
 
 @routes.delete(
@@ -23,18 +75,18 @@ routes = Routes("/users", guards=[requires("users:write")], tags=["users"])
 )
 async def erase_user(
     user_id: UserInPath,
-    store: Store,
     eraser: NamedDependency[Eraser],
     request: AuthenticatedRequest,
     *,
     include_paired: IncludePaired = False,
 ) -> Response[None]:
-    """Erases all personal data immediately.
+    """Erases all personal data immediately, including that of users who were merged into this one.
 
     The id remains, so that past notifications can still be read. The `external_id` can be used again. The
     suppression list does not change. The header `Link` names up to 20 paired or related users who remain.
     """
-    return await _erase(await store.named(user_id), eraser, request, include_paired=include_paired)
+    remaining = await eraser.erase_user(user_id, include_paired=include_paired, actor=request.user.owner)
+    return _link_to_users(remaining)
 
 
 @routes.delete(
@@ -45,20 +97,51 @@ async def erase_user(
 )
 async def erase_external_user(
     external_id: FromPath[str],
-    store: Store,
     eraser: NamedDependency[Eraser],
     request: AuthenticatedRequest,
     *,
     include_paired: IncludePaired = False,
 ) -> Response[None]:
     """Erases the user with this `external_id`, like `DELETE /v1/users/{user_id}`. The id is then unknown."""
-    user_id = await store.named(external_id, only_external=True)
-    return await _erase(user_id, eraser, request, include_paired=include_paired)
+    remaining = await eraser.erase_user(
+        external_id, only_external=True, include_paired=include_paired, actor=request.user.owner
+    )
+    return _link_to_users(remaining)
 
 
-async def _erase(
-    user_id: UUID, eraser: Eraser, request: AuthenticatedRequest, *, include_paired: bool
-) -> Response[None]:
-    left = await eraser.erase_user(user_id, actor=request.user.owner, include_paired=include_paired)
-    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in left[:MAX_LINKS])
+def _link_to_users(user_ids: list[UUID]) -> Response[None]:
+    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in user_ids[:MAX_LINKS])
     return Response(None, headers={"Link": links} if links else {})
+
+
+def _normalise_addresses(addresses: list[str], phone_numbers: PhoneNumbers) -> list[str]:
+    """The addresses in the form in which they are compared.
+
+    Raises:
+        Unprocessable: names each invalid address.
+    """
+    forms = address_forms(SINGLE_KINDS, phone_numbers)
+    normalised = []
+    faults = []
+    for index, address in enumerate(addresses):
+        # Only a setting makes a national phone number valid, so no kind claims it.
+        kind = kind_of(address) or PHONE_NUMBER
+        try:
+            normalised.append(kind.key(forms[kind.name](address)))
+        except ValueError as error:
+            faults.append(FieldFault(field=f"$.addresses[{index}]", message=str(error)))
+    refuse(faults)
+    return normalised
+
+
+def _read_last_notifications(request: AuthenticatedRequest) -> list[UUID]:
+    """The notifications that the gateway has found for `after`.
+
+    Raises:
+        Unprocessable: the request has not come through the gateway.
+    """
+    try:
+        return msgspec.json.decode(request.headers.get(LAST_NOTIFICATIONS_HEADER, ""), type=list[UUID])
+    except msgspec.DecodeError as error:
+        message = "Only the gateway can look up a notification. Send this request to the gateway"
+        raise invalid_field("$.after", message, code="unknown_notification") from error
