@@ -48,8 +48,8 @@ async def erase_person(
 ) -> Response[ErasureResult]:
     """Erases an account, the guests at `addresses`, and all users who were merged into them.
 
-    Other accounts are never erased. If one has such an address, the header `Tidings-Warning` says so. The call
-    is safe to repeat: if Tidings does not know the person, `erased` is empty.
+    Other accounts are never erased. If one has such an address, the header `Tidings-Warning` says so. The
+    call is safe to repeat: if Tidings does not know the person, `erased` is empty.
 
     With `after`, the erasure waits for that notification for up to an hour, and nothing else is sent to the
     person.

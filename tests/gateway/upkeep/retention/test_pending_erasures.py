@@ -1,0 +1,55 @@
+"""An erasure with `after` waits until that notification is finished."""
+
+from uuid import uuid4
+
+import pytest
+
+from support.world import fresh_address
+
+CONTENT = {
+    "email": {"subject": "Goodbye", "text": "Goodbye"},
+    "push": {"title": "Goodbye", "body": "Goodbye"},
+}
+
+
+async def send_goodbye(gateway, email, **fields):
+    request = {"request_id": str(uuid4()), "to": email, "channel": "email", "content": CONTENT, **fields}
+    return (await gateway.post("/v1/notifications", json=request)).raise_for_status().json()["id"]
+
+
+async def is_stored(gateway, email):
+    await gateway.run("release_erasures")
+    return bool((await gateway.get("/v1/users", params={"email": email})).json()["users"])
+
+
+@pytest.mark.parametrize(
+    "other", [{"also": ["push"]}, {"fallback": {"channel": "push", "unless": "delivered"}}]
+)
+async def test_erasure_waits_for_all_channels_of_the_request(gateway, second_gateway, admin, other):
+    email = fresh_address()
+    goodbye = await send_goodbye(gateway, email, **other)
+    request = {"addresses": [email], "after": goodbye}
+    result = (await gateway.post("/v1/users/erase", json=request)).json()
+    assert "erase_by" in result
+    finish = "update notifications set status = 'sent' where user_id = $1 and channel = $2"
+    for channel in ("email", "push"):
+        assert await is_stored(second_gateway, email)
+        await admin.execute(finish, *result["erased"], channel)
+    assert not await is_stored(second_gateway, email)
+    assert (await gateway.post("/v1/users/erase", json=request)).json() == {"erased": []}
+
+
+async def test_erasure_after_an_unknown_notification_changes_nothing(gateway, trying):
+    """A test key does not see live notifications."""
+    email = fresh_address()
+    goodbye = await send_goodbye(gateway, email, also=["push"])
+    for caller, after in ((gateway, str(uuid4())), (trying, goodbye)):
+        response = await caller.post("/v1/users/erase", json={"addresses": [email], "after": after})
+        assert (response.status_code, response.json()["code"]) == (422, "unknown_notification")
+    assert await is_stored(gateway, email)
+
+
+@pytest.mark.parametrize(("size", "status"), [(1, 400), (3 * 1024**2, 413)])
+async def test_unreadable_erasure_is_rejected(gateway, size, status):
+    headers = {"Content-Type": "application/json"}
+    assert (await gateway.post("/v1/users/erase", content=b"{" * size, headers=headers)).status_code == status
