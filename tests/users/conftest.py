@@ -9,7 +9,14 @@ import pytest
 
 from support.migrated import create_migrated_database
 from support.servers import PATIENCE, SERVICE_SECRET, client_of
+from tidings.kit.postgres.database import Database
 from tidings.users.app import open_app
+from tidings.users.merges.store import Merger
+from tidings.users.older_calls.takeovers import Takeovers
+from tidings.users.opt_outs.store import OptOuts
+from tidings.users.people.confirmations import Confirmer
+from tidings.users.people.store import Forget, UserStore
+from tidings.users.people.writes import UserWriter
 from tidings.users.settings import UsersSettings
 
 ServiceDatabase = Callable[[str], Awaitable[str]]
@@ -21,6 +28,12 @@ END_PAUSE = "select setval('contact_cache_paused_until', 1)"
 def fresh_phone() -> str:
     """A mobile number that no other test uses."""
     return f"+44790{uuid4().int % 10**7:07}"
+
+
+def user_writer(database: Database, forget: Forget, opt_outs: OptOuts) -> UserWriter:
+    """Stores users without the service."""
+    confirmer = Confirmer(forget, opt_outs, Merger(forget, opt_outs, MAX_DEVICES))
+    return UserWriter(database, forget, opt_outs, UserStore(database, opt_outs), confirmer, Takeovers())
 
 
 @pytest.fixture(scope="module")

@@ -17,11 +17,9 @@ from tidings.kit.redis.cache import open_redis
 from tidings.users.app import open_app
 from tidings.users.contacts.cache import ContactCache
 from tidings.users.contacts.store import ContactStore
-from tidings.users.older_calls.takeovers import Takeovers
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.people.store import UserStore
 from tidings.users.settings import UsersSettings
-from users.conftest import END_PAUSE, fresh_phone
+from users.conftest import END_PAUSE, fresh_phone, user_writer
 
 AddUser = Callable[..., Awaitable[str]]
 
@@ -228,8 +226,8 @@ async def test_slow_reader_does_not_cache_old_contact(
     ):
         cache = ContactCache(redis, database)
         opt_outs = OptOuts([users_settings.service_secret], cache.forget)
-        store = UserStore(database, cache.forget, opt_outs, Takeovers())
-        user_id = (await store.add_user(NewUser(), actor="test")).id
+        store = user_writer(database, cache.forget, opt_outs)
+        user_id = (await store.add_user(NewUser(), actor="test")).user.id
         _, generation = await cache.read([user_id])
         read_before = await ContactStore(database, opt_outs).contacts([user_id])
         await store.change_user(user_id, UserPatch(email=None), actor="test")

@@ -14,12 +14,11 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.users import NewUser
 from tidings.kit.postgres.database import Database
 from tidings.users.app import open_app
-from tidings.users.older_calls.takeovers import Takeovers
 from tidings.users.opt_outs.rules import Choice
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.people.store import UserStore
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.settings import UsersSettings
+from users.conftest import user_writer
 
 AddUser = Callable[..., Awaitable[str]]
 
@@ -186,7 +185,7 @@ async def test_concurrent_preferences_are_not_mixed(users: httpx.AsyncClient, ad
 
 async def test_concurrent_opt_outs_are_all_stored(database: Database) -> None:
     """A user who unsubscribes from several categories at the same time gets none of them any more."""
-    user = await UserStore(database, nobody_to_tell, OPT_OUTS, Takeovers()).add_user(NewUser(), actor="test")
+    user = (await user_writer(database, nobody_to_tell, OPT_OUTS).add_user(NewUser(), actor="test")).user
     store = PreferencesStore(database, nobody_to_tell, OPT_OUTS)
     turns = [("marketing", channel) for channel in Channel] + [(None, Channel.PUSH)]
     await asyncio.gather(

@@ -38,7 +38,10 @@ from tidings.users.imports.workbooks import open_workbooks
 from tidings.users.merges.store import Merger
 from tidings.users.older_calls.takeovers import CLOSING_SECONDS, Takeovers
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.people.confirmations import Confirmer
+from tidings.users.people.reserved_paths import route_reserved_ids
 from tidings.users.people.store import UserStore
+from tidings.users.people.writes import UserWriter
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients.store import RecipientStore
@@ -67,6 +70,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         forget = contact_cache.forget
         opt_outs = OptOuts(settings.service_secrets, forget)
         merger = Merger(forget, opt_outs, max_devices=settings.max_devices)
+        confirmer = Confirmer(forget, opt_outs, merger)
         replies = ReplyStore(database, settings.retention_days)
         destinations = DestinationStore(database, forget, settings.service_secrets)
         preferences = PreferencesStore(database, forget, opt_outs)
@@ -82,7 +86,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         takeovers = Takeovers(
             gateway or None, has_inbox=Channel.INBOX in settings.channels, enabled=settings.take_over_guests
         )
-        people = UserStore(database, forget, opt_outs, takeovers)
+        people = UserStore(database, opt_outs)
         eraser = Eraser(database, forget, opt_outs)
         centre = PreferenceCentre(
             settings.service_secrets,
@@ -120,6 +124,8 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     database,
                     people,
                     merger,
+                    confirmer,
+                    UserWriter(database, forget, opt_outs, people, confirmer, takeovers),
                     eraser,
                     mutes,
                     FollowerStore(database),
@@ -136,7 +142,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     AuditLog(database),
                     ImportStore(database, forget, opt_outs, suppressions),
                     ContactFinder(contact_cache, contacts),
-                    RecipientStore(database, forget, opt_outs, contacts, devices, destinations),
+                    RecipientStore(database, forget, opt_outs, contacts, devices, destinations, confirmer),
                     CategoriesAndSenders(categories.all, senders.all),
                     centre,
                     workbooks,
@@ -145,7 +151,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     examination,
                 ],
             )
-            app.asgi_handler = confirm_after_pause(whole_topics(app.asgi_handler))
+            app.asgi_handler = confirm_after_pause(whole_topics(route_reserved_ids(app.asgi_handler)))
             app.state.jobs = jobs
             yield app
 

@@ -15,7 +15,7 @@ from tidings.users.erasures import api as erasing
 from tidings.users.erasures import pending_api as pending_erasures
 from tidings.users.imports import api as imports
 from tidings.users.people import api as people
-from tidings.users.people import erasures, merges, search, time_zone_changes
+from tidings.users.people import confirm_all, erasures, merges, search, time_zone_changes
 from tidings.users.preferences import api as preferences
 from tidings.users.recipients import api as recipients
 from tidings.users.replies import api as replies
@@ -31,6 +31,7 @@ API = HttpApi(
     routes=[
         *search.routes,
         *people.routes,
+        *confirm_all.routes,
         *erasing.routes,
         *erasures.routes,
         *merges.routes,

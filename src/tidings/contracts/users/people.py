@@ -232,6 +232,7 @@ class UserExport(Outgoing, frozen=True, kw_only=True):
 
     user: User
     former_addresses: list[str] = []
+    merged_external_ids: list[str] | UnsetType = UNSET
     related: list[UUID] = []
     removed_tokens: list[dict[str, Any]] = []
     removed_destinations: list[RemovedDestination] = []

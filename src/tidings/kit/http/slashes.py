@@ -5,13 +5,16 @@ a path before routing, and lose the difference.
 """
 
 from typing import Any
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 from litestar.enums import ScopeType
 from litestar.types import ASGIApp, Receive, Scope, Send
 
 _SLASH = "\ufdd0"
 """Replaces an encoded slash during routing. Unicode reserves this code point for such uses."""
+_PARAMETER = "\ufdd1"
+"""Ends a segment during routing, so that it matches no fixed segment of a route."""
+_RESTORED = str.maketrans({_SLASH: "/", _PARAMETER: ""})
 
 
 def keep_slashes(app: ASGIApp) -> ASGIApp:
@@ -26,12 +29,18 @@ def keep_slashes(app: ASGIApp) -> ASGIApp:
     return middleware
 
 
+def route_as_parameter(scope: Scope, prefix: str) -> None:
+    """Make the last segment of a path's prefix match a parameter, although a route has it as a fixed one."""
+    scope["path"] = scope["path"].replace(prefix, prefix + _PARAMETER, 1)
+    scope["raw_path"] = scope["raw_path"].replace(prefix.encode(), quote(prefix + _PARAMETER).encode(), 1)
+
+
 def restore_slashes(scope: Scope) -> None:
     """After routing, restore the slashes in the path's parameters."""
-    if _SLASH in scope["path"]:
-        scope["path"] = scope["path"].replace(_SLASH, "/")
+    if _SLASH in scope["path"] or _PARAMETER in scope["path"]:
+        scope["path"] = scope["path"].translate(_RESTORED)
         routed: dict[str, Any] = scope["path_params"]  # a parameter for the rest of a path is not a str
         scope["path_params"] = {
-            name: value.replace(_SLASH, "/") if isinstance(value, str) else value
+            name: value.translate(_RESTORED) if isinstance(value, str) else value
             for name, value in routed.items()
         }

@@ -19,6 +19,7 @@ from tidings.users.opt_outs.rules import chosen, off_at_addresses, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.pending_erasures import LAST_NOTIFICATIONS
 from tidings.users.people.destinations import SEALED_AS_JSON
+from tidings.users.people.last_use import IS_USE_DUE, note_uses
 from tidings.users.people.store import DEVICE_AS_JSON
 from tidings.users.people.topics import mutes_as_json
 
@@ -81,7 +82,9 @@ _ASKED = """
 """
 # The `offset` makes PostgreSQL read each user by id. For a plain join, it may read the whole table.
 _REMAINING = "from users where id = remaining_id and erased_at is null offset 0"
-SELECT_CONTACTS = f"{_CONTACT} from {_ASKED}, lateral (select * {_REMAINING}) as users, {_PAIR}"
+SELECT_CONTACTS = f"""
+    {_CONTACT}, {IS_USE_DUE} as is_use_due from {_ASKED}, lateral (select * {_REMAINING}) as users, {_PAIR}
+"""
 SELECT_ADDRESSED = f"""
     {_CONTACT} from {_ASKED}, lateral (
         select id, external_id, name, locale, time_zone, preferences, confirmations,
@@ -114,7 +117,9 @@ class ContactStore:
     async def contacts(self, user_ids: Collection[UUID]) -> dict[UUID, Contact]:
         """The contacts of those users that exist and are not erased, in one statement."""
         async with self._database.connection(by_key=True) as connection:
-            found = await self.read(connection, user_ids)
+            rows = await connection.fetch(SELECT_CONTACTS, list(user_ids), self._opt_outs.keys)
+            found = {row["asked_id"]: _contact(row) for row in rows}
+            await note_uses(connection, [row["user_id"] for row in rows if row["is_use_due"]])
             await end_placeholders(connection, [one for one, its in found.items() if not its.addresses])
         return found
 

@@ -26,6 +26,7 @@ COMBINED_COLUMNS: Final = (
     "former_addresses",
     "inherited_details",
     "matched_address_sha256",
+    "kept_by_put",
 )
 _ORIGINS: Final = (Origin.TEST_SEND, Origin.SEND, None, Origin.STORED)
 _EMPTY: Final[tuple[object, ...]] = (None, "", [], {})
@@ -164,6 +165,11 @@ def _inherit_details(combined: Row, gained: list[str]) -> dict[str, Any]:
     addresses = _addresses_of(combined)
     if not (gained and addresses):
         return {}
-    digest = sha256(addresses[0].encode()).digest()
+    is_confirmed = any((combined["confirmations"] or {}).values())
+    digest = None if is_confirmed else sha256(addresses[0].encode()).digest()
     earlier = combined["inherited_details"] if combined["matched_address_sha256"] == digest else []
-    return {"inherited_details": sorted({*earlier, *gained}), "matched_address_sha256": digest}
+    return {
+        "inherited_details": sorted({*(earlier or ()), *gained}),
+        "matched_address_sha256": digest,
+        "kept_by_put": False,
+    }

@@ -2,7 +2,7 @@
 
 A request with a new `external_id` and a known address gives the id to the user with the address. Asking for a
 token before must not change that, so the placeholder is then deleted. After any other use, it is a user like
-all others.
+all others. A request with `confirmed` takes over no user, so its placeholder becomes the account.
 """
 
 from collections.abc import Collection, Iterable
@@ -25,7 +25,7 @@ _MEANS_ANOTHER = " or ".join(
 )
 _SETTLE = f"""
     with named as materialized (
-        select user_id, given.* from {given_rows(NAMING_TYPES)}
+        select user_id, given.* from {given_rows(NAMING_TYPES | {"is_stated": "bool"})}
         join users using (external_id) join placeholders on user_id = users.id
         order by user_id for update of placeholders
     ), used as (
@@ -35,7 +35,7 @@ _SETTLE = f"""
     where users.id = named.user_id and updated_at = created_at
         and not exists (select from push_tokens where user_id = users.id)
         and not exists (select from audience_members where user_id = users.id)
-        and ({_MEANS_ANOTHER})
+        and not named.is_stated and ({_MEANS_ANOTHER})
 """  # noqa: S608 - the same
 
 
@@ -61,4 +61,5 @@ async def settle_placeholders(connection: Connection, people: Iterable[NewUser])
     named = [one for one in people if one.external_id is not None]
     # Even a `delete` without rows would wait for a lock on the table, such as that of `create index`.
     if named and await connection.fetchval(_ANY_NAMED, [one.external_id for one in named]):
-        await connection.execute(_SETTLE, *naming_columns(named))
+        are_stated = [isinstance(one.confirmed, bool) for one in named]
+        await connection.execute(_SETTLE, *naming_columns(named), are_stated)

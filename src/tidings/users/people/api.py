@@ -11,19 +11,33 @@ from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, PathParameter, QueryParameter
 
-from tidings.contracts.users import NewUser, User, UserExport, UserPatch, Users
+from tidings.contracts.channels import SINGLE_FIELDS
+from tidings.contracts.scopes import Scope
+from tidings.contracts.users import (
+    Identification,
+    IdentifiedUser,
+    NewUser,
+    User,
+    UserExport,
+    UserPatch,
+    Users,
+)
+from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.routes import Routes
-from tidings.kit.security.auth import AuthenticatedRequest, requires
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users import examples
+from tidings.users.people.exports import read_export
 from tidings.users.people.rules import shown_to
 from tidings.users.people.store import PageQuery, UserStore
+from tidings.users.people.writes import UserWriter, WrittenUser
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.validation import NO_NUL, checked_user, normal_field, normal_locale
 
 Store = NamedDependency[UserStore]
+Writer = NamedDependency[UserWriter]
 Phones = NamedDependency[PhoneNumbers]
 
 
@@ -56,20 +70,52 @@ routes = Routes(
 
 
 @routes.post(
+    "/identify",
+    status_code=200,
+    summary="Create or change an account",
+    operation_class=example_of(
+        request=Identification(external_id="customer-4711", email="ada@example.com", confirmed=True),
+        response_body=IdentifiedUser(**msgspec.structs.asdict(examples.ADA) | {"confirmed": {"email": True}}),
+    ),
+    errors={422: INVALID},
+)
+async def identify_user(
+    data: JSONBody[Identification], writer: Writer, phone_numbers: Phones, request: AuthenticatedRequest
+) -> Response[IdentifiedUser]:
+    """Stores an account under your own id. Fields that you leave out do not change, and `null` clears one.
+
+    A new address is unconfirmed until you send it with `confirmed`, which merges its guest into the account.
+    Without the scope `users:read`, the response only contains what you sent.
+    """
+    caller = request.user
+    patch = checked_user(data, phone_numbers)
+    written = await writer.identify(patch, actor=caller.owner, sandbox=caller.sandbox)
+    fields = msgspec.structs.asdict(shown_to(caller, written.user, patch))
+    if written.unmerged_guests and caller.may(Scope.USERS_READ):
+        fields["unmerged_guests"] = written.unmerged_guests
+    return Response(IdentifiedUser(**fields), headers=_confirmation_warnings(caller, written, patch))
+
+
+@routes.post(
     summary="Create a user",
     operation_class=example_of(request=examples.NEW_ADA, response_body=examples.ADA),
     errors={409: TAKEN, 422: INVALID},
 )
 async def add_user(
-    data: JSONBody[NewUser], store: Store, phone_numbers: Phones, request: AuthenticatedRequest
+    data: JSONBody[NewUser], writer: Writer, phone_numbers: Phones, request: AuthenticatedRequest
 ) -> Response[User]:
     """Creates a user. Addresses and phone numbers are normalised; nothing is sent to check them.
 
-    A new `external_id` takes over the user who is stored by the address alone, as with `PUT`.
+    Without `confirmed`, a new `external_id` takes over the user who is stored by the address alone, as
+    with `PUT`.
     """
-    user = await store.add_user(checked_user(data, phone_numbers), actor=request.user.owner)
+    caller = request.user
+    written = await writer.add_user(
+        checked_user(data, phone_numbers), actor=caller.owner, sandbox=caller.sandbox
+    )
     # Relative (RFC 9110, section 10.2.2), so that it is also right behind the gateway's /v1.
-    return Response(shown_to(request.user, user, data), headers={"Location": f"users/{user.id}"})
+    headers = {"Location": f"users/{written.user.id}"} | _confirmation_warnings(caller, written, data)
+    return Response(shown_to(caller, written.user, data), headers=headers)
 
 
 @routes.put(
@@ -82,7 +128,7 @@ async def add_user(
 async def put_user(
     external_id: ExternalIdInPath,
     data: JSONBody[NewUser],
-    store: Store,
+    writer: Writer,
     phone_numbers: Phones,
     request: AuthenticatedRequest,
 ) -> Response[User]:
@@ -93,14 +139,16 @@ async def put_user(
     A new `external_id` takes over the user who is stored by the address alone. That user keeps the `id`, but
     loses earlier inbox messages, devices and destinations, because the address may be unconfirmed. While you
     send that address, the user's name, locale, time zone and attributes stay until you set them yourself.
-    `TIDINGS_USERS_TAKE_OVER_GUESTS` can turn these takeovers off.
+    `TIDINGS_USERS_TAKE_OVER_GUESTS` can turn these takeovers off, and a request with `confirmed` makes none.
     """
     if data.external_id not in {None, external_id}:
         raise invalid_field("$.external_id", "The path contains another `external_id`. Remove this one")
     new = checked_user(msgspec.structs.replace(data, external_id=external_id), phone_numbers)
-    user, is_new = await store.put_user(new, actor=request.user.owner)
-    headers = {"Location": f"../{user.id}"}
-    return Response(shown_to(request.user, user, new), status_code=201 if is_new else 200, headers=headers)
+    caller = request.user
+    written = await writer.put_user(new, actor=caller.owner, sandbox=caller.sandbox)
+    headers = {"Location": f"../{written.user.id}"} | _confirmation_warnings(caller, written, new)
+    status = 201 if written.is_new else 200
+    return Response(shown_to(caller, written.user, new), status_code=status, headers=headers)
 
 
 @routes.get(
@@ -170,20 +218,26 @@ async def read_external_user(external_id: FromPath[str], store: Store) -> User:
     errors={404: UNKNOWN_USER, 409: TAKEN, 410: ERASED_USER, 422: INVALID},
 )
 async def change_user(
+    *,
     user_id: UserInPath,
     data: JSONBody[UserPatch],
+    writer: Writer,
     store: Store,
     phone_numbers: Phones,
     request: AuthenticatedRequest,
-) -> User:
+) -> Response[User]:
     """Applies a JSON Merge Patch (RFC 7396).
 
     Fields that you leave out do not change. `null` clears a field. `attributes` are merged. Without the scope
     `users:read`, the response only contains what you sent.
     """
     changes = checked_user(data, phone_numbers)
-    user = await store.change_user(await store.named(user_id), changes, actor=request.user.owner)
-    return shown_to(request.user, user, data)
+    caller = request.user
+    written = await writer.change_user(
+        await store.named(user_id), changes, actor=caller.owner, sandbox=caller.sandbox
+    )
+    headers = _confirmation_warnings(caller, written, data)
+    return Response(shown_to(caller, written.user, data), headers=headers)
 
 
 @routes.get(
@@ -199,11 +253,29 @@ async def export_user(
 
     The notifications also need the scope `notifications:read`; without it, they are left out.
     """
-    export_of = partial(store.export_user, with_replies=not request.user.sandbox)
+    export_of = partial(read_export, store, with_replies=not request.user.sandbox)
     export = await export_of(await store.named(user_id))
     if not include_paired:
         return export
     return msgspec.structs.replace(export, paired=[await export_of(one) for one in export.user.paired_with])
+
+
+def _confirmation_warnings(
+    caller: Principal, written: WrittenUser, sent: NewUser | UserPatch
+) -> dict[str, str]:
+    """The header that says why a confirmation had less effect than the caller may expect."""
+    warnings = []
+    has_address = any(getattr(sent, name) for name in SINGLE_FIELDS)
+    if sent.confirmed and not (has_address and written.user.external_id):
+        message = "Nothing was confirmed. The user needs an `external_id`, and the request needs the address"
+        warnings.append(RequestWarning(code="nothing_confirmed", field="$.confirmed", message=message))
+    if sent.merge is not False and caller.may(Scope.USERS_READ):
+        for guest in written.unmerged_guests:
+            message = (
+                f"The guest {guest.id} was not merged ({guest.reason}). Merge it if it is the same person"
+            )
+            warnings.append(RequestWarning(code="guest_not_merged", field="$.confirmed", message=message))
+    return warning_headers(warnings)
 
 
 def _cursor_after(last: User) -> str:

@@ -11,7 +11,7 @@ from tidings.contracts.users.people import NewUser, User, UserPatch
 from tidings.contracts.users.preferences import Preferences
 from tidings.kit.errors import FieldFault
 from tidings.kit.security.auth import Principal
-from tidings.users.addresses import TEXT_FIELDS
+from tidings.users.addresses import FIELDS, TEXT_FIELDS
 
 TOO_MANY_ATTRIBUTES = FieldFault(
     field="$.attributes",
@@ -51,3 +51,11 @@ def merged(target: object, patch: Mapping[str, Any]) -> dict[str, Any]:
         else:
             result[name] = value
     return result
+
+
+def fields_given(new: NewUser) -> list[str]:
+    """The names of the fields that have a value.
+
+    The audit log must not contain values, because it outlives the user.
+    """
+    return [name for name in FIELDS if getattr(new, name)]

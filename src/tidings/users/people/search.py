@@ -91,7 +91,7 @@ def _phones(expression: str, beginnings: str) -> str:
 # The expressions must be those of the indexes (migrations/indexes.sql).
 _FIND: Final = " union all ".join(
     [
-        "(select id from users where external_id = $1 and erased_at is null)",
+        "(select coalesce(merged_into, id) as id from users where external_id = $1)",
         _phones("reverse(phone)", "$4"),
         _phones("phone", "$3"),
         _beginning("search_form(email)"),

@@ -15,10 +15,11 @@ from tidings.contracts.recipients import Recipient, WantedRecipient
 from tidings.contracts.users import NewUser
 from tidings.kit.errors import FieldFault, Unprocessable
 from tidings.kit.ids import now
-from tidings.users.addresses import FIELDS, TEXT_FIELDS
+from tidings.users.addresses import FIELDS, TEXT_FIELDS, confirmed_in
 from tidings.users.destinations.rules import CheckedDestination, checked_destination
 from tidings.users.devices.rules import Device, checked_device
 from tidings.users.older_calls.inherited import details_of
+from tidings.users.people.confirmations import AddressStatement, statements_of
 from tidings.users.people.set_times import details_in, last_set
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.validation import fit_user
@@ -49,6 +50,7 @@ class NamedUser:
     for_token: bool = False
     destinations: tuple[CheckedDestination, ...] = ()
     times: Mapping[str, datetime] = field(default_factory=dict)
+    statements: tuple[AddressStatement, ...] = ()
 
     @property
     def key(self) -> Key:
@@ -60,6 +62,15 @@ class NamedUser:
     def has_address(self) -> bool:
         """Whether the request says how to reach the user."""
         return bool(self.person.addresses or self.device or self.destinations)
+
+    @property
+    def confirmed_fields(self) -> set[str]:
+        """The fields of `person` whose addresses the request confirms."""
+        return {
+            one.kind.name
+            for one in self.statements
+            if one.confirmed and one.is_about(msgspec.structs.asdict(self.person))
+        }
 
     @property
     def is_placeholder(self) -> bool:
@@ -89,6 +100,10 @@ def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named
     named = NamedUser(
         fitted, called or None, device, wanted.actor, wanted.id_is_enough, destinations=destinations
     )
+    if given.confirmed is not None and given.external_id is not None:
+        stated = msgspec.structs.replace(fitted, confirmed=given.confirmed, merge=given.merge is not False)
+        statements = statements_of(stated, actor=wanted.actor, sandbox=wanted.sandbox)
+        named = replace(named, person=stated, statements=tuple(statements))
     if wanted.written_at is not None:
         # A time in the future would block all changes until then.
         written_at = min(wanted.written_at, now())
@@ -113,6 +128,8 @@ def takes_over(stored: Mapping[str, Any], named: NamedUser) -> bool:
 
 def is_up_to_date(stored: Mapping[str, Any], named: NamedUser) -> bool:
     """Whether nothing has to be stored for a request."""
+    if named.statements and any(one.changes(stored) for one in named.statements):
+        return False
     is_newer = any(moment != last_set(stored, name) for name, moment in newer_times(stored, named).items())
     return not (
         is_newer or takes_over(stored, named) or changes(stored, named) or claimed_details(stored, named)
@@ -128,7 +145,10 @@ def claimed_details(stored: Mapping[str, Any], named: NamedUser) -> set[str]:
 
 def newer_times(stored: Mapping[str, Any], named: NamedUser) -> dict[str, datetime]:
     """The `times` of those details that the stored user has not got later."""
-    times = named.times if _may_change(stored, named) else {}
+    if not (named.times and _may_change(stored, named)):
+        return {}
+    protected = _protected_fields(stored, named)
+    times = {name: moment for name, moment in named.times.items() if name not in protected}
     return {name: moment for name, moment in times.items() if moment >= (last_set(stored, name) or moment)}
 
 
@@ -143,6 +163,8 @@ def changes(stored: Mapping[str, Any], named: NamedUser) -> dict[str, Any]:
     for kind, address in person.addresses.items():
         if kind.key(address) == kind.key(stored[kind.name] or ""):
             changed.pop(kind.name, None)
+    for name in _protected_fields(stored, named) if changed else ():
+        changed.pop(name, None)
     if named.called and not (stored["name"] or person.name):
         changed["name"] = named.called
     newer = {name: value for name, value in person.attributes.items() if f"attributes.{name}" not in older}
@@ -179,6 +201,13 @@ def _may_change(stored: Mapping[str, Any], named: NamedUser) -> bool:
     return named.person.external_id is not None or stored["external_id"] is None
 
 
+def _protected_fields(stored: Mapping[str, Any], named: NamedUser) -> set[str]:
+    """The fields with a confirmed address, which only another confirmed address replaces."""
+    return {
+        name for name, is_confirmed in confirmed_in(stored).items() if is_confirmed
+    } - named.confirmed_fields
+
+
 def _alone(to: str) -> Recipient:
     """A recipient with nothing but an address. A text that is not one gets the errors of an email address."""
     return msgspec.structs.replace(Recipient(), **{(kind_of(to) or EMAIL_ADDRESS).name: to})
@@ -213,6 +242,8 @@ def _below(path: str, error: Unprocessable) -> list[FieldFault]:
 
 
 def _merged(earlier: NamedUser, later: NamedUser) -> NamedUser:
+    if earlier.statements:
+        later = _after_statements(earlier, later)
     replaced = details_in(_given(later.person))
     return replace(
         later,
@@ -221,6 +252,23 @@ def _merged(earlier: NamedUser, later: NamedUser) -> NamedUser:
         called=later.called or earlier.called,
         destinations=later.destinations or earlier.destinations,
         id_is_enough=earlier.id_is_enough or later.id_is_enough,
+    )
+
+
+def _after_statements(earlier: NamedUser, later: NamedUser) -> NamedUser:
+    """The effect that `later` would have if the statements of `earlier` were stored already."""
+    protected = earlier.confirmed_fields - later.confirmed_fields
+    person = msgspec.structs.replace(later.person, **dict.fromkeys(protected))
+    unconfirmed = [
+        AddressStatement(kind, address, confirmed=False, actor=later.actor)
+        for kind, address in person.addresses.items()
+        if kind in earlier.person.addresses
+    ]
+    return replace(
+        later,
+        person=person,
+        times={name: moment for name, moment in later.times.items() if name not in protected},
+        statements=tuple(dict.fromkeys((*earlier.statements, *(later.statements or unconfirmed)))),
     )
 
 

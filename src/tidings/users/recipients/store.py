@@ -18,13 +18,14 @@ from tidings.users.addresses import FIELD_COLUMNS, FIELDS, NAMING_TYPES, USER_TY
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
 from tidings.users.devices.store import DeviceStore
-from tidings.users.older_calls.inherited import unmark_inherited
+from tidings.users.older_calls.inherited import drop_mistaken_details, unmark_inherited
 from tidings.users.older_calls.placeholders import add_placeholders, placeholders_among, settle_placeholders
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.people.confirmations import AddressStatement, Confirmer, Statements, match_guests
 from tidings.users.people.identities import LOCK, attach_ids, find_rows, lock_names
-from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, outgrows_limit
+from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, outgrows_limit
 from tidings.users.people.set_times import note_set_times
-from tidings.users.people.store import Forget, fields_given
+from tidings.users.people.store import Forget
 from tidings.users.recipients.rules import (
     Found,
     Key,
@@ -88,6 +89,7 @@ class RecipientStore:
     contacts: ContactStore
     devices: DeviceStore
     destinations: DestinationStore
+    confirmer: Confirmer
     skip_locked: bool = False
 
     async def find(self, named: Sequence[NamedUser]) -> tuple[Found, set[UUID]]:
@@ -150,7 +152,29 @@ class RecipientStore:
         for user_id, one in await _missing_devices(connection, named, found):
             if one.device:
                 await self.devices.register(connection, user_id, one.device, actor=one.actor)
+        await self._merge_guests(connection, wanted, found)
         return found
+
+    async def _merge_guests(
+        self, connection: Connection, wanted: Mapping[Key, NamedUser], found: Found
+    ) -> None:
+        """Merge the guests at confirmed addresses, and replace them in `found` by their accounts."""
+        statements = _statements_by_user(wanted, found)
+        accounts = await _mergeable_guests(connection, statements)
+        if not accounts:
+            return
+        rows = await self._lock_rows(connection, accounts)
+        if self.skip_locked and (
+            waiting := {accounts[guest_id] for guest_id in accounts.keys() - rows.keys()}
+        ):
+            raise NotStored({key for key, user_id in found.items() if user_id in waiting}, LOCKED)
+        matches = await self.confirmer.merge_guests(connection, statements)
+        merged = {one.guest_id: one.account_id for one in matches if one.reason is None}
+        found.update({key: merged[user_id] for key, user_id in found.items() if user_id in merged})
+
+    async def _lock_rows(self, connection: Connection, ids: Collection[UUID]) -> dict[UUID, Row]:
+        lock = f"{LOCK} skip locked" if self.skip_locked else LOCK
+        return {row["id"]: dict(row) for row in await connection.fetch(lock, list(ids))} if ids else {}
 
     async def _settle(self, connection: Connection, wanted: Mapping[Key, NamedUser]) -> Found:
         known = await _find_rows(connection, wanted)
@@ -158,8 +182,7 @@ class RecipientStore:
             await self._take_over(connection, taking)
             return {}
         ids = {row["id"] for row in known.values()}
-        lock = f"{LOCK} skip locked" if self.skip_locked else LOCK
-        rows = {row["id"]: dict(row) for row in await connection.fetch(lock, ids)} if ids else {}
+        rows = await self._lock_rows(connection, ids)
         if self.skip_locked and len(rows) < len(ids):
             raise NotStored({key for key, row in known.items() if row["id"] not in rows}, LOCKED)
         found = _settled(
@@ -171,9 +194,9 @@ class RecipientStore:
             if key not in found and row["id"] in rows:
                 changed.setdefault(row["id"], key)
         added = await self._add(connection, new, wanted)
-        await self._change(connection, changed, rows, wanted)
         claimed = {user_id: claimed_details(rows[user_id], wanted[key]) for user_id, key in changed.items()}
         await unmark_inherited(connection, claimed)
+        await self._change(connection, changed, rows, wanted)
         times = {user_id: newer_times(rows[user_id], wanted[key]) for user_id, key in changed.items()}
         await note_set_times(
             connection, times | {user_id: wanted[key].times for key, user_id in added.items()}
@@ -207,6 +230,8 @@ class RecipientStore:
         people = [as_new(wanted[new[user_id]]) for user_id in ordered]
         added = await connection.fetch(ADD, ordered, *_columns(map(field_values, people)))
         stored = {row["id"] for row in added}
+        statements = {user_id: wanted[key].statements for user_id, key in new.items() if user_id in stored}
+        await self.confirmer.store_statements(connection, statements)
         await add_placeholders(connection, [one for one in stored if wanted[new[one]].is_placeholder])
         actions = [
             (wanted[new[user_id]].actor, _audited("user.created", user_id, fields_given(person)))
@@ -226,7 +251,8 @@ class RecipientStore:
         differences = {
             user_id: one for user_id, key in changed.items() if (one := changes(rows[user_id], wanted[key]))
         }
-        if not differences:
+        statements = {user_id: wanted[key].statements for user_id, key in changed.items()}
+        if not (differences or any(statements.values())):
             return
         if too_large := [
             changed[user_id]
@@ -237,7 +263,11 @@ class RecipientStore:
         moving = [user_id for user_id, one in differences.items() if one.keys() & SINGLE_FIELDS]
         fields = [itemgetter(*FIELDS)(rows[user_id] | one) for user_id, one in differences.items()]
         async with self.opt_outs.moving(connection, moving):
-            await connection.execute(CHANGE, list(differences), *_columns(fields))
+            if differences:
+                await connection.execute(CHANGE, list(differences), *_columns(fields))
+            await drop_mistaken_details(connection, moving)
+            for user_id in await self.confirmer.store_statements(connection, statements):
+                differences.setdefault(user_id, {})["confirmed"] = True
         actions = [
             (wanted[changed[user_id]].actor, _audited("user.changed", user_id, list(one)))
             for user_id, one in differences.items()
@@ -257,8 +287,31 @@ async def _known(
         known = await _find_rows(connection, wanted)
     found = _settled(known, wanted)
     lacking = {one.key for _, one in await _missing_devices(connection, named, found)}
+    if merging := set((await _mergeable_guests(connection, _statements_by_user(wanted, found))).values()):
+        lacking.update(key for key, user_id in found.items() if user_id in merging)
+    confirming = [
+        one for key, one in wanted.items() if one.statements and (key not in found or key in lacking)
+    ]
+    # A confirmation changes whom its address alone means.
+    lacking.update(
+        (kind.name, kind.key(address)) for one in confirming for kind, address in one.person.addresses.items()
+    )
     left = [one for one in named if one.key not in found or one.key in lacking]
     return found, left
+
+
+def _statements_by_user(wanted: Mapping[Key, NamedUser], found: Found) -> Statements:
+    statements: dict[UUID, list[AddressStatement]] = {}
+    for key, one in wanted.items():
+        if one.statements and (user_id := found.get(key)):
+            statements.setdefault(user_id, []).extend(one.statements)
+    return statements
+
+
+async def _mergeable_guests(connection: Connection, statements: Statements) -> dict[UUID, UUID]:
+    """The account for each guest who has to be merged. Without a confirmation, this runs no SQL."""
+    matches = await match_guests(connection, statements)
+    return {one.guest_id: one.account_id for one in matches if one.reason is None}
 
 
 async def _find_rows(connection: Connection, wanted: Mapping[Key, NamedUser]) -> dict[Key, Row]:

@@ -315,7 +315,13 @@ def _build_recipient_queries(request: NewNotification, caller: Principal) -> lis
         raise Forbidden(text, code="missing_scope")
     id_is_enough = CHANNELS[request.channels[0]].address is None
     return [
-        WantedRecipient(to=to, actor=caller.owner, id_is_enough=id_is_enough, written_at=request.written_at)
+        WantedRecipient(
+            to=to,
+            actor=caller.owner,
+            id_is_enough=id_is_enough,
+            written_at=request.written_at,
+            sandbox=caller.sandbox and isinstance(to, Recipient) and bool(to.confirmed),
+        )
         for to in entries
     ]
 

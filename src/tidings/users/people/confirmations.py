@@ -1,0 +1,229 @@
+"""Confirms the addresses of accounts and merges their guests, for every way to store users.
+
+A transaction calls `lock_with_guests`, writes its users, calls `store_statements`, and ends with
+`merge_guests`.
+"""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+from uuid import UUID
+
+from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
+from tidings.contracts.definitions import AddressKind
+from tidings.contracts.users.people import NewUser, UnmergedGuest, UnmergedReason
+from tidings.kit.postgres.database import Connection
+from tidings.users.addresses import compared, confirmed_in, given_rows, is_address
+from tidings.users.locks import lock_users
+from tidings.users.merges.store import Merger
+from tidings.users.older_calls.inherited import keep_confirmed_details
+from tidings.users.older_calls.pairs import PAIRED
+from tidings.users.opt_outs.store import OptOuts
+from tidings.users.people.identities import find_ids, lock_names, release_former_addresses
+from tidings.users.people.last_use import IS_UNUSED
+from tidings.users.people.store import Forget
+
+_ACCOUNTS = f"""
+    select id, external_id, confirmations, {", ".join(SINGLE_FIELDS)}, {PAIRED} as paired_with
+    from users where id = any($1)
+"""  # noqa: S608 - constants of ours
+_ALL_UNSTATED = f"""(
+    select jsonb_object_agg(address, 'null'::jsonb)
+    from unnest(array[{", ".join(compared(kind, kind.name) for kind in SINGLE_KINDS)}]) as address
+    where address is not null
+)"""  # noqa: S608 - the same
+_STORE = {
+    kind: f"""
+    update users set updated_at = now(), confirmations =
+        (coalesce(confirmations, {_ALL_UNSTATED}) - {compared(kind, kind.name)})
+        || case when $2 then jsonb_build_object({compared(kind, kind.name)}, clock_timestamp())
+            else '{{}}' end
+    where id = $1
+    """  # noqa: S608 - the same
+    for kind in SINGLE_KINDS
+}
+
+
+def _guests_sql(kind: AddressKind) -> str:
+    """The guests at the address in the row `given`."""
+    return f"""
+        select * from users
+        where given.kind = '{kind.name}' and {is_address(kind, "given.address")}
+            and erased_at is null and external_id is null
+        order by created_at, id limit 100
+    """  # noqa: S608 - the same
+
+
+def _obstacle_sql(kind: AddressKind) -> str:
+    """The reason why the guest in `users` must not be merged into `account`; null if there is none."""
+    differences = [
+        f"{compared(one, f'users.{one.name}')} <> coalesce({compared(one, f'account.{one.name}')}, '')"
+        for one in SINGLE_KINDS[: SINGLE_KINDS.index(kind)]
+    ]
+    # An expired bounce still shows that the address was given up, unless the guest came later.
+    return f"""case
+        when {" or ".join(differences) or "false"} then 'other_email'
+        when exists (
+            select from {kind.suppression_table}
+            where {is_address(kind, "given.address")} and reason in ('hard_bounce', 'invalid')
+                and (expires_at is null or expires_at > users.created_at)
+            offset 0
+        ) then 'bounced'
+        when {IS_UNUSED} then 'unused'
+    end"""
+
+
+_ADDRESS_TYPES = {"kind": "text", "address": "text"}
+_GUEST_IDS = " union all ".join(
+    f"select users.id from {given_rows(_ADDRESS_TYPES)}, lateral ({_guests_sql(kind)}) as users"  # noqa: S608 - the same
+    for kind in SINGLE_KINDS
+)
+_MATCHES = " union all ".join(
+    f"""
+    select given.place, users.created_at, users.id, {_obstacle_sql(kind)} as reason
+    from {given_rows(_ADDRESS_TYPES | {"account_id": "uuid"})}, lateral ({_guests_sql(kind)}) as users,
+        lateral (select * from users where id = given.account_id limit 1) as account
+    where account.external_id is not null
+        and {compared(kind, f"account.{kind.name}")} = {compared(kind, "given.address")}
+    """  # noqa: S608 - the same
+    for kind in SINGLE_KINDS
+)
+
+
+@dataclass(frozen=True, slots=True)
+class AddressStatement:
+    """A caller says whether an address is confirmed. With `no_merge`, its guests stay for that reason."""
+
+    kind: AddressKind
+    address: str
+    confirmed: bool
+    actor: str
+    no_merge: UnmergedReason | None = None
+
+    def is_about(self, account: Mapping[str, Any]) -> bool:
+        """Whether a row of `users` has this address."""
+        return self.kind.key(account[self.kind.name] or "") == self.kind.key(self.address)
+
+    def changes(self, account: Mapping[str, Any]) -> bool:
+        """Whether this changes a row of `users`. An address stays confirmed until it changes."""
+        if account["external_id"] is None or not self.is_about(account):
+            return False
+        return confirmed_in(account).get(self.kind.name) not in {True, self.confirmed}
+
+
+Statements = Mapping[UUID, Sequence[AddressStatement]]
+"""Statements by account. Those about a guest, or about an address that the account lacks, are ignored."""
+
+
+@dataclass(frozen=True, slots=True)
+class GuestMatch:
+    """A guest at an address that an account confirms. Without a `reason`, the guest is merged."""
+
+    account_id: UUID
+    guest_id: UUID
+    actor: str
+    reason: UnmergedReason | None
+
+
+def statements_of(person: NewUser, *, actor: str, sandbox: bool) -> list[AddressStatement]:
+    """A statement for each address in a request with `confirmed`. `sandbox` means a test key."""
+    if not isinstance(person.confirmed, bool):
+        return []
+    no_merge: UnmergedReason | None = None
+    if person.merge is False:
+        no_merge = "merge_off"
+    elif sandbox:
+        no_merge = "test_key"
+    return [
+        AddressStatement(kind, address, person.confirmed, actor, no_merge)
+        for kind, address in person.addresses.items()
+    ]
+
+
+async def lock_with_guests(
+    connection: Connection, people: Sequence[NewUser], user_ids: Collection[UUID] = ()
+) -> None:
+    """Lock the addresses of `people`, then the users that they mean, their guests and `user_ids`.
+
+    This does nothing unless one of them confirms an address.
+    """
+    confirmed = [pair for one in people if one.confirmed for pair in one.addresses.items()]
+    if not confirmed:
+        return
+    await lock_names(connection, [address for one in people for address in one.addresses.values()])
+    meant = [user_id for user_id, _ in (await find_ids(connection, people)).values()]
+    kinds = [kind.name for kind, _ in confirmed]
+    guests = await connection.fetch(_GUEST_IDS, kinds, [address for _, address in confirmed])
+    await lock_users(connection, {*user_ids, *meant, *(row["id"] for row in guests)})
+
+
+async def match_guests(connection: Connection, statements: Statements) -> list[GuestMatch]:
+    """The guests at the confirmed addresses, each once. A guest goes to the first account that may get it."""
+    confirming = [(user_id, one) for user_id, some in statements.items() for one in some if one.confirmed]
+    if not confirming:
+        return []
+    rows = await connection.fetch(
+        f"{_MATCHES} order by 1, 2, 3",
+        [one.kind.name for _, one in confirming],
+        [one.address for _, one in confirming],
+        [user_id for user_id, _ in confirming],
+    )
+    # A guest whose email address has bounced is not merged through its phone number either.
+    bounced = {row["id"] for row in rows if row["reason"] == "bounced"}
+    matches: dict[UUID, GuestMatch] = {}
+    for row in rows:
+        account_id, statement = confirming[row["place"] - 1]
+        reason = statement.no_merge or ("bounced" if row["id"] in bounced else row["reason"])
+        earlier = matches.get(row["id"])
+        if earlier is None or (earlier.reason and not reason):
+            matches[row["id"]] = GuestMatch(account_id, row["id"], statement.actor, reason)
+    return list(matches.values())
+
+
+def unmerged_among(matches: Iterable[GuestMatch]) -> list[UnmergedGuest]:
+    """The guests who stay, as responses name them."""
+    return [UnmergedGuest(id=one.guest_id, reason=one.reason) for one in matches if one.reason]
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class Confirmer:
+    """Applies statements to locked accounts, inside the caller's transaction."""
+
+    forget: Forget
+    opt_outs: OptOuts
+    merger: Merger
+
+    async def store_statements(self, connection: Connection, statements: Statements) -> set[UUID]:
+        """Store whether addresses are confirmed; returns the accounts that have changed.
+
+        If addresses change, call this inside `OptOuts.moving`, so that no opt-out reaches an unconfirmed one.
+        """
+        user_ids = [user_id for user_id, some in statements.items() if some]
+        if not user_ids:
+            return set()
+        accounts = {row["id"]: dict(row) for row in await connection.fetch(_ACCOUNTS, user_ids)}
+        changes = [
+            (user_id, one)
+            for user_id in user_ids
+            for one in sorted(statements[user_id], key=lambda one: one.confirmed)  # a confirmation wins
+            if user_id in accounts and one.changes(accounts[user_id])
+        ]
+        for kind, sql in _STORE.items():
+            if values := [(user_id, one.confirmed) for user_id, one in changes if one.kind == kind]:
+                await connection.executemany(sql, values)
+        if confirmed := [(user_id, one.address) for user_id, one in changes if one.confirmed]:
+            await release_former_addresses(connection, [address for _, address in confirmed])
+            await keep_confirmed_details(connection, confirmed)
+            await self.opt_outs.spread(connection, {user_id for user_id, _ in confirmed})
+        changed = {user_id for user_id, _ in changes}
+        await self.forget(connection, changed.union(*(accounts[one]["paired_with"] for one in changed)))
+        return changed
+
+    async def merge_guests(self, connection: Connection, statements: Statements) -> list[GuestMatch]:
+        """Merge the guests at confirmed addresses; returns them, and those who stay."""
+        matches = await match_guests(connection, statements)
+        merging = [one for one in matches if one.reason is None]
+        for actor in dict.fromkeys(one.actor for one in merging):
+            pairs = [(one.account_id, one.guest_id) for one in merging if one.actor == actor]
+            await self.merger.merge_all(connection, pairs, actor=actor)
+        return matches

@@ -1,0 +1,279 @@
+"""Creates and changes single users: `identify`, `POST`, `PUT` and `PATCH`."""
+
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from typing import Any
+from uuid import UUID
+
+from asyncpg import Record
+from msgspec import UNSET
+from msgspec.structs import asdict, replace
+
+from tidings.contracts.channels import SINGLE_FIELDS
+from tidings.contracts.users import Identification, NewUser, UnmergedGuest, User, UserPatch
+from tidings.kit.audit.store import record
+from tidings.kit.errors import Conflict, FieldFault, invalid_fields
+from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
+from tidings.users.addresses import FIELD_COLUMNS, FIELDS, TEXT_FIELDS, field_values
+from tidings.users.older_calls.inherited import (
+    details_of,
+    drop_mistaken_details,
+    mark_kept_by_put,
+    unmark_inherited,
+    with_inherited,
+)
+from tidings.users.older_calls.placeholders import settle_placeholders
+from tidings.users.older_calls.takeovers import TAKEOVER_SECONDS, Takeovers
+from tidings.users.opt_outs.store import OptOuts
+from tidings.users.people.confirmations import (
+    AddressStatement,
+    Confirmer,
+    lock_with_guests,
+    statements_of,
+    unmerged_among,
+)
+from tidings.users.people.identities import attach_ids, find_ids, taken_ids
+from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, merged, outgrows_limit
+from tidings.users.people.set_times import details_in, note_set_times
+from tidings.users.people.store import KNOWN_AS, Forget, UserStore, lock_user
+
+CONFIRMING_SECONDS = 5.0
+"""The limit for a transaction that may merge guests."""
+
+_VALUES = ", ".join(f"${number}" for number, _ in enumerate(FIELDS, start=2))
+# A violated constraint would write the value, which may be an address, to PostgreSQL's log.
+_ADD = f"""
+    insert into users (id, {FIELD_COLUMNS}) values ($1, {_VALUES})
+    on conflict (external_id) do nothing returning *
+"""  # noqa: S608 - constants of ours
+_UPDATE = f"update users set ({FIELD_COLUMNS}, updated_at) = ({_VALUES}, now()) where id = $1"  # noqa: S608 - the same
+_LOCK_ACCOUNT = "select * from users where external_id = $1 and merged_into is null for no key update"
+_MERGED_INTO = "select merged_into from users where external_id = $1"
+
+
+@dataclass(frozen=True, slots=True)
+class WrittenUser:
+    """A user after a write. `is_new` says whether the user, or the external id, was unknown before."""
+
+    user: User
+    unmerged_guests: list[UnmergedGuest]
+    is_new: bool
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class UserWriter:
+    """Stores users whose fields were checked before. `sandbox` means that the caller has a test key.
+
+    Code that changes a contact must call `forget` with the ids just before it commits. Then even a crash
+    between the two leaves no outdated contact in a cache.
+    """
+
+    database: Database
+    forget: Forget
+    opt_outs: OptOuts
+    users: UserStore
+    confirmer: Confirmer
+    takeovers: Takeovers
+
+    async def identify(self, patch: Identification, *, actor: str, sandbox: bool = False) -> WrittenUser:
+        """Create an account, or change the fields that the patch contains.
+
+        Raises:
+            Unprocessable: the attributes would be too large.
+        """
+        new = replace(_as_new_user(patch), confirmed=bool(patch.confirmed))
+        statements = statements_of(new, actor=actor, sandbox=sandbox)
+        async with self._storing(new) as (connection, _):
+            row, is_new = await self._lock_or_add(connection, new, statements, actor)
+            if not is_new:
+                if patch.confirmed is UNSET:
+                    statements = [one for one in statements if not one.is_about(dict(row))]
+                given = _patched_fields(patch) | {"external_id": row["external_id"]}
+                await self._apply_patch(connection, row, given, statements, actor=actor)
+            return await self._merge_and_read(connection, row["id"], statements, is_new=is_new)
+
+    async def add_user(self, new: NewUser, *, actor: str, sandbox: bool = False) -> WrittenUser:
+        """Store a new user. A user who is taken over keeps the other fields.
+
+        Raises:
+            Conflict: another user has this external id.
+        """
+        statements = statements_of(new, actor=actor, sandbox=sandbox)
+        async with self._storing(new) as (connection, taken_over):
+            if taken_over is not None:
+                given = {name: getattr(new, name) for name in FIELDS if getattr(new, name) is not None}
+                guest = await lock_user(connection, taken_over)
+                await self._apply_patch(connection, guest, given, [], actor=actor, also=["external_id"])
+                return await self._merge_and_read(connection, taken_over, [], is_new=True)
+            row = await self._insert_user(connection, new, statements, actor)
+            if row is None:
+                raise _taken(new.external_id)
+            return await self._merge_and_read(connection, row["id"], statements, is_new=True)
+
+    async def put_user(self, new: NewUser, *, actor: str, sandbox: bool = False) -> WrittenUser:
+        """Store a user, or replace the fields of the user with this external id.
+
+        Preferences, devices and details that were inherited from a guest stay.
+
+        Raises:
+            Unprocessable: the attributes would be too large.
+        """
+        statements = statements_of(new, actor=actor, sandbox=sandbox)
+        async with self._storing(new) as (connection, taken_over):
+            row, is_added = await self._lock_or_add(connection, new, statements, actor)
+            if not is_added:
+                await self._replace_fields(connection, row, new, statements)
+                await record(
+                    connection, actor, "user.replaced", str(row["id"]), {"fields": fields_given(new)}
+                )
+            if taken_over is not None:
+                await mark_kept_by_put(connection, taken_over)
+            is_new = is_added or taken_over is not None
+            return await self._merge_and_read(connection, row["id"], statements, is_new=is_new)
+
+    async def change_user(
+        self, user_id: UUID, patch: UserPatch, *, actor: str, sandbox: bool = False
+    ) -> WrittenUser:
+        """Change the fields of a user that the patch contains.
+
+        Raises:
+            NotFound: there is no such user.
+            Gone: the user is erased.
+            Conflict: another user has this external id.
+            Unprocessable: the attributes would be too large.
+        """
+        named = _as_new_user(patch)
+        statements = statements_of(named, actor=actor, sandbox=sandbox)
+        given = _patched_fields(patch)
+        async with self._locking_guests(named, [user_id]) as connection:
+            row = await lock_user(connection, user_id)
+            if patch.external_id and await connection.fetchval(KNOWN_AS, patch.external_id) == row["id"]:
+                del given["external_id"]  # it may be the id of a merged account
+            await self._apply_patch(connection, row, given, statements, actor=actor)
+            return await self._merge_and_read(connection, row["id"], statements, is_new=False)
+
+    @asynccontextmanager
+    async def _locking_guests(self, new: NewUser, user_ids: Sequence[UUID] = ()) -> AsyncIterator[Connection]:
+        """A transaction that has locked all users whom a confirmation in `new` may merge."""
+        limit = CONFIRMING_SECONDS if new.confirmed else DATABASE_TIMEOUT
+        async with self.database.transaction(limit=limit, by_key=bool(new.confirmed)) as connection:
+            await lock_with_guests(connection, [new], user_ids)
+            yield connection
+
+    @asynccontextmanager
+    async def _storing(self, new: NewUser) -> AsyncIterator[tuple[Connection, UUID | None]]:
+        """A transaction that stores a user, and the guest whom a call without `confirmed` took over."""
+        is_stated = new.confirmed is not UNSET
+        may_take_over = not is_stated and await self.takeovers.are_enabled(self.database)
+        limit = DATABASE_TIMEOUT
+        if new.external_id and new.addresses and (is_stated or may_take_over):
+            async with self.database.connection() as connection:
+                await settle_placeholders(connection, [new])
+                found = await find_ids(connection, [new]) if may_take_over else {}
+            if any(name is None for _, name in found.values()):
+                limit = TAKEOVER_SECONDS  # the transaction may wait for the gateway
+        if not may_take_over:
+            async with self._locking_guests(new) as connection:
+                yield connection, None
+            return
+        async with self.database.transaction(limit=limit) as connection:
+            attached = await attach_ids(connection, [new], prepare=self.takeovers.prepare)
+            yield connection, next(iter(attached), None)
+
+    async def _lock_or_add(
+        self, connection: Connection, new: NewUser, statements: Sequence[AddressStatement], actor: str
+    ) -> tuple[Record, bool]:
+        """The locked row of the user to whom the external id leads, and whether it was just added."""
+        while True:
+            if row := await connection.fetchrow(_LOCK_ACCOUNT, new.external_id):
+                return row, False
+            if row := await self._insert_user(connection, new, statements, actor):
+                return row, True
+            if remaining_id := await connection.fetchval(_MERGED_INTO, new.external_id):
+                return await lock_user(connection, remaining_id), False
+
+    async def _insert_user(
+        self, connection: Connection, new: NewUser, statements: Sequence[AddressStatement], actor: str
+    ) -> Record | None:
+        """The row of a new user; None if the external id is taken."""
+        row = await connection.fetchrow(_ADD, new_id(), *field_values(new))
+        if row is not None:
+            await self.confirmer.store_statements(connection, {row["id"]: statements})
+            await record(connection, actor, "user.created", str(row["id"]), {"fields": fields_given(new)})
+        return row
+
+    async def _replace_fields(
+        self, connection: Connection, row: Record, new: NewUser, statements: Sequence[AddressStatement]
+    ) -> None:
+        user_id = row["id"]
+        whole = replace(with_inherited(new, row), external_id=row["external_id"])
+        if outgrows_limit(new.attributes, whole.attributes):
+            raise invalid_fields([TOO_MANY_ATTRIBUTES])
+        async with self.opt_outs.moving(connection, [user_id]):
+            await unmark_inherited(connection, {user_id: details_of(new)})
+            await connection.execute(_UPDATE, user_id, *field_values(whole))
+            await note_set_times(connection, {user_id: dict.fromkeys(details_in(asdict(new)), now())})
+            await self.confirmer.store_statements(connection, {user_id: statements})
+        await self.forget(connection, [user_id])
+
+    async def _apply_patch(
+        self,
+        connection: Connection,
+        row: Record,
+        given: dict[str, Any],
+        statements: Sequence[AddressStatement],
+        *,
+        actor: str,
+        also: Sequence[str] = (),
+    ) -> None:
+        """Change a locked user. `also` names the fields that this transaction has changed before."""
+        user_id = row["id"]
+        times = dict.fromkeys(details_in(given), now())
+        given["attributes"] = merged(row["attributes"], given.get("attributes", {}))
+        if outgrows_limit(row["attributes"], given["attributes"]):
+            raise invalid_fields([TOO_MANY_ATTRIBUTES])
+        fields = NewUser(**{name: given.get(name, row[name]) for name in FIELDS})
+        changed = [name for name in given if given[name] != row[name]]
+        if "external_id" in changed and await taken_ids(connection, [fields.external_id]):
+            raise _taken(fields.external_id)
+        moving = [user_id] if any(name in changed for name in SINGLE_FIELDS) else []
+        async with self.opt_outs.moving(connection, moving):
+            await connection.execute(_UPDATE, user_id, *field_values(fields))
+            await note_set_times(connection, {user_id: times})
+            await unmark_inherited(connection, {user_id: times.keys()})
+            await drop_mistaken_details(connection, moving)
+            if await self.confirmer.store_statements(connection, {user_id: statements}):
+                changed.append("confirmed")
+        if changed or also:
+            await record(connection, actor, "user.changed", str(user_id), {"fields": [*also, *changed]})
+        await self.forget(connection, [user_id])
+
+    async def _merge_and_read(
+        self, connection: Connection, user_id: UUID, statements: Sequence[AddressStatement], *, is_new: bool
+    ) -> WrittenUser:
+        matches = await self.confirmer.merge_guests(connection, {user_id: statements})
+        return WrittenUser(await self.users.read_user(connection, user_id), unmerged_among(matches), is_new)
+
+
+def _patched_fields(patch: UserPatch) -> dict[str, Any]:
+    return {name: getattr(patch, name) for name in FIELDS if getattr(patch, name) is not UNSET}
+
+
+def _as_new_user(patch: UserPatch) -> NewUser:
+    """The result of a patch for a user without details."""
+    given = _patched_fields(patch)
+    return NewUser(
+        **{name: given[name] for name in TEXT_FIELDS if name in given},
+        attributes=merged({}, given.get("attributes", {})),
+        confirmed=patch.confirmed,
+        merge=patch.merge,
+    )
+
+
+def _taken(external_id: str | None) -> Conflict:
+    fault = FieldFault(field="$.external_id", message="Another user has this `external_id`")
+    return Conflict(
+        f"Another user already has the external id {external_id!r}", code="external_id_taken", errors=[fault]
+    )

@@ -1,0 +1,363 @@
+"""`identify` and `confirmed`: whom an address means, and when its guest is merged into an account."""
+
+import asyncio
+import json
+from datetime import timedelta
+from uuid import uuid4
+
+import asyncpg
+import pytest
+
+from support.servers import SERVICE_SECRET
+from tidings.kit.ids import now
+from tidings.kit.security.auth import ServiceTokens
+from users.conftest import fresh_phone
+from users.test_one_person import by_post, by_put, by_to
+from users.test_recipients import BY_ADDRESS, ask, fresh, ids_of, people_at, person
+
+
+async def identify(users, name, /, **fields):
+    response = await users.post("/users/identify", json={"external_id": name, **fields})
+    assert response.status_code == 200, response.text
+    return response.json()
+
+
+async def by_patch(users, name, /, **fields):
+    await identify(users, name)
+    (await users.patch(f"/users/{name}", json=fields)).raise_for_status()
+
+
+EVERY_CHANGE = pytest.mark.parametrize("store", [identify, by_put, by_patch, by_to])
+EVERY_WAY = pytest.mark.parametrize("store", [identify, by_put, by_patch, by_to, by_post])
+
+
+@pytest.fixture
+def name():
+    """An unused external id."""
+    return uuid4().hex[:20]
+
+
+@pytest.fixture
+def email():
+    """An unused address."""
+    return fresh()
+
+
+@pytest.fixture
+async def guest(users, email):
+    """The id of a guest with a tag, at `email`."""
+    return (await ids_of(users, {"email": email, "attributes": {"tags": ["news"]}}))[0]
+
+
+@pytest.fixture
+async def sql(module_database):
+    """A connection to the service's database, to let time pass."""
+    connection = await asyncpg.connect(module_database, server_settings={"search_path": "users"})
+    yield connection
+    await connection.close()
+
+
+def warning_codes(response):
+    return [one["code"] for one in json.loads(response.headers.get("Tidings-Warning", "[]"))]
+
+
+async def test_identify_changes_only_what_it_names(users, name, email):
+    """Null clears a field or an attribute."""
+    await identify(users, name, email=email, name="Ada", locale="de", attributes={"a": 1, "b": 2, "c": None})
+    user = await identify(users, name, locale=None, attributes={"b": None})
+    assert (user["email"], user["name"], user["locale"], user["attributes"]) == (email, "Ada", None, {"a": 1})
+    assert user["confirmed"] == {"email": False}
+    assert not user.keys() & {"unmerged_guests", "merged_ids"}
+
+
+@pytest.mark.parametrize(
+    "body", [{}, {"external_id": None}, {"external_id": "a\0"}, {"external_id": "a", "email": "b"}]
+)
+async def test_invalid_identify(users, body):
+    """It needs an external id, and valid details."""
+    assert (await users.post("/users/identify", json=body)).status_code == 422
+
+
+async def test_concurrent_calls_leave_one_user(users, name, email):
+    """`identify` is safe to repeat, also while sends name the address."""
+    calls = [identify(users, name, email=email, confirmed=True) for _ in range(3)]
+    await asyncio.gather(
+        ids_of(users, email), *calls, by_to(users, name, email=email, confirmed=True), ids_of(users, email)
+    )
+    assert [one["external_id"] for one in await people_at(users, email)] == [name]
+
+
+@EVERY_WAY
+@BY_ADDRESS
+async def test_confirmation_merges_the_guest(users, store, name, field, address):
+    """The address and the guest's id then mean the account."""
+    address = address()
+    (guest,) = await ids_of(users, {field: address, "name": "Ada"})
+    await store(users, name, **{field: address}, confirmed=True)
+    (account,) = await people_at(users, address)
+    assert (account["external_id"], account["name"]) == (name, "Ada")
+    assert (account["merged_ids"], account["confirmed"]) == ([guest], {field: True})
+    assert await ids_of(users, address.upper()) == [account["id"]]
+    assert await person(users, guest) == account
+
+
+@EVERY_CHANGE
+async def test_new_address_brings_its_lists(users, store, name, email, guest):
+    """The account has the subscriber's tags, also after further changes, and can leave the list."""
+    await users.put(f"/audiences/{name}", json={"name": "News"})
+    (await users.post(f"/audiences/{name}/members", json={"add": [guest]})).raise_for_status()
+    for address in (fresh(), email, email, fresh()):
+        await store(users, name, email=address, confirmed=True)
+    assert (await person(users, name))["attributes"] == {"tags": ["news"]}
+    assert (await users.post(f"/audiences/{name}/members", json={"remove": [name]})).json()["removed"] == 1
+
+
+@EVERY_WAY
+async def test_mistyped_address_leaves_the_guest_alone(users, store, name, email, guest):
+    """There is no pair, and the stranger's export does not name the guest."""
+    before = await person(users, guest)
+    await store(users, name, email=email, confirmed=False)
+    assert await person(users, guest) == before
+    await identify(users, name, email=fresh(), confirmed=True)
+    assert await ids_of(users, email) == [guest]
+    assert guest not in (await users.get(f"/users/{name}/export?include_paired=true")).text
+
+
+async def test_unconfirmed_address_means_a_new_guest(users, name, email):
+    """The confirmation merges that guest later."""
+    await identify(users, name, email=email)
+    guests = await ids_of(users, email)
+    assert (await identify(users, name, email=email, confirmed=True))["merged_ids"] == guests
+
+
+@pytest.mark.parametrize("store", [identify, by_put, by_patch])
+async def test_address_stays_confirmed_until_it_changes(users, store, name, email):
+    """Another spelling is not a change. An address that comes back needs a new confirmation."""
+    await identify(users, name, email=email, confirmed=True)
+    await store(users, name, email=email.upper(), phone=fresh_phone(), confirmed=False)
+    assert (await person(users, name))["confirmed"] == {"email": True, "phone": False}
+    await store(users, name, email=fresh())
+    await store(users, name, email=email)
+    account = await person(users, name)
+    assert account["confirmed"]["email"] is False
+    assert await ids_of(users, email) != [account["id"]]
+
+
+async def test_identify_leaves_an_unstated_address_alone(users, name, email):
+    """An address from an older call still means the account after a profile edit."""
+    assert "confirmed" not in (await by_put(users, name, email=email)).json()
+    account = await identify(users, name, email=email, phone=fresh_phone())
+    assert account["confirmed"] == {"phone": False}
+    assert await ids_of(users, email) == [account["id"]]
+
+
+@EVERY_CHANGE
+@pytest.mark.parametrize("earlier", [{}, {"confirmed": True}])
+async def test_next_confirmation_ends_a_pair(users, store, name, email, earlier):
+    """It merges all guests at the address, even if the address is confirmed already."""
+    await by_put(users, name, email=email, **earlier)
+    for _ in range(2):
+        await by_post(users, None, email=email)
+    await store(users, name, email=email, confirmed=True)
+    assert [one["external_id"] for one in await people_at(users, email)] == [name]
+
+
+@pytest.mark.parametrize("more", [{}, {"confirmed": False}])
+@pytest.mark.parametrize("together", [False, True])
+async def test_notice_does_not_restore_the_old_address(users, name, email, more, together):
+    """It goes to the address that it names, also in one batch with the confirmation."""
+    await identify(users, name, email=email, confirmed=True)
+    change = {"external_id": name, "email": fresh(), "confirmed": True}
+    notice = {"external_id": name, "email": email, "name": "Ada", **more}
+    if not together:
+        await ask(users, change)
+    found = await ask(users, *([change, notice] if together else [notice]))
+    account = await person(users, name)
+    assert (found[-1]["user_id"], found[-1]["email"]) == (account["id"], email)
+    assert (account["email"], account["name"], account["confirmed"]) == (
+        change["email"],
+        "Ada",
+        {"email": True},
+    )
+
+
+async def test_batch_confirms_only_the_named_addresses(users, name, email, guest):
+    """Requests that share a call do not share `confirmed`."""
+    await ask(
+        users,
+        {"external_id": name, "email": email, "confirmed": False},
+        {"external_id": name, "phone": fresh_phone(), "confirmed": True},
+    )
+    assert (await person(users, name))["confirmed"] == {"email": False, "phone": True}
+    alone, own = await ids_of(users, email, {"external_id": name, "email": email, "confirmed": True})
+    assert alone == own != guest
+
+
+async def test_older_confirmation_undoes_no_change(users, name, email, guest):
+    """A row that waited in an outbox only confirms an address that the account still has."""
+    present = fresh()
+    await identify(users, name, email=present)
+    for address in (email, present):
+        to = {"external_id": name, "email": address, "confirmed": True}
+        wanted = {"to": to, "actor": "test", "written_at": (now() - timedelta(hours=1)).isoformat()}
+        (await users.post("/recipients", json={"recipients": [wanted]})).raise_for_status()
+        account = await person(users, name)
+        assert (account["email"], account["confirmed"]) == (present, {"email": address == present})
+    assert await ids_of(users, email) == [guest]
+
+
+async def test_dry_runs_and_test_keys_merge_nothing(users, name, email, guest):
+    """The next confirmation with a live key does."""
+    to = {"external_id": name, "email": email, "confirmed": True}
+    await ask(users, to, dry_run=True)
+    wanted = {"to": to, "actor": "test", "sandbox": True}
+    (await users.post("/recipients", json={"recipients": [wanted]})).raise_for_status()
+    token = ServiceTokens("tests", SERVICE_SECRET).sign("users", ["*"], on_behalf_of="key", sandbox=True)
+    as_test = {"headers": {"Authorization": f"Bearer {token}"}, "auth": None}
+    response = await users.post("/users/identify", json=to, **as_test)
+    assert response.json()["unmerged_guests"] == [{"id": guest, "reason": "test_key"}]
+    assert (await users.post("/users/confirm", json={}, **as_test)).json()["code"] == "live_key_required"
+    await ask(users, to)
+    assert (await person(users, name))["merged_ids"] == [guest]
+
+
+async def test_writer_reads_nothing_of_the_guest(users, name, email, guest, service_token):
+    """Without `users:read`, the response contains only what the caller has sent."""
+    headers = {"Authorization": f"Bearer {service_token('users', 'users:write')}"}
+    body = {"external_id": name, "email": email, "confirmed": True}
+    response = await users.post("/users/identify", json=body, headers=headers, auth=None)
+    assert response.json()["attributes"] == {}
+    assert guest not in response.text
+
+
+async def test_confirmation_without_an_address_warns(users, name):
+    """`confirmed` only covers the addresses in the call."""
+    response = await users.post("/users/identify", json={"external_id": name, "confirmed": True})
+    assert warning_codes(response) == ["nothing_confirmed"]
+
+
+async def test_shared_mailbox(users, name, email, guest):
+    """Accounts stay apart, the address means the first that confirmed it, and `merge` can spare the guest."""
+    await identify(users, f"{name}-older", email=email)
+    first = await identify(users, name, email=email, confirmed=True, merge=False)
+    await by_to(users, f"{name}-older", email=email, confirmed=True, merge=False)
+    assert first["unmerged_guests"] == [{"id": guest, "reason": "merge_off"}]
+    assert [one["paired_with"] for one in await people_at(users, email)] == [[], [], []]
+    assert await ids_of(users, email) == [first["id"]]
+
+
+@pytest.mark.parametrize("has_email", [False, True])
+async def test_phone_merges_no_guest_with_another_email(users, name, email, has_email):
+    """A family may share a number."""
+    phone = fresh_phone()
+    (guest,) = await ids_of(users, {"email": email, "phone": phone})
+    account = await identify(users, name, email=fresh() if has_email else None, phone=phone, confirmed=True)
+    assert account["unmerged_guests"] == [{"id": guest, "reason": "other_email"}]
+
+
+@BY_ADDRESS
+async def test_former_address_stays_for_30_days(users, name, sql, field, address):
+    """A send to it finds the account, and does not restore the address."""
+    old = address()
+    await identify(users, name, **{field: old}, confirmed=True)
+    account = await identify(users, name, **{field: address()}, confirmed=True)
+    for days in (29, 31):
+        await sql.execute("update left_addresses set left_at = now() - $1::interval", timedelta(days))
+        assert (await ids_of(users, old) == [account["id"]]) is (days == 29)
+    assert await person(users, name) == account
+
+
+async def test_former_address_passes_to_its_next_owner(users, name, email, sql):
+    """It does not return to the first account, and an erasure leaves no former address behind."""
+    for one in (name, f"{name}-next"):
+        await identify(users, one, email=email, confirmed=True)
+        account = await identify(users, one, email=fresh(), confirmed=True)
+        assert await ids_of(users, email) == [account["id"]]
+    (await users.delete(f"/users/{name}-next")).raise_for_status()
+    assert not await sql.fetch(
+        "select from left_addresses where address = $1 or user_id = $2", email, account["id"]
+    )
+    assert await sql.fetchval("select confirmations from users where id = $1", account["id"]) is None
+
+
+async def test_guest_at_a_bounced_address_is_not_merged(users, name, email, guest, sql):
+    """That also holds after the suppression has expired. `PUT` says so in a warning."""
+    entry = {"email": email, "reason": "hard_bounce"}
+    (await users.post("/suppressions", json=entry)).raise_for_status()
+    await sql.execute("update suppressions set expires_at = now() where email = $1", email)
+    account = await identify(users, name, email=email, confirmed=True)
+    assert account["unmerged_guests"] == [{"id": guest, "reason": "bounced"}]
+    assert warning_codes(await by_put(users, name, email=email, confirmed=True)) == ["guest_not_merged"]
+    assert await ids_of(users, email) == [account["id"]]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "is_merged"), [(300, 300, True), (370, 0, False), (40, 370, False)]
+)
+async def test_guest_with_a_gap_of_a_year_is_not_merged(
+    users, name, email, guest, sql, *, before, after, is_merged
+):
+    """The email that asks for the confirmation does not close the gap."""
+    wait = "update users set used_at = used_at - $2::interval where id = $1"
+    await sql.execute(wait, guest, timedelta(before))
+    (await users.get(f"/users/{guest}/contact")).raise_for_status()
+    await sql.execute(wait, guest, timedelta(after))
+    account = await identify(users, name, email=email, confirmed=True)
+    assert account.get("unmerged_guests") == (None if is_merged else [{"id": guest, "reason": "unused"}])
+
+
+@EVERY_CHANGE
+async def test_merged_external_id_leads_to_the_remaining_user(users, store, name, email):
+    """The remaining user keeps the own external id, and the export names the other."""
+    old = f"{name}-old"
+    remaining = await identify(users, name)
+    merged = await identify(users, old)
+    (await users.post(f"/users/{name}/merge", json={"from": old})).raise_for_status()
+    await store(users, old, external_id=old, email=email, confirmed=True)
+    (user,) = await people_at(users, email)
+    assert (user["id"], user["external_id"]) == (remaining["id"], name)
+    for query in ({"external_id": old}, {"id": merged["id"]}):
+        assert (await users.get("/users", params=query)).json()["users"] == [user]
+    assert (await users.post("/users/search", json={"text": old})).json()["users"] == [user]
+    export = (await users.get(f"/users/{old}/export")).json()
+    assert (export["user"], export["merged_external_ids"]) == (user, [old])
+    assert (await users.delete(f"/users/{old}")).status_code == 409
+
+
+@EVERY_CHANGE
+async def test_user_of_a_token_becomes_the_account(users, store, name, email, guest):
+    """An inbox token from before the confirmation keeps its user."""
+    wanted = {"to": {"external_id": name}, "actor": "test", "id_is_enough": True}
+    found = (await users.post("/recipients?for_token=true", json={"recipients": [wanted]})).json()
+    await store(users, name, email=email, confirmed=True)
+    assert (await person(users, guest))["id"] == found["recipients"][0]["user_id"]
+
+
+@pytest.mark.parametrize("name", ["identify", "erase", "confirm"])
+async def test_names_of_operations_are_valid_ids(users, name):
+    """Such users are reachable in every path."""
+    await identify(users, name)
+    assert (await users.patch(f"/users/{name}", json={"name": "Ada"})).json()["external_id"] == name
+    (await users.post(f"/users/{name}/mutes", json={"add": [{"topic": "a"}]})).raise_for_status()
+    assert (await users.get(f"/users/{name}/export")).json()["user"] == await person(users, name)
+    assert (await users.delete(f"/users/{name}")).status_code == 204
+
+
+async def confirm_all(users, path="/users/confirm"):
+    pages = []
+    while not pages or pages[-1]["next_cursor"]:
+        body = {"limit": 20, "cursor": pages[-1]["next_cursor"] if pages else None}
+        pages.append((await users.post(path, json=body)).raise_for_status().json())
+    return [sum(page[count] for page in pages) for count in ("confirmed", "merged")]
+
+
+async def test_confirm_all(users, name, email, guest):
+    """It ends pairs as its dry run says, and leaves unconfirmed addresses alone."""
+    await confirm_all(users)
+    await identify(users, f"{name}-stranger", email=email)
+    await by_patch(users, name, email=email)
+    assert await confirm_all(users, "/users/confirm/dry-run") == [1, 1]
+    assert await confirm_all(users) == [1, 1]
+    assert await confirm_all(users) == [0, 0]
+    assert (await person(users, guest))["external_id"] == name
+    assert (await person(users, f"{name}-stranger"))["confirmed"] == {"email": False}
