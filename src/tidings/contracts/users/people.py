@@ -152,7 +152,7 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     mutes: list[StoredMute] = []
     taken_over_at: datetime | None = None
     is_other_address: bool = False
-    """The message names another address than the confirmed one, so its links must not open the account."""
+    """The address is not the account's own, so the message's links must not open the account."""
     last_notifications: list[UUID] | UnsetType = UNSET
 
     def is_blocked_by_erasure(self, notification_id: UUID) -> bool:

@@ -130,7 +130,7 @@ class Pipeline(Generic[Content, Target]):
         else:
             # A worker may have died after it had counted the message.
             result = Attempt(prepared)
-            counted_contact = None
+            counted_contact = contact if isinstance(contact, Contact) else None
             must_release_caps = not kind.is_first and not history
         if must_release_caps:
             await self.preparation.release_frequency_caps(message, counted_contact)

@@ -85,8 +85,9 @@ _REMAINING = "from users where id = remaining_id and erased_at is null offset 0"
 SELECT_CONTACTS = f"""
     {_CONTACT}, {IS_USE_DUE} as is_use_due from {_ASKED}, lateral (select * {_REMAINING}) as users, {_PAIR}
 """
+# Workers only ask for an address that is not the user's.
 SELECT_ADDRESSED = f"""
-    {_CONTACT} from {_ASKED}, lateral (
+    {_CONTACT}, confirmations is not null as is_other_address from {_ASKED}, lateral (
         select id, external_id, name, locale, time_zone, preferences, confirmations,
             {_OTHER_ADDRESSES}
         {_REMAINING}
