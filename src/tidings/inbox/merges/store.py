@@ -42,6 +42,7 @@ class MergeStore(SqlStore):
 
 async def _move_messages(connection: Connection, from_id: UUID, into_id: UUID) -> list[Arrived]:
     await connection.execute(_LOCK, [from_id, into_id])
+    await connection.execute(_DELETE_IF_ERASED, from_id, into_id)
     await connection.execute(_JOIN_COPIES, from_id, into_id)
     rows = await connection.fetch(_MOVE, from_id, into_id)
     await connection.execute(_ANNOUNCE, [from_id, into_id])
@@ -67,6 +68,8 @@ select user_id, sandbox, 0 from unnest($1::uuid[]) as user_id, unnest(array[fals
 order by user_id, sandbox
 on conflict (user_id, sandbox) do update set revision = inboxes.revision + 1
 """
+# The erasure of the remaining user can be applied before the merge, and before that of the merged user.
+_DELETE_IF_ERASED = "delete from items where user_id = $1 and exists (select from erased where user_id = $2)"
 # A message that the broker delivered before and after the merge is in both inboxes.
 _JOIN_COPIES = """
 with copies as (
