@@ -15,6 +15,7 @@ from tidings.kit.audit.store import AuditLog
 from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.diagnosis.configuration import settings_check
 from tidings.kit.diagnosis.postgresql import database_checks
+from tidings.kit.diagnosis.releases import open_upgrade_gate
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Job, Jobs
@@ -63,6 +64,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         open_credential_checks(settings.gateway_url, partial(tokens.sign, "gateway")) as checks,
         open_storage("users", settings) as database,
         open_redis(settings.cache_url, deleting=GENERATION) as redis,
+        open_upgrade_gate("users", settings.cache_url) as upgrade_gate,
         open_workbooks() as workbooks,
         open_session() as session,
     ):
@@ -153,6 +155,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
             )
             app.asgi_handler = confirm_after_pause(whole_topics(route_reserved_ids(app.asgi_handler)))
             app.state.jobs = jobs
+            app.state.upgrade_gate = upgrade_gate
             yield app
 
 

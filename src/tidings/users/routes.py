@@ -24,10 +24,12 @@ from tidings.users.suppressions import api as suppressions
 from tidings.users.topics import api as topics
 from tidings.users.unsubscribe import api as unsubscribe
 from tidings.users.unsubscribe import choices
+from tidings.users.upgrades import refuse_unsupported_request
 
 API = HttpApi(
     name="users",
     version=__version__,
+    before_request=refuse_unsupported_request,
     routes=[
         *search.routes,
         *people.routes,

@@ -68,6 +68,16 @@ def test_opt_out_of_a_sender() -> None:
     assert decide(person, shop_news, Channel.PUSH) is None
 
 
+def test_waiting_erasure_lets_only_its_last_notification_pass() -> None:
+    """Even a required category is stopped, on every channel."""
+    goodbye = uuid4()
+    person = msgspec.structs.replace(contact(), last_notifications=[goodbye])
+    required = Category(id="security", name="Security", required=True)
+    for channel in Channel:
+        assert reason(decide(person, required, channel)) is Reason.USER_ERASED
+        assert decide(person, required, channel, notification_id=goodbye) is None
+
+
 def test_muted_topic() -> None:
     """A mute stops its topics, even if the notification is critical, but not in a required category."""
     person = msgspec.structs.replace(contact(), mutes=[StoredMute(topic="team:4/", channel=Channel.EMAIL)])

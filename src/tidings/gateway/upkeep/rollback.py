@@ -10,6 +10,20 @@ RECENT: Final = timedelta(days=3)
 """Copies of sent emails are only searched in this time, because no index finds them."""
 
 _OBSTACLES: Final = {
+    "merged users": (
+        "select count(*) from merges where user_id not in (select user_id from erasures)",
+        "They count as erased, so their waiting notifications and schedules fail, and exports and erasures "
+        "miss their history. Only a backup undoes a merge",
+    ),
+    "broadcasts with `skip_one_off`": (
+        "select count(*) from broadcasts where request @> '{\"skip_one_off\": true}'",
+        "They cannot be read or sent. Wait until they are finished, or stop them",
+    ),
+}
+"""For each kind of thing, its count and the advice. `$1` is the first id of the `RECENT` time."""
+
+ONLY_BEFORE_1_0: Final = "Only for builds before 1.0"
+_OBSTACLES_BEFORE_1_0: Final = {
     "API keys with `smtp_confidential`": (
         """select count(*) from api_keys
         where smtp_confidential and revoked_at is null and coalesce(expires_at > now(), true)""",
@@ -37,7 +51,6 @@ _OBSTACLES: Final = {
         "Only the newest two will sign. Give their receivers the newest secret",
     ),
 }
-"""For each kind of thing, its count and the advice. `$1` is the first id of the `RECENT` time."""
 
 
 async def find_obstacles(url: str) -> list[str]:
@@ -45,9 +58,10 @@ async def find_obstacles(url: str) -> list[str]:
 
     Each line names one kind of data, its count and what to do.
     """
+    older = {f"{ONLY_BEFORE_1_0}: {name}": one for name, one in _OBSTACLES_BEFORE_1_0.items()}
     lines = []
     async with connected(url, writable=False, server_settings={"search_path": "gateway"}) as connection:
-        for name, (query, advice) in _OBSTACLES.items():
+        for name, (query, advice) in (_OBSTACLES | older).items():
             arguments = [first_id_at(now() - RECENT)] if "$1" in query else []
             if count := await connection.fetchval(query, *arguments):
                 lines.append(f"{name}: {count:,}. {advice}.")

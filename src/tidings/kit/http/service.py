@@ -56,7 +56,7 @@ class HttpApi:
 
     Unknown query parameters are rejected, unless a route has its own `before_request`. `description` is the
     first paragraph of the API description, and `webhooks` are the requests that callers receive. Its page is
-    at `schema_path`. `exception_handlers` and `after_exception` are those of Litestar.
+    at `schema_path`. `exception_handlers`, `after_exception` and `before_request` are those of Litestar.
     """
 
     name: str
@@ -68,6 +68,7 @@ class HttpApi:
     webhooks: Mapping[str, DescribedWebhook] = field(default_factory=dict)
     exception_handlers: ExceptionHandlersMap = field(default_factory=dict)
     after_exception: Sequence[Callable[[Exception, Scope], Awaitable[None]]] = ()
+    before_request: Callable[[Request[Any, Any, Any]], Awaitable[None]] = refuse_unknown_parameters
 
     @cached_property
     def built(self) -> BuiltRoutes:
@@ -83,7 +84,7 @@ class HttpApi:
             route_handlers=[router],
             exception_handlers={Exception: render_problem, **self.exception_handlers},
             after_exception=self.after_exception,
-            before_request=refuse_unknown_parameters,
+            before_request=self.before_request,
             openapi_config=openapi_config(
                 self.name,
                 self.version,

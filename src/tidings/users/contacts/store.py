@@ -17,7 +17,7 @@ from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.opt_outs.rules import chosen, off_at_addresses, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
-from tidings.users.pending_erasures import LAST_NOTIFICATIONS
+from tidings.users.pending_erasures import last_notifications
 from tidings.users.people.destinations import SEALED_AS_JSON
 from tidings.users.people.last_use import IS_USE_DUE, note_uses
 from tidings.users.people.store import DEVICE_AS_JSON
@@ -64,7 +64,7 @@ _CONTACT = f"""
         ) as tokens,
         {SEALED_AS_JSON} as destinations,
         {mutes_as_json("pair.ids")} as mutes,
-        {LAST_NOTIFICATIONS} as last_notifications,
+        {last_notifications()} as last_notifications,
         {REFUSED % "$2"} as refused,
         case when external_id is null and pair.ids <> '{{}}' then array(
             select jsonb_build_array(own.preferences, array[{_SHARED_KINDS}])

@@ -17,6 +17,7 @@ from tidings.users.locks import IN_ORDER, lock_users
 from tidings.users.merges.rules import COMBINED_COLUMNS, Row, combine_users, discarded_details, own_addresses
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.pending_erasures import refuse_pending_erasures
 
 _PAIRS = "unnest($1::uuid[], $2::uuid[]) as pair (from_id, into_id)"
 
@@ -219,6 +220,7 @@ class Merger:
         for into_id, from_id in pairs:
             plan.add_merge(rows[into_id]["id"], rows[from_id]["id"])
         if plan.merged_into:
+            await refuse_pending_erasures(connection, [*plan.merged_into, *plan.merged_into.values()])
             await self._store_plan(connection, plan, actor)
         return plan.discarded
 

@@ -23,6 +23,7 @@ from tidings.users.addresses import (
     naming_columns,
 )
 from tidings.users.older_calls.inherited import mark_inherited
+from tidings.users.pending_erasures import is_being_erased
 from tidings.users.people.set_times import note_set_times
 
 _GIVEN_NAMES = [f"given.{name}" for name in NAMING_TYPES]
@@ -32,7 +33,8 @@ _BY_ADDRESS = ", ".join(
     case when given.{kind.name} is not null and not given.is_stated then (
         select id from (
             select id, created_at, {confirmed_at(kind)} as confirmed_at from users
-            where {is_meant(kind, "given")} order by created_at, id limit 100
+            where {is_meant(kind, "given")} and (given.external_id is null or not {is_being_erased()})
+            order by created_at, id limit 100
         ) as sharing order by confirmed_at, created_at, id limit 1
     ) end,
     case when coalesce({", ".join(_GIVEN_NAMES[: place + 1])}) is null then (

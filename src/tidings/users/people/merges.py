@@ -51,6 +51,7 @@ routes = Routes("/users/{user_id:str}/merge", guards=[requires("users:write")], 
     errors={
         403: "`missing_scope` or `live_key_required`",
         404: UNKNOWN_USER,
+        409: "`erasure_pending`",
         410: ERASED_USER,
         422: "`invalid_request` or `same_user`",
     },

@@ -11,10 +11,9 @@ from litestar.datastructures import State
 from tidings.contracts.codes import Status
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER, NewErasure
-from tidings.gateway.front.proxy.forwarding import ForwardingPolicy
-from tidings.kit.errors import ContentTooLarge, invalid_field
+from tidings.gateway.front.proxy.forwarding import ForwardingPolicy, buffer_body
+from tidings.kit.errors import invalid_field
 from tidings.kit.formats.surrogates import replace_lone_surrogates
-from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
 
@@ -49,12 +48,12 @@ class LastNotifications(SqlStore):
         is_erasure = (request.method, request.scope["path"]) == ("POST", "/v1/users/erase")
         if not is_erasure or not request.user.may(Scope.USERS_WRITE):
             return policy
-        body = await _read_body(request)
+        policy = await buffer_body(request, policy)
         headers = dict(policy.headers)
-        if after := _read_after(body):
+        if after := _read_after(policy.body or b""):
             awaited = await self._find_awaited(after, request.user)
             headers[LAST_NOTIFICATIONS_HEADER] = msgspec.json.encode(awaited).decode()
-        return replace(policy, headers=headers, body=body)
+        return replace(policy, headers=headers)
 
     async def _find_awaited(self, after: UUID, caller: Principal) -> list[UUID]:
         """All notifications of the same request as `after`; none if they are all finished."""
@@ -67,17 +66,6 @@ class LastNotifications(SqlStore):
             raise invalid_field("$.after", message, code="unknown_notification")
         is_finished = all(Status(row["status"]).settled for row in rows)
         return [] if is_finished else [row["id"] for row in rows]
-
-
-async def _read_body(request: Request[Principal, None, State]) -> bytes:
-    """Read a body up to the usual limit. The route has no limit, because it also streams imports."""
-    body = bytearray()
-    async for part in request.stream():
-        body += part
-        if len(body) > MAX_BODY_BYTES:
-            message = f"The body is larger than {MAX_BODY_BYTES // 1024**2} MiB"
-            raise ContentTooLarge(message, code="body_too_large")
-    return bytes(body)
 
 
 def _read_after(body: bytes) -> UUID | None:

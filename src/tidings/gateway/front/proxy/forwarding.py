@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Collection, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Any
 
@@ -14,10 +14,11 @@ from litestar.response.base import ASGIResponse
 from multidict import CIMultiDict
 from yarl import URL
 
-from tidings.kit.errors import Problem, ProblemError, TooSlow, Unavailable
+from tidings.kit.errors import ContentTooLarge, Problem, ProblemError, TooSlow, Unavailable
 from tidings.kit.http.callers import until_caller_leaves
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.problems import PROBLEM_JSON
+from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.telemetry.logs import trace_headers
 
 WITH_BODY = frozenset({"POST", "PUT", "PATCH"})
@@ -92,6 +93,17 @@ def missing_service_error(name: str) -> Unavailable:
     variable = f"TIDINGS_GATEWAY_{name.upper()}_URL"
     message = f"The gateway does not know the address of the {name} service. Set {variable}"
     return Unavailable(message, code="channel_unavailable", retry_after=60)
+
+
+async def buffer_body(request: Request[Any, Any, Any], policy: ForwardingPolicy) -> ForwardingPolicy:
+    """Read the body into the policy, up to the usual limit. A route that also streams imports has none."""
+    body = bytearray()
+    async for part in request.stream():
+        body += part
+        if len(body) > MAX_BODY_BYTES:
+            message = f"The body is larger than {MAX_BODY_BYTES // 1024**2} MiB"
+            raise ContentTooLarge(message, code="body_too_large")
+    return replace(policy, body=bytes(body))
 
 
 def query_of(request: Request[Any, Any, Any]) -> str:

@@ -17,6 +17,7 @@ from tidings.gateway.front.proxy.changes import MAX_READ_BYTES, ForwardedChangeV
 from tidings.gateway.front.proxy.erasures import LastNotifications
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
+from tidings.gateway.front.proxy.upgrades import refuse_new_features
 from tidings.gateway.front.proxy.withdrawals import cancel_fallback, cancel_for_removed
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.history.search.user_ids import UserIdResolver
@@ -123,11 +124,10 @@ def _forwarding_route(name: str) -> HTTPRouteHandler:
         upgrade_gate: NamedDependency[UpgradeGate],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
-        if request.query_params.get("include_paired", "").lower() in {"true", "1"}:
-            upgrade_gate.require("`include_paired`", since=FORMAT_OF_1_0)
         await forwarded_changes.check(name, request)
         path = await _resolve_inbox_path(request.scope["raw_path"].decode("ascii"), user_ids)
         policy = _forwarding_policy(request, path.removeprefix("/v1"), tokens)
+        policy = await refuse_new_features(request, policy, upgrade_gate)
         call = forwarder.forward(request, await last_notifications.add_to_policy(request, policy))
         response = await (until_caller_leaves(call) if _IMPORT.fullmatch(path) else call)
         if upgrade_gate.is_closed_for(FORMAT_OF_1_0) and await _is_external_id_unsupported(

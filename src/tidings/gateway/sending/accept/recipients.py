@@ -23,7 +23,7 @@ from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_WITH_MERGES, UpgradeGate
 from tidings.kit.errors import FieldFault, Forbidden, Unprocessable, invalid_field, invalid_fields
 from tidings.kit.ids import id_text, may_be_ours, normalize_id, uuid_of
 from tidings.kit.security.auth import Principal
@@ -78,7 +78,7 @@ class RecipientFinder:
                 message = 'Name the recipient, for example `"to": "ada@example.com"`, or give a `user_id`'
                 raise invalid_field("$.to", message)
             return await self._find_by_user_id(request.user_id, caller, dry_run=dry_run), _UNNAMED
-        (wanted,) = _build_recipient_queries(request, caller)
+        (wanted,) = _build_recipient_queries(request, caller, self.gate)
         if name := _as_bare_user_id(wanted.to):
             stored = await _await_user_service(
                 self._find_existing_user(name, caller, dry_run=dry_run), "the recipient in `to`"
@@ -116,7 +116,7 @@ class RecipientFinder:
             return EventParticipants(named, _actor_ids_in(found), set(map(id_text, found.muting)))
         if request.is_for_several:
             named = await self._find_listed_recipients(
-                _build_recipient_queries(request, caller), dry_run=dry_run
+                _build_recipient_queries(request, caller, self.gate), dry_run=dry_run
             )
         else:
             only, addresses = await self.find(request, caller, dry_run=dry_run)
@@ -301,7 +301,9 @@ def _unstored_actor(request: NewNotification, named: Sequence[ResolvedRecipient]
     return [id_text(one.user_id) for one in contacts if one and one.external_id == request.actor]
 
 
-def _build_recipient_queries(request: NewNotification, caller: Principal) -> list[WantedRecipient]:
+def _build_recipient_queries(
+    request: NewNotification, caller: Principal, gate: UpgradeGate
+) -> list[WantedRecipient]:
     """Convert the entries of `to` to queries for the user service, and check the caller's scope."""
     if request.user_id is not None:
         raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
@@ -313,6 +315,8 @@ def _build_recipient_queries(request: NewNotification, caller: Principal) -> lis
             "`email`, a `phone` or a `device`"
         )
         raise Forbidden(text, code="missing_scope")
+    if any(isinstance(to, Recipient) and (to.confirmed, to.merge) != (None, None) for to in entries):
+        gate.require("`confirmed` and `merge`", since=FORMAT_WITH_MERGES)
     id_is_enough = CHANNELS[request.channels[0]].address is None
     return [
         WantedRecipient(

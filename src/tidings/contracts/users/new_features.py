@@ -1,0 +1,53 @@
+"""Recognises the requests to the user service that must wait until no process of release 1.0 runs.
+
+Both the gateway and the user service check them, because either can be upgraded first.
+"""
+
+import re
+from collections.abc import Container
+from typing import Any, Final
+
+import msgspec
+
+from tidings.kit.formats.surrogates import replace_lone_surrogates
+
+_NEW_CALL: Final = re.compile(
+    r"POST /(users/(identify|erase|confirm|.+/merge)|audiences/[^/]+/(un)?subscribe)(/dry-run)?", re.DOTALL
+)
+_IMPORT: Final = re.compile(r"POST /users/import(/dry-run)?")
+_WITH_USER: Final = re.compile(r"POST /users|PUT /users/external/.+|PATCH /users/.+", re.DOTALL)
+_WITH_AUDIENCE: Final = re.compile(r"PUT /audiences/[^/]+|POST /audiences/preview")
+
+
+def may_have_new_fields(operation: str) -> bool:
+    """Whether `find_new_feature` needs the body of an operation, such as `POST /users`."""
+    return bool(_WITH_USER.fullmatch(operation) or _WITH_AUDIENCE.fullmatch(operation))
+
+
+def find_new_feature(operation: str, parameters: Container[str], body: bytes | None) -> str | None:
+    """The name of a feature in a request that release 1.0 lacks; None if it uses none."""
+    if _NEW_CALL.fullmatch(operation):
+        return "this call"
+    if _IMPORT.fullmatch(operation):
+        return "`confirmed`" if "confirmed" in parameters else None
+    try:
+        fields = msgspec.json.decode(replace_lone_surrogates(body or b"{}"), type=dict[str, Any])
+    except (ValueError, RecursionError):
+        return None  # the route rejects the body
+    if _compares_one_off(fields.get("filter")):
+        return "`one_off`"
+    names = ("confirmed", "merge") if _WITH_USER.fullmatch(operation) else ("category",)
+    return next((f"`{name}`" for name in names if name in fields), None)
+
+
+def _compares_one_off(audience_filter: object) -> bool:
+    parts = [audience_filter]
+    while parts:
+        match parts.pop():
+            case {"field": "one_off"}:
+                return True
+            case dict(part):
+                parts += [part.get(name) for name in ("all", "any", "not")]
+            case list(several):
+                parts += several
+    return False
