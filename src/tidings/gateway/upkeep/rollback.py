@@ -12,12 +12,11 @@ RECENT: Final = timedelta(days=3)
 _OBSTACLES: Final = {
     "merged users": (
         "select count(*) from merges where user_id not in (select user_id from erasures)",
-        "They count as erased, so their waiting notifications and schedules fail, and exports and erasures "
-        "miss their history. Only a backup undoes a merge",
+        "Their waiting notifications and schedules fail, and exports and erasures miss their history",
     ),
-    "broadcasts with `skip_one_off`": (
-        "select count(*) from broadcasts where request @> '{\"skip_one_off\": true}'",
-        "They cannot be read or sent. Wait until they are finished, or stop them",
+    "unfinished broadcasts with `skip_one_off`": (
+        "select count(*) from broadcasts where skip_one_off and finished_at is null",
+        "They also go to one-off recipients. Wait until they are finished, or stop them",
     ),
 }
 """For each kind of thing, its count and the advice. `$1` is the first id of the `RECENT` time."""

@@ -96,6 +96,7 @@ class BroadcastStates:
                 _CREATE,
                 *(new_id(), caller.owner, caller.sandbox, planned.key, planned.fingerprint, request, message),
                 *(planned.starts_at, now(), msgspec.to_builtins(planned.warnings)),
+                planned.request.skip_one_off,
             )
             if created:
                 subject = str(created[0].broadcast.id)
@@ -227,8 +228,8 @@ _COLUMNS = {
 _CREATE = f"""
 insert into broadcasts
     (id, owner, sandbox, key, fingerprint, request, message, status, starts_at, listing_at,
-     created_at, updated_at, warnings)
-values ($1, $2, $3, $4, $5, $6, $7, '{SCHEDULED}', $8, $8, $9, $9, $10)
+     created_at, updated_at, warnings, skip_one_off)
+values ($1, $2, $3, $4, $5, $6, $7, '{SCHEDULED}', $8, $8, $9, $9, $10, $11)
 on conflict (owner, key) do nothing
 returning {SHOWN}
 """

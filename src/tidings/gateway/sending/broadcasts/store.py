@@ -113,9 +113,10 @@ class BroadcastStore(SqlStore):
 
 def stored_request(request: NewBroadcast) -> dict[str, Any]:
     """Convert a broadcast's request to the JSON that is stored, in a form that older gateways can read."""
-    # Older gateways reject unknown fields, so leave out those that were not given or are in the message.
+    # Older gateways reject unknown fields, so leave out those that were not given or are stored elsewhere.
     stored: dict[str, Any] = msgspec.to_builtins(given(request))
     stored["notification"].get("content", {}).pop("fill_unsubscribe_url", None)
+    stored.pop("skip_one_off", None)
     return stored
 
 
@@ -184,9 +185,12 @@ def _broadcast_from_row(row: _BroadcastRow, counts: Counts) -> Broadcast:
     return with_warm_up(broadcast, row.warm_up_period, counts, row.last_due_at)
 
 
+WHOLE_REQUEST: Final = "request || jsonb_build_object('skip_one_off', skip_one_off) as request"
+"""The request of a broadcast, with the option that has a column of its own."""
 # `seconds` is how long the broadcast has been running, without pauses. The speed is calculated from it.
-SHOWN: Final = """
-id, owner, key, fingerprint, sandbox, request, status, status_because, created_at, started_at, finished_at,
+SHOWN: Final = f"""
+id, owner, key, fingerprint, sandbox, {WHOLE_REQUEST},
+status, status_because, created_at, started_at, finished_at,
 warm_up_period, warnings, revision, (message ->> 'template_version')::integer as template_version,
 case when message ? 'key_order' then message end as ordered_message,
 started_at is not null and (listing_at is null or looked_again) as complete,

@@ -14,7 +14,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.sending.accept.fingerprints import encode_storable
 from tidings.gateway.sending.broadcasts.corrections.retrying import read_sendable
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, check_warm_up
-from tidings.gateway.sending.broadcasts.store import restore_variable_order, stored_request
+from tidings.gateway.sending.broadcasts.store import WHOLE_REQUEST, restore_variable_order, stored_request
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.ids import now
@@ -151,9 +151,10 @@ def _concurrent_change_error(broadcast_id: UUID) -> Conflict:
     return Conflict(message, code="broadcast_changed")
 
 
-_READ = """
-select id, status, revision, request, message, message = '{}' as is_redacted from broadcasts where id = $1
-"""
+_READ = f"""
+select id, status, revision, {WHOLE_REQUEST}, message, message = '{{}}' as is_redacted
+from broadcasts where id = $1
+"""  # noqa: S608 - a constant of ours
 _LOCK = f"{_READ} for no key update"
 _KEEP_REVISION = """
 insert into broadcast_revisions

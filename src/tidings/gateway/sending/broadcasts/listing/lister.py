@@ -23,6 +23,7 @@ from tidings.gateway.sending.broadcasts.listing.merged_members import build_merg
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, ListedRecipient, recipient_lister
 from tidings.gateway.sending.broadcasts.states import CAN_LIST, STARTING, BroadcastStates
+from tidings.gateway.sending.broadcasts.store import WHOLE_REQUEST
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 
 NEXT_LISTING: Final = f"select min(listing_at) from broadcasts where {CAN_LIST}"  # noqa: S608 - a constant of ours
@@ -146,7 +147,8 @@ where id = any(array(
     select id from broadcasts where listing_at <= clock_timestamp() and {CAN_LIST}
     order by listing_at limit 1 for update skip locked
 ))
-returning id, request, message -> 'variables' ? '{PERSON}' as needs_details, listed_after, listed_up_to,
+returning id, {WHOLE_REQUEST},
+    message -> 'variables' ? '{PERSON}' as needs_details, listed_after, listed_up_to,
     sandbox, definitions, looked_again, started_at, least(starts_at, started_at) as planned_start
 """  # noqa: S608 - constants of ours
 _TRY_SOON = """

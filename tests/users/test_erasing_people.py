@@ -1,0 +1,211 @@
+"""One call erases an account, its merged users, and the guests at the person's addresses."""
+
+import asyncio
+import json
+from uuid import uuid4
+
+import asyncpg
+import pytest
+
+from support.world import fresh_address
+from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER
+from tidings.users.app import open_app
+from users.conftest import fresh_phone
+
+GOODBYE = "01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a"
+
+
+@pytest.fixture
+async def connection(users_settings):
+    opened = await asyncpg.connect(users_settings.database_url, server_settings={"search_path": "users"})
+    yield opened
+    await opened.close()
+
+
+async def identify(users, **fields):
+    response = await users.post("/users/identify", json={"external_id": f"id-{uuid4()}", **fields})
+    return response.raise_for_status().json()
+
+
+async def erase(users, **fields):
+    """Erase a person, with the header that the gateway adds for `after`."""
+    headers = {LAST_NOTIFICATIONS_HEADER: json.dumps([GOODBYE])}
+    return (await users.post("/users/erase", json=fields, headers=headers)).raise_for_status().json()
+
+
+async def is_erased(users, user_id):
+    return (await users.get(f"/users/{user_id}")).json()["erased_at"] is not None
+
+
+async def tables_with(connection, *texts):
+    tables = await connection.fetchval(
+        "select array_agg(tablename) from pg_tables where schemaname = 'users'"
+    )
+    query = "select true from {} as stored where stored::text ilike any($1)"
+    patterns = [f"%{text}%" for text in texts]
+    return [table for table in tables if await connection.fetchval(query.format(table), patterns)]
+
+
+async def test_erasure_covers_the_account_and_all_guests_at_its_addresses(users, add_user, connection):
+    email = fresh_address()
+    phone = fresh_phone()
+    guests = [
+        await add_user(email=email),
+        await add_user(email=email),
+        await add_user(email=None, phone=phone),
+    ]
+    ada = await identify(users, email=email)
+    request = {"external_id": ada["external_id"], "addresses": [email.upper(), f"{phone[:3]} {phone[3:]}"]}
+    assert await erase(users, **request) == {"erased": [ada["id"], *sorted(guests)]}
+    assert await tables_with(connection, email, phone, ada["external_id"]) == []
+    assert await erase(users, **request) == {"erased": []}
+
+
+async def test_erasure_of_an_unknown_account_covers_its_address(users, add_user):
+    email = fresh_address()
+    guest = await add_user(email=email)
+    assert await erase(users, external_id="never-stored", addresses=[email]) == {"erased": [guest]}
+
+
+async def test_erasure_of_an_unconfirmed_account_leaves_the_guest(users, add_user):
+    email = fresh_address()
+    guest = await add_user(email=email)
+    bob = await identify(users, email=email)
+    assert await erase(users, external_id=bob["external_id"]) == {"erased": [bob["id"]]}
+    assert not await is_erased(users, guest)
+
+
+async def test_erasure_warns_of_another_account(users):
+    bob = await identify(users, email=fresh_address(), confirmed=True)
+    response = await users.post("/users/erase", json={"addresses": [fresh_address(), bob["email"]]})
+    (warning,) = json.loads(response.headers["Tidings-Warning"])
+    assert (warning["code"], warning["field"]) == ("address_of_other_account", "$.addresses[1]")
+    assert response.json() == {"erased": []}
+    assert not await is_erased(users, bob["id"])
+
+
+async def test_erasure_removes_an_address_that_a_stranger_had_mistyped(users, add_user, connection):
+    email = fresh_address()
+    bob = await add_user(external_id=f"id-{uuid4()}", email=email)
+    await users.patch(f"/users/{bob}", json={"email": fresh_address()})
+    await erase(users, addresses=[email])
+    assert await tables_with(connection, email) == []
+    assert not await is_erased(users, bob)
+
+
+async def test_erasure_keeps_only_suppressions_that_still_protect(users, connection):
+    ada = await identify(users, email=fresh_address(), confirmed=True)
+    for reason in ("complaint", "hard_bounce"):
+        await users.post("/suppressions", json={"email": ada["email"], "reason": reason})
+    await connection.execute("update suppressions set expires_at = now() where reason = 'hard_bounce'")
+    await erase(users, external_id=ada["external_id"])
+    query = "select array_agg(reason) from suppressions where email = $1"
+    assert await connection.fetchval(query, ada["email"]) == ["complaint"]
+
+
+@pytest.mark.parametrize("method", ["POST", "DELETE"])
+async def test_erasure_covers_merged_users_but_refuses_their_ids(users, connection, method):
+    ada, twin = [await identify(users, email=fresh_address(), confirmed=True) for _ in range(2)]
+    audience = {"name": "Twin", "filter": {"field": "external_id", "is": twin["external_id"]}}
+    (await users.put("/audiences/twin", json=audience)).raise_for_status()
+    (await users.post(f"/users/{ada['id']}/merge", json={"from": twin["id"]})).raise_for_status()
+    for refused in (
+        await users.post("/users/erase", json={"external_id": twin["external_id"]}),
+        await users.delete(f"/users/{twin['id']}"),
+        await users.delete(f"/users/external/{twin['external_id']}"),
+    ):
+        assert (refused.status_code, refused.json()["code"]) == (409, "merged_user")
+    assert not await is_erased(users, ada["id"])
+
+    if method == "POST":
+        assert await erase(users, external_id=ada["external_id"]) == {"erased": [ada["id"], twin["id"]]}
+    else:
+        (await users.delete(f"/users/{ada['id']}")).raise_for_status()
+    assert (await users.delete(f"/users/{twin['id']}")).status_code == 204
+    listed = [one["user_id"] for one in (await users.get("/erasures")).json()["erasures"]]
+    assert listed[-2:] == [ada["id"], twin["id"]]
+    names = [user[field] for user in (ada, twin) for field in ("email", "external_id")]
+    assert await tables_with(connection, *names) == []
+
+
+async def test_erasure_during_a_confirmation_never_erases_the_account(users, add_user):
+    for _ in range(10):
+        email = fresh_address()
+        guest = await add_user(email=email)
+        ada, result = await asyncio.gather(
+            identify(users, email=email, confirmed=True), erase(users, addresses=[email])
+        )
+        assert [*ada.get("merged_ids", []), *result["erased"]] == [guest]
+        assert not await is_erased(users, ada["id"])
+
+
+@pytest.mark.parametrize(
+    ("body", "field"),
+    [
+        ({}, "$"),
+        ({"addresses": ["ada@example.com", "ada"]}, "$.addresses[1]"),
+        ({"addresses": ["ada@"]}, "$.addresses[0]"),
+        ({"external_id": "a\0"}, "$.external_id"),
+        ({"external_id": "ada", "after": GOODBYE}, "$.after"),
+    ],
+)
+async def test_invalid_erasure_is_rejected(users, body, field):
+    response = await users.post("/users/erase", json=body)
+    assert (response.status_code, response.json()["errors"][0]["field"]) == (422, field)
+
+
+async def test_user_with_the_external_id_erase_stays_reachable(users, add_user):
+    user_id = await add_user(external_id="erase")
+    assert (await users.get("/users/erase")).json()["id"] == user_id
+    assert (await users.get("/users/erase/preferences")).status_code == 200
+    assert (await users.delete("/users/erase")).status_code == 204
+
+
+async def test_another_process_completes_an_overdue_erasure(users, users_settings, add_user, connection):
+    """It also covers the changes and the guests of the meantime."""
+    ada = await identify(users, email=fresh_address())
+    request = {"external_id": ada["external_id"], "addresses": [ada["email"]], "after": GOODBYE}
+    assert "last_notifications" not in (await users.get(f"/users/{ada['id']}/contact")).json()
+    assert await erase(users, **request) == await erase(users, **request)
+    moved = await identify(users, external_id=ada["external_id"], email=fresh_address(), confirmed=True)
+    guest = await add_user(email=ada["email"])
+    async with open_app(users_settings, background=False) as restarted:
+        await restarted.state.jobs.run("overdue_erasures")
+        for user_id in (ada["id"], guest):
+            assert (await users.get(f"/users/{user_id}/contact")).json()["last_notifications"] == [GOODBYE]
+        await connection.execute("update pending_erasures set erase_by = erase_by - interval '1 hour'")
+        await restarted.state.jobs.run("overdue_erasures")
+    assert await tables_with(connection, ada["email"], moved["email"], ada["external_id"]) == []
+
+
+async def test_immediate_erasure_ends_the_wait(users, connection):
+    ada = await identify(users, email=fresh_address())
+    request = {"external_id": ada["external_id"], "addresses": [ada["email"]]}
+    assert "erase_by" in await erase(users, **request, after=GOODBYE)
+    assert await erase(users, **request) == {"erased": [ada["id"]]}
+    assert await tables_with(connection, ada["email"]) == []
+
+
+async def test_waiting_erasure_draws_in_no_other_user(users, add_user):
+    """No merge, confirmation or takeover joins a user who is being erased with one who is not."""
+    leaving, staying = fresh_address(), fresh_address()
+    leaving_guest = await add_user(email=leaving)
+    staying_guest = await add_user(email=staying)
+    ada = await identify(users)
+    await erase(users, external_id=ada["external_id"], addresses=[leaving], after=GOODBYE)
+
+    by_post = await add_user(external_id=f"id-{uuid4()}", email=leaving)
+    wanted = {"to": {"external_id": f"id-{uuid4()}", "email": leaving}, "actor": "test"}
+    (await users.post("/recipients", json={"recipients": [wanted]})).raise_for_status()
+    by_send = (await users.get(f"/users/{wanted['to']['external_id']}")).json()["id"]
+    bob = await identify(users, email=leaving, confirmed=True)
+    assert bob["unmerged_guests"] == [{"id": leaving_guest, "reason": "erasure_pending"}]
+    await identify(users, external_id=ada["external_id"], email=staying, confirmed=True)
+    for into, other in ((ada, bob), (bob, ada)):
+        refused = await users.post(f"/users/{into['id']}/merge", json={"from": other["id"]})
+        assert (refused.status_code, refused.json()["code"]) == (409, "erasure_pending")
+
+    for pending in (await users.get("/erasures/pending")).json():
+        (await users.post(f"/erasures/pending/{pending['id']}/completion")).raise_for_status()
+    everyone = [ada["id"], leaving_guest, staying_guest, bob["id"], by_post, by_send]
+    assert [one for one in everyone if await is_erased(users, one)] == [ada["id"], leaving_guest]
