@@ -72,7 +72,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         forget = contact_cache.forget
         opt_outs = OptOuts(settings.service_secrets, forget)
         merger = Merger(forget, opt_outs, max_devices=settings.max_devices)
-        confirmer = Confirmer(forget, opt_outs, merger)
+        confirmer = Confirmer(forget, opt_outs, merger, upgrade_gate)
         replies = ReplyStore(database, settings.retention_days)
         destinations = DestinationStore(database, forget, settings.service_secrets)
         preferences = PreferencesStore(database, forget, opt_outs)

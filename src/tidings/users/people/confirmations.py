@@ -12,6 +12,7 @@ from uuid import UUID
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users.people import NewUser, UnmergedGuest, UnmergedReason
+from tidings.kit.diagnosis.releases import FORMAT_WITH_MERGES, UpgradeGate
 from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import compared, confirmed_in, given_rows, is_address
 from tidings.users.locks import lock_users
@@ -19,6 +20,7 @@ from tidings.users.merges.store import Merger
 from tidings.users.older_calls.inherited import keep_confirmed_details
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.pending_erasures import is_being_erased
 from tidings.users.people.identities import find_ids, lock_names, release_former_addresses
 from tidings.users.people.last_use import IS_UNUSED
 from tidings.users.people.store import Forget
@@ -62,6 +64,7 @@ def _obstacle_sql(kind: AddressKind) -> str:
     ]
     # An expired bounce still shows that the address was given up, unless the guest came later.
     return f"""case
+        when {is_being_erased()} or {is_being_erased("account")} then 'erasure_pending'
         when {" or ".join(differences) or "false"} then 'other_email'
         when exists (
             select from {kind.suppression_table}
@@ -192,6 +195,7 @@ class Confirmer:
     forget: Forget
     opt_outs: OptOuts
     merger: Merger
+    upgrade_gate: UpgradeGate
 
     async def store_statements(self, connection: Connection, statements: Statements) -> set[UUID]:
         """Store whether addresses are confirmed; returns the accounts that have changed.
@@ -201,6 +205,8 @@ class Confirmer:
         user_ids = [user_id for user_id, some in statements.items() if some]
         if not user_ids:
             return set()
+        # No earlier check sees the columns of an import.
+        self.upgrade_gate.require("`confirmed`", since=FORMAT_WITH_MERGES)
         accounts = {row["id"]: dict(row) for row in await connection.fetch(_ACCOUNTS, user_ids)}
         changes = [
             (user_id, one)
