@@ -2,6 +2,7 @@
 
 import { button, make } from "./dom.js";
 import { covers } from "./mutes.js";
+import { Obstacles } from "./obstacles.js";
 
 const FREQUENCIES = ["now", "hour", "day", "week"];
 const DURATIONS = { s: "second", m: "minute", h: "hour", d: "day" };
@@ -20,6 +21,9 @@ export class Preferences {
   #locale;
   #attempt;
   #choices = null;
+  #obstacles = null;
+  #changes = 0;
+  #saving = 0;
   #updates = [];
 
   /** `attempt` gets the promise of each change, and tells the person if it fails. */
@@ -43,6 +47,7 @@ export class Preferences {
     this.element.ariaBusy = "true";
     try {
       [this.#choices] = await Promise.all([this.#inbox.choices(this.#locale), this.#mutes.load()]);
+      this.#obstacles = new Obstacles(this.#choices);
       this.#build();
     } catch {
       const retry = button("retry", this.#texts.retry, () => {
@@ -82,10 +87,23 @@ export class Preferences {
     };
     const hint = topic ? [make("p", { part: "hint" }, this.#texts.hereExplained)] : [];
     return [
-      section(this.#texts.channels, ...hint, make("div", { part: "switches" }, ...switches(null))),
+      section(this.#texts.channels, ...hint, make("div", { part: "switches" }, ...switches(null)), ...this.#hints()),
       ...this.#muted(),
       ...categories.map(ofCategory),
     ];
+  }
+
+  /** A line for each kind of obstacle, with the channels that have it. */
+  #hints() {
+    return ["blocked", "noAddress"].map((text) => {
+      const line = make("p", { part: "hint" });
+      this.#updates.push(() => {
+        const channels = Object.entries(this.#choices.channels).filter(([one]) => this.#obstacles.hint(one) === text);
+        line.hidden = channels.length === 0;
+        line.textContent = line.hidden ? "" : `${channels.map(([, name]) => name).join(" · ")}: ${this.#texts[text]}`;
+      });
+      return line;
+    });
   }
 
   /** The switch of a category on a channel. Without a category, it is the switch of the whole channel. */
@@ -98,9 +116,10 @@ export class Preferences {
     });
     this.#updates.push(() => {
       const isChannelOn = this.#chosen(null)[channel];
-      const isOn = isChannelOn && (!category || (this.#chosen(category)[channel] ?? category[channel]));
+      const isChosen = isChannelOn && (!category || (this.#chosen(category)[channel] ?? category[channel]));
+      const isOn = isChosen && !this.#obstacles.reason(category, channel);
       const isLocked = topic ? !isOn || this.#mutes.hasWider(mute) : category && !isChannelOn;
-      input.disabled = Boolean(isLocked);
+      input.disabled = Boolean(isLocked) || this.#obstacles.locks(category, channel);
       input.checked = isOn && !isLocked && !(topic && this.#mutes.has(mute));
     });
     return make("label", { part: "switch" }, input, name);
@@ -155,12 +174,26 @@ export class Preferences {
     const before = chosen[name];
     chosen[name] = value;
     this.update();
-    const saved = this.#inbox.changePreferences(category ? { categories: { [category.id]: change } } : change);
-    this.#attempt(saved.catch((error) => {
+    this.#attempt(this.#save(category ? { categories: { [category.id]: change } } : change).catch((error) => {
       chosen[name] = before;
       this.update();
       throw error;
     }));
+  }
+
+  /** Save a change, and read its effect, because it can end an obstacle or reveal the next one. */
+  async #save(patch) {
+    this.#changes += 1;
+    this.#saving += 1;
+    await this.#inbox.changePreferences(patch).finally(() => (this.#saving -= 1));
+    if (this.#saving > 0) return;
+    const changes = this.#changes;
+    // The change is saved, so it must not be undone if this request fails.
+    const choices = await this.#inbox.choices(this.#locale).catch(() => null);
+    if (!choices || changes !== this.#changes) return;
+    this.#choices.preferences = choices.preferences;
+    this.#obstacles = new Obstacles(choices);
+    this.update();
   }
 }
 

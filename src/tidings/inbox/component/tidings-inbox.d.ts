@@ -72,6 +72,16 @@ export interface Choices {
   /** The names of the installation's channels. */
   readonly channels: Readonly<Partial<Record<Channel, string>>>;
   readonly categories: readonly Category[];
+  /** Absent if every category arrives on every channel. */
+  readonly obstacles?: readonly Obstacle[];
+}
+
+/** The reason why a category does not arrive on a channel, such as `complaint`. `message` is in English. */
+export interface Obstacle {
+  readonly category: string;
+  readonly channel: Channel;
+  readonly reason: string;
+  readonly message: string;
 }
 
 /** A `topic` that ends with `/` is a prefix. `category` and `channel` narrow the mute. */
@@ -148,7 +158,7 @@ export type TextName =
   | "empty" | "allRead" | "emptyArchive" | "failed" | "notSaved" | "arrived"
   | "allCategories" | "mute" | "unmute" | "muted" | "mutes" | "undo"
   | "preferences" | "back" | "preferencesFailed" | "channels" | "always" | "everywhere" | "here" | "hereExplained"
-  | "frequency" | "usual" | "now" | "hour" | "day" | "week";
+  | "blocked" | "noAddress" | "frequency" | "usual" | "now" | "hour" | "day" | "week";
 
 /** Own texts, as an object or as JSON. The others stay in the language of the element. */
 export type Texts = Partial<Record<TextName, string>> | string;

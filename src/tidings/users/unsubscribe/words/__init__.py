@@ -30,6 +30,14 @@ class MessageWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     always_sent_explained: str
 
 
+class ObstacleWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The reasons why messages do not arrive, where no switch of the page can change that."""
+
+    blocked: str
+    stopped: str
+    no_address: str
+
+
 class TopicWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The texts about muting. `{topic}` stands for a prefix, and `{most}` for the limit."""
 
@@ -97,6 +105,7 @@ class Words(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     sender: str
     address: str
     messages: MessageWords
+    obstacles: ObstacleWords
     topics: TopicWords
     every: FrequencyWords
     built_in: dict[str, CategoryWords]
