@@ -54,7 +54,7 @@ async def held(users: httpx.AsyncClient, user_id: str) -> dict[str, Any]:
 
 
 async def test_preference_centre_shows_switches(users: httpx.AsyncClient, user_id: str, path: str) -> None:
-    """Channels and categories have switches in their current state, except required ones."""
+    """Channels and categories have switches that show what arrives, except required ones."""
     choices = {"push": False, "categories": {"marketing": {"email": False}}}
     await users.put(f"/users/{user_id}/preferences", json=choices)
     page = await opened(users, path)
@@ -62,13 +62,13 @@ async def test_preference_centre_shows_switches(users: httpx.AsyncClient, user_i
         ("channel", "email"): True,
         ("channel", "push"): False,
         ("on", "general/email"): True,
-        ("on", "general/push"): True,
+        ("on", "general/push"): False,
         ("on", "marketing/email"): False,
-        ("on", "marketing/push"): True,
+        ("on", "marketing/push"): False,
         ("on", "digest/email"): True,
         ("on", "digest/push"): False,
         ("on", "hostile/email"): True,
-        ("on", "hostile/push"): True,
+        ("on", "hostile/push"): False,
     }
     assert page.words.count("Always on") == 2
 
@@ -107,7 +107,8 @@ async def test_saving_preferences(users: httpx.AsyncClient, user_id: str, path: 
 
     assert answer.status_code == 200
     assert "Your settings are saved" in shown.words
-    assert shown.form() | {"was": sent["was"]} == sent
+    on = {value for (_, value), is_on in shown.switches.items() if is_on}
+    assert on == {"email", "general/email", "digest/email", "hostile/email"}
     after = await held(users, user_id)
     assert (after["email"], after["push"]) == (True, False)
     assert after["categories"] == {

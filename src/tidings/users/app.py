@@ -50,6 +50,7 @@ from tidings.users.replies.store import ReplyStore
 from tidings.users.routes import API
 from tidings.users.senders.store import SenderStore
 from tidings.users.settings import UsersSettings
+from tidings.users.subscriptions.store import SubscriptionStore
 from tidings.users.suppressions.store import SuppressionStore
 from tidings.users.topics.api import whole_topics
 from tidings.users.topics.store import FollowerStore, MuteStore
@@ -90,10 +91,11 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         )
         people = UserStore(database, opt_outs)
         eraser = Eraser(database, forget, opt_outs)
+        recipients = RecipientStore(database, forget, opt_outs, contacts, devices, destinations, confirmer)
+        phones = PhoneNumbers(settings.phone_country)
         centre = PreferenceCentre(
             settings.service_secrets,
             people=people,
-            contacts=contacts,
             preferences=preferences,
             mute_store=mutes,
             categories=categories,
@@ -132,7 +134,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     mutes,
                     FollowerStore(database),
                     contacts,
-                    PhoneNumbers(settings.phone_country),
+                    phones,
                     preferences,
                     categories,
                     senders,
@@ -144,7 +146,10 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     AuditLog(database),
                     ImportStore(database, forget, opt_outs, suppressions),
                     ContactFinder(contact_cache, contacts),
-                    RecipientStore(database, forget, opt_outs, contacts, devices, destinations, confirmer),
+                    recipients,
+                    SubscriptionStore(
+                        database, people, recipients, preferences, audiences, categories, phones
+                    ),
                     CategoriesAndSenders(categories.all, senders.all),
                     centre,
                     workbooks,

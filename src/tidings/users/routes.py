@@ -20,6 +20,7 @@ from tidings.users.preferences import api as preferences
 from tidings.users.recipients import api as recipients
 from tidings.users.replies import api as replies
 from tidings.users.senders import api as senders
+from tidings.users.subscriptions import api as subscriptions
 from tidings.users.suppressions import api as suppressions
 from tidings.users.topics import api as topics
 from tidings.users.unsubscribe import api as unsubscribe
@@ -52,6 +53,7 @@ API = HttpApi(
         *categories.routes,
         *senders.routes,
         *audiences.routes,
+        *subscriptions.routes,
         *slices.routes,
         *receivers.routes,
         *topics.routes,

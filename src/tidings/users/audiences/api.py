@@ -114,7 +114,7 @@ async def put_audience(
 )
 async def read_audience(audience_id: FromPath[str], audience_store: Store) -> Audience:
     """Returns the name of an audience and its filter."""
-    return await audience_store.read(_known_form(audience_id))
+    return await audience_store.read(checked_audience_id(audience_id))
 
 
 @routes.delete(
@@ -129,7 +129,7 @@ async def remove_audience(
     audience_id: FromPath[str], audience_store: Store, request: AuthenticatedRequest
 ) -> None:
     """Deletes an audience, but not its users. Deleting it twice is not an error."""
-    await audience_store.remove(_known_form(audience_id), actor=request.user.owner)
+    await audience_store.remove(checked_audience_id(audience_id), actor=request.user.owner)
 
 
 @routes.get(
@@ -142,7 +142,7 @@ async def count_members(
     audience_id: FromPath[str], audience_store: Store, audience_members: Members
 ) -> AudienceCount:
     """Counts for up to two seconds. If that is not enough, `exact` is false, and there may be more users."""
-    return await audience_members.count(await audience_store.selection(_known_form(audience_id)))
+    return await audience_members.count(await audience_store.selection(checked_audience_id(audience_id)))
 
 
 @routes.get(
@@ -163,7 +163,7 @@ async def list_members(
     If few users match the filter, a page can be short or empty although more follow. Continue until there is
     no `next_cursor`.
     """
-    selection = await audience_store.selection(_known_form(audience_id))
+    selection = await audience_store.selection(checked_audience_id(audience_id))
     return await audience_members.page(selection, after=position_of(cursor), limit=limit)
 
 
@@ -188,7 +188,7 @@ async def change_members(
     `unknown` lists the ids that no user has. The others are added and removed anyway.
     """
     check_member_changes(data)
-    return await audience_members.change(_known_form(audience_id), data, actor=request.user.owner)
+    return await audience_members.change(checked_audience_id(audience_id), data, actor=request.user.owner)
 
 
 @routes.get(
@@ -201,7 +201,7 @@ async def check_member(
     audience_id: FromPath[str], user_id: UserInPath, audience_members: Members
 ) -> Membership:
     """Returns whether a user is in the audience, with the result of each condition."""
-    return await audience_members.check(_known_form(audience_id), user_id)
+    return await audience_members.check(checked_audience_id(audience_id), user_id)
 
 
 @routes.post(
@@ -228,7 +228,7 @@ async def preview_filter(
     return await audience_members.preview(node, await audience_store.named_by(node))
 
 
-def _known_form(audience_id: str) -> str:
+def checked_audience_id(audience_id: str) -> str:
     """The id in a path.
 
     Raises:

@@ -157,14 +157,19 @@ async def lock_list(connection: Connection, audience_id: str) -> int:
     """
     row = AUDIENCE.found(await connection.fetchrow(_LOCK_AUDIENCE, audience_id), audience_id)
     if not row["is_list"]:
-        message = (
-            f"The filter of the audience {audience_id} decides who is in it. Change the filter, or add the "
-            "users to a list, which is an audience without a filter"
-        )
-        raise Conflict(message, code="audience_has_filter")
+        raise not_a_list(audience_id)
     await hold_erasures(connection)
     number: int = row["number"]
     return number
+
+
+def not_a_list(audience_id: str) -> Conflict:
+    """The error for a change to the members of an audience with a filter."""
+    message = (
+        f"The filter of the audience {audience_id} decides who is in it. Change the filter, or add the "
+        "users to a list, which is an audience without a filter"
+    )
+    return Conflict(message, code="audience_has_filter")
 
 
 async def change_list(

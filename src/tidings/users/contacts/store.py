@@ -16,7 +16,7 @@ from tidings.users.addresses import is_address
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.opt_outs.rules import chosen, off_at_addresses, with_opt_outs
-from tidings.users.opt_outs.store import REFUSED, OptOuts
+from tidings.users.opt_outs.store import OPT_OUTS_FOR_DELIVERY, OptOuts
 from tidings.users.pending_erasures import last_notifications
 from tidings.users.people.destinations import SEALED_AS_JSON
 from tidings.users.people.last_use import IS_USE_DUE, note_uses
@@ -65,7 +65,7 @@ _CONTACT = f"""
         {SEALED_AS_JSON} as destinations,
         {mutes_as_json("pair.ids")} as mutes,
         {last_notifications()} as last_notifications,
-        {REFUSED % "$2"} as refused,
+        {OPT_OUTS_FOR_DELIVERY} as refused,
         case when external_id is null and pair.ids <> '{{}}' then array(
             select jsonb_build_array(own.preferences, array[{_SHARED_KINDS}])
             from users own where own.id = any(pair.ids)

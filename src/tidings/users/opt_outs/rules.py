@@ -40,11 +40,20 @@ locale.
 
 
 class Choice(msgspec.Struct, frozen=True, kw_only=True):
-    """A switch that a recipient turned, for a category or, without one, for the whole channel."""
+    """A switch that a recipient turned, for a category or, without one, for the whole channel.
+
+    An opt-in to a channel or a sender leaves the categories in `except_for` off.
+    """
 
     channel: Channel
     category: str | None = None
     wanted: bool = False
+    except_for: tuple[str, ...] = ()
+
+    @property
+    def switch(self) -> tuple[Channel, str | None]:
+        """The channel and the category."""
+        return self.channel, self.category
 
 
 class _Row(msgspec.Struct, frozen=True):
@@ -55,7 +64,7 @@ class _Row(msgspec.Struct, frozen=True):
 
 
 def switched(
-    preferences: Preferences, category: str | None, channel: Channel, *, wanted: bool
+    preferences: Preferences, category: str | None, channel: Channel, *, wanted: bool | None
 ) -> Preferences:
     """The preferences after turning a category on one channel, or without a category the whole channel."""
     if category is None:
@@ -69,7 +78,24 @@ def chosen(preferences: Preferences, choices: Iterable[Choice]) -> Preferences:
     """The preferences after turning these switches."""
     for choice in choices:
         preferences = switched(preferences, choice.category, choice.channel, wanted=choice.wanted)
+        for category in choice.except_for:
+            preferences = switched(preferences, category, choice.channel, wanted=False)
     return preferences
+
+
+def restore_switches(
+    preferences: Preferences, earlier: Preferences, choices: Iterable[Choice]
+) -> Preferences:
+    """The preferences in which those switches of `choices` that are off have their `earlier` position."""
+    for one in choices:
+        if _position_of(one, preferences) is False:
+            preferences = switched(preferences, one.category, one.channel, wanted=_position_of(one, earlier))
+    return preferences
+
+
+def _position_of(choice: Choice, preferences: Preferences) -> bool | None:
+    part = preferences.categories.get(choice.category) if choice.category else preferences
+    return getattr(part, choice.channel, None)
 
 
 def staying_with(kind: AddressKind, choices: Iterable[Choice]) -> list[Choice]:

@@ -11,32 +11,61 @@ from tidings.contracts.decoding import convert
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import OptOut
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import address_columns, is_address
+from tidings.users.addresses import address_columns, is_address, is_unconfirmed
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
 
 SPREAD_AT_ONCE = 500
 
-_DIGESTS = f"""
-    select {DIGEST.format(pads="pads", address="address")}
-    from unnest(%s::bytea[]) as pads, unnest(array[{address_columns("users")}]) as address
-    where address is not null
-"""
+
+def _own_address(kind: AddressKind) -> str:
+    """The user's address, unless it is unconfirmed. Such an account shares no opt-outs with the address."""
+    return f"case when not {is_unconfirmed(kind, 'users')} then users.{kind.name} end"
+
+
+def _is_channel_of(kind: AddressKind) -> str:
+    channels = ", ".join(f"'{channel}'" for channel in channels_with(kind))
+    return f"opt_outs.channel in ({channels})"
+
+
+def _select_digests(addresses: str) -> str:
+    return f"""
+        select {DIGEST.format(pads="pads", address="address")}
+        from unnest(%s::bytea[]) as pads, unnest(array[{addresses}]) as address
+        where address is not null
+    """
+
+
+_DIGESTS = _select_digests(", ".join(map(_own_address, SINGLE_KINDS)))
 
 # Few users opt out. So a look-up only costs some index lookups, and Python evaluates the results.
-REFUSED = f"""
+_FOUND = """
     array(
         select jsonb_build_object(
             'subject', encode(subject, 'hex'), 'channel', channel, 'category', nullif(category, ''),
             'said_at', said_at
         )
         from opt_outs where subject = any(
-            array[uuid_send(users.id)] || array({_DIGESTS})
+            array[uuid_send(users.id)] || array({digests})
             || array(select token_sha256 from push_tokens where user_id = users.id)
-        )
+        ) and {condition}
     )
 """
-"""Opt-outs that apply to the user in a row of `users`; `%s` is the parameter with the padded keys."""
+REFUSED = _FOUND.format(digests=_DIGESTS, condition="true")
+"""The opt-outs of the user in a row of `users`; `%s` is the parameter with the padded keys."""
+
+OPT_OUTS_FOR_DELIVERY = _FOUND.format(
+    digests=_select_digests(address_columns("users")) % "$2",
+    condition=" and ".join(
+        f"""(
+            not {is_unconfirmed(kind, "users")} or {_is_channel_of(kind)}
+            or subject <> all({_select_digests(f"users.{kind.name}") % "$2"})
+        )"""
+        for kind in SINGLE_KINDS
+        if kind.is_personal
+    ),
+)
+"""The same, with the opt-outs of an unconfirmed address from the messages to it. `$2` is the padded keys."""
 
 _READ = f"""
     select {REFUSED % "$2"} as refused,
@@ -69,9 +98,8 @@ _REFUSE_MANY = """
 
 def _address_for_row(kind: AddressKind) -> str:
     """The user's address of this kind if the row of `opt_outs` stays with it, otherwise null."""
-    channels = ", ".join(f"'{channel}'" for channel in channels_with(kind))
-    address = f"users.{kind.name}"
-    return address if kind.is_personal else f"case when opt_outs.channel in ({channels}) then {address} end"
+    address = _own_address(kind)
+    return address if kind.is_personal else f"case when {_is_channel_of(kind)} then {address} end"
 
 
 # New opt-outs use the current key. Earlier keys are only for opt-outs that were stored with them.
@@ -106,10 +134,22 @@ _LIFT = f"""
         select unnest(array({_DIGESTS % "$2"})) from users where id = any($1)
         union
         select token_sha256 from push_tokens where user_id = any($1)
+        union
+        {_select_digests("$5::text") % "$2"}
     )
     delete from opt_outs using unnest($3::text[], $4::text[]) as given (channel, category)
     where opt_outs.channel = given.channel and opt_outs.category = given.category
         and subject in (select subject from subjects)
+    returning opt_outs.*
+"""
+
+_NARROW = """
+    insert into opt_outs (subject, channel, category, said_at, said_by)
+    select subject, $4, category, said_at, said_by
+    from unnest($1::bytea[], $2::timestamptz[], $3::uuid[]) as lifted (subject, said_at, said_by),
+        unnest($5::text[]) as category
+    order by 1, 2, 3
+    on conflict do nothing
 """
 
 # Users who are being changed are skipped, because waiting for them could deadlock.
@@ -124,8 +164,10 @@ _LIFT_CHOICE = """
 # The order of the indexes makes PostgreSQL use them, even while its statistics say that the table is empty.
 _SAME_ADDRESS = " union all ".join(
     f"""
-    select twin.id, '{kind.name}' as kind from users own, lateral (
-        select id from users where {is_address(kind, f"own.{kind.name}")} and erased_at is null
+    select twin.id, '{kind.name}' as kind, twin.is_unconfirmed, own.{kind.name} as address
+    from users own, lateral (
+        select id, {is_unconfirmed(kind)} as is_unconfirmed
+        from users where {is_address(kind, f"own.{kind.name}")} and erased_at is null
         order by created_at desc, id desc
     ) as twin
     where own.id = any($1) and own.{kind.name} is not null
@@ -136,10 +178,16 @@ _PAIRED = f"select unnest({PAIRED}) as id from users where id = any($1)"
 
 _WITH_ADDRESS = "select id from users where {} and erased_at is null"
 
+# Only an account that has had the address as its own can end this opt-out from elsewhere.
 _REFUSE_AT_ADDRESS = f"""
     insert into opt_outs (subject, channel, category, said_by)
     select {DIGEST.format(pads="($2::bytea[])[1]", address="$1::text")}, *,
-        (select id from users where id = $5 and erased_at is null)
+        (
+            select id from users where id = $5 and erased_at is null and (
+                confirmations is null or confirmations ? lower($1)
+                or exists (select from left_addresses where address = lower($1) and user_id = $5)
+            )
+        )
     from unnest($3::text[], $4::text[])
     order by 1, 2, 3
     on conflict do nothing
@@ -148,7 +196,7 @@ _REFUSE_AT_ADDRESS = f"""
 _LIFT_COPIES = """
     delete from opt_outs
     where said_by = $1 and (channel, category) in (select * from unnest($2::text[], $3::text[]))
-    returning subject
+    returning *
 """
 
 # A digest does not lead back to its address, so this looks at the addresses of the users who had the copies.
@@ -191,6 +239,12 @@ class OptOuts:
         row = await connection.fetchrow(_READ, user_id, self.keys)
         return [] if row is None else refusals(row["refused"], row["devices"])
 
+    async def read_from_devices(self, connection: Connection, user_id: UUID) -> list[Choice]:
+        """The opt-outs that only apply to a user because an earlier owner of the devices has made them."""
+        (row,) = await connection.fetch(_READ, user_id, self.keys)
+        own = refusals([one for one in row["refused"] if one["subject"] not in row["devices"]], ())
+        return [one for one in refusals(row["refused"], row["devices"]) if one not in own]
+
     async def at_addresses(self, database: Database, addresses: Sequence[str]) -> dict[str, list[OptOut]]:
         """The opt-outs of each address that has any, even if no user has the address."""
         found: dict[str, list[OptOut]] = {}
@@ -205,6 +259,7 @@ class OptOuts:
 
         An opt-out also applies to `address`, which the user may not have any more. An opt-in ends the
         opt-outs at the user's present addresses. Anywhere else it only ends the user's own.
+        A choice only reaches an unconfirmed address if its owner made it, so if it is `address`.
         """
         rows = await connection.fetch(_SAME_ADDRESS, [user_id])
         if refused := [choice for choice in choices if not choice.wanted]:
@@ -217,8 +272,17 @@ class OptOuts:
             await self.spread(connection, [user_id])
         if wanted := [choice for choice in choices if choice.wanted]:
             for kind in SINGLE_KINDS:
-                ids = {user_id, *(row["id"] for row in rows if row["kind"] == kind.name)}
-                await self._lift(connection, ids, staying_with(kind, wanted), by=user_id)
+                sharing = [row for row in rows if row["kind"] == kind.name]
+                owners = {row["id"] for row in sharing if not row["is_unconfirmed"]}
+                is_from_owner = any(kind.key(row["address"]) == kind.key(address or "") for row in sharing)
+                others = owners - {user_id} if is_from_owner or user_id in owners else set()
+                await self._lift(
+                    connection,
+                    user_id,
+                    others,
+                    staying_with(kind, wanted),
+                    address if is_from_owner else None,
+                )
             rows += await _lift_copies(connection, user_id, wanted)
         await self._forget(connection, {user_id, *(row["id"] for row in rows)})
 
@@ -272,21 +336,46 @@ class OptOuts:
                 return
 
     async def _lift(
-        self, connection: Connection, ids: Collection[UUID], wanted: Collection[Choice], *, by: UUID
+        self,
+        connection: Connection,
+        user_id: UUID,
+        others: Collection[UUID],
+        wanted: Collection[Choice],
+        address: str | None,
     ) -> None:
-        """Remove opt-outs of users with the same address. The preferences of `by` are up to date already."""
+        """Remove opt-outs of a user, and of `others` with the same address, whose preferences change too."""
         if not wanted:
             return
-        await connection.execute(_LIFT, list(ids), self.keys, *_columns(wanted))
-        others = [user_id for user_id in ids if user_id != by]
+        lifted = await connection.fetch(_LIFT, [user_id, *others], self.keys, *_columns(wanted), address)
+        await _keep_exceptions(connection, lifted, wanted)
         for choice in wanted:
             path = ["categories", choice.category, choice.channel] if choice.category else [choice.channel]
-            await connection.execute(_LIFT_CHOICE, others, path)
+            # Without an opt-out to keep the exceptions, another user would get every category.
+            subjects = {row["subject"] for row in _rows_about(choice, lifted)}
+            changed = [one for one in others if not choice.except_for or one.bytes in subjects]
+            await connection.execute(_LIFT_CHOICE, changed, path)
+
+
+async def _keep_exceptions(
+    connection: Connection, lifted: Sequence[Record], wanted: Collection[Choice]
+) -> None:
+    """Replace removed opt-outs from a channel or a sender by opt-outs from the categories that stay off."""
+    for choice in wanted:
+        if choice.except_for:
+            rows = _rows_about(choice, lifted)
+            columns = [[row[name] for row in rows] for name in ("subject", "said_at", "said_by")]
+            await connection.execute(_NARROW, *columns, choice.channel, choice.except_for)
+
+
+def _rows_about(choice: Choice, rows: Sequence[Record]) -> list[Record]:
+    return [row for row in rows if (row["channel"], row["category"] or None) == choice.switch]
 
 
 async def _lift_copies(connection: Connection, user_id: UUID, wanted: Collection[Choice]) -> list[Record]:
     """Remove a user's opt-outs from former addresses, devices and other users; returns the affected users."""
-    subjects = [row["subject"] for row in await connection.fetch(_LIFT_COPIES, user_id, *_columns(wanted))]
+    lifted = await connection.fetch(_LIFT_COPIES, user_id, *_columns(wanted))
+    await _keep_exceptions(connection, lifted, wanted)
+    subjects = [row["subject"] for row in lifted]
     heirs = [UUID(bytes=one) for one in subjects if len(one) == len(user_id.bytes)]
     return await connection.fetch(_HAD_COPIES, [user_id, *heirs], subjects) if subjects else []
 

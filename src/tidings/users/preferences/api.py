@@ -1,5 +1,6 @@
 """Preferences over HTTP."""
 
+from collections.abc import Mapping
 from functools import partial
 from typing import Annotated, Literal
 
@@ -11,7 +12,9 @@ from msgspec import convert, to_builtins
 from tidings.contracts.codes import Channel
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import (
+    Category,
     CategoryChoicePatch,
+    Contact,
     NewPreferences,
     Preferences,
     PreferencesPatch,
@@ -19,13 +22,16 @@ from tidings.contracts.users import (
     StoredChoice,
     StoredQuietHours,
 )
+from tidings.contracts.warnings import warning_headers
 from tidings.kit.http.entity_tags import IfMatch, tag_of
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
-from tidings.users.opt_outs.rules import choices_in, refuse_test_key
+from tidings.users.categories.store import CategoryStore
+from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.people.api import UserInPath
 from tidings.users.people.store import UserStore
+from tidings.users.preferences.effects import check_switches, implied_choices, usual_sender_of
 from tidings.users.preferences.rules import patched
 from tidings.users.preferences.store import PreferencesStore
 
@@ -79,6 +85,7 @@ async def set_preferences(
     data: JSONBody[NewPreferences],
     preferences_store: Store,
     store: People,
+    category_store: NamedDependency[CategoryStore],
     request: AuthenticatedRequest,
     if_match: IfMatch = None,
 ) -> Response[Preferences]:
@@ -87,10 +94,10 @@ async def set_preferences(
     Opt-outs that recipients made by unsubscribing or in the preference centre remain. Quiet hours are in the
     user's time zone. You can send stored choices back even if their category was deleted.
     """
-    changed = await preferences_store.change(
-        await store.id_of(user_id), lambda _: data, actor=request.user.owner, if_match=if_match
-    )
-    return _changed(changed, data, request.user)
+    person = await store.id_of(user_id)
+    categories = await category_store.all()
+    changed = await preferences_store.change(person, data, actor=request.user.owner, if_match=if_match)
+    return _respond(changed, data, await preferences_store.read_contact(person), categories, request.user)
 
 
 @routes.patch(
@@ -104,6 +111,7 @@ async def change_preferences(
     data: JSONBody[PreferencesPatch],
     preferences_store: Store,
     store: People,
+    category_store: NamedDependency[CategoryStore],
     request: AuthenticatedRequest,
     by: By = "caller",
     if_match: IfMatch = None,
@@ -113,21 +121,32 @@ async def change_preferences(
     Fields that you leave out do not change. `null` restores the default. Lists are replaced. With
     `by=recipient`, the changes count as the recipient's own, as in the preference centre. Only then can you
     remove the recipient's opt-outs. That needs a live key.
+
+    If a switch that you turn on has no effect, the header `Tidings-Warning` says why.
     """
     person = await store.id_of(user_id)
     actor = request.user.owner
-    edit = partial(patched, patch=data)
+    categories = await category_store.all()
     if by == "recipient":
         refuse_test_key(request.user)
-        changed = await preferences_store.choose(
-            person, lambda _: choices_in(data), edit=edit, actor=actor, if_match=if_match
-        )
+        implied = partial(implied_choices, data, categories, usual_sender_of(request.user))
+        changed = await preferences_store.choose(person, implied, patch=data, actor=actor, if_match=if_match)
     else:
-        changed = await preferences_store.change(person, edit, actor=actor, if_match=if_match)
-    return _changed(changed, edit(Preferences()), request.user)
+        changed = await preferences_store.change(person, data, actor=actor, if_match=if_match)
+    return _respond(changed, data, await preferences_store.read_contact(person), categories, request.user)
 
 
-def _changed(stored: Preferences, sent: NewPreferences, caller: Principal) -> Response[Preferences]:
+def _respond(
+    stored: Preferences,
+    sent: NewPreferences | PreferencesPatch,
+    contact: Contact,
+    categories: Mapping[str, Category],
+    caller: Principal,
+) -> Response[Preferences]:
     """The preferences as they are now; without `users:read`, only what the caller has just sent."""
-    shown = stored if caller.may(Scope.USERS_READ) else convert(to_builtins(sent), Preferences)
-    return Response(shown, headers={"ETag": tag_of(stored)})
+    warnings = check_switches(sent, contact, categories, usual_sender_of(caller))
+    headers = {"ETag": tag_of(stored), **warning_headers(warnings)}
+    if caller.may(Scope.USERS_READ):
+        return Response(stored, headers=headers)
+    shown = patched(Preferences(), sent) if isinstance(sent, PreferencesPatch) else sent
+    return Response(convert(to_builtins(shown), Preferences), headers=headers)

@@ -6,22 +6,36 @@ from uuid import UUID
 import asyncpg
 import msgspec
 
+from tidings.contracts.channels import kind_of
 from tidings.contracts.decoding import convert
 from tidings.contracts.digests import Frequency
 from tidings.contracts.senders import DEFAULT_SENDER
-from tidings.contracts.users import Category, NewPreferences, OptOut, Preferences, sender_key
+from tidings.contracts.users import (
+    Category,
+    Contact,
+    NewPreferences,
+    OptOut,
+    Preferences,
+    PreferencesPatch,
+    sender_key,
+)
 from tidings.kit.audit.store import record
 from tidings.kit.http.entity_tags import require_tag, tag_of
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.categories.store import categories_by_id
+from tidings.users.contacts.store import ContactStore
+from tidings.users.merged_ids import remaining_id
 from tidings.users.older_calls.pairs import paired_with
-from tidings.users.opt_outs.rules import Choice, chosen
+from tidings.users.opt_outs.opt_ins import preferences_at, unsubscribed_channels
+from tidings.users.opt_outs.rules import Choice, choices_in, chosen, restore_switches
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import USER, Forget, erased_user, lock_user
-from tidings.users.preferences.rules import faults_of, with_frequencies
+from tidings.users.preferences.rules import faults_of, patched, with_frequencies
+from tidings.users.suppressions.store import SuppressionStore
 from tidings.users.validation import refuse
 
-_READ = "select preferences, erased_at from users where id = $1"
+_READ = f"select id, preferences, erased_at from users where id = {remaining_id('$1')}"
+_NO_USER = UUID(int=0)
 _SENDERS = "select id from senders union select $1"
 _REPLACE = "update users set preferences = $2, updated_at = now() where id = $1"
 
@@ -36,6 +50,23 @@ class PreferencesStore:
         self._database = database
         self._forget = forget
         self._opt_outs = opt_outs
+        self._contacts = ContactStore(database, opt_outs)
+        self._suppressions = SuppressionStore(database, forget)
+
+    async def read_contact(self, user_id: UUID) -> Contact:
+        """The contact by which workers decide what a user gets.
+
+        Raises:
+            Gone: the user is erased.
+        """
+        async with self._database.connection(by_key=True) as connection:
+            return await self._read_contact(connection, user_id)
+
+    async def _read_contact(self, connection: Connection, user_id: UUID) -> Contact:
+        contact = (await self._contacts.read(connection, [user_id])).get(user_id)
+        if contact is None:
+            raise erased_user(user_id)
+        return contact
 
     async def opt_outs_at(self, addresses: Sequence[str]) -> dict[str, list[OptOut]]:
         """The opt-outs that stay with these addresses."""
@@ -45,16 +76,14 @@ class PreferencesStore:
         """These preferences with the opt-outs of an address."""
         return chosen(preferences, await self._refused_at(address))
 
-    async def refuse_at(
-        self, address: str, refused: Sequence[Choice], *, erased_id: UUID, actor: str
-    ) -> None:
-        """Store opt-outs for the address of an erased user, which may get messages again."""
+    async def refuse_at(self, address: str, refused: Sequence[Choice], *, subject: str, actor: str) -> None:
+        """Store opt-outs for an address alone. `subject` is that of the entry in the audit log."""
         held = await self._refused_at(address)
         async with self._database.transaction() as connection:
-            await self._opt_outs.note(connection, erased_id, refused, address)
+            await self._opt_outs.note(connection, _NO_USER, refused, address)
             if new := [_name(one) for one in refused if one not in held]:
                 detail = {"fields": [], "refused": new}
-                await record(connection, actor, "preferences.changed", str(erased_id), detail)
+                await record(connection, actor, "preferences.changed", subject, detail)
 
     async def _refused_at(self, address: str) -> list[Choice]:
         found = (await self.opt_outs_at([address])).get(address, ())
@@ -71,17 +100,17 @@ class PreferencesStore:
             row = USER.found(await connection.fetchrow(_READ, user_id), user_id)
             if row["erased_at"] is not None:
                 raise erased_user(user_id)
-            return chosen(_preferences(row), await self._opt_outs.read(connection, user_id))
+            return chosen(_preferences(row), await self._opt_outs.read(connection, row["id"]))
 
     async def change(
         self,
         user_id: UUID,
-        edit: Callable[[Preferences], NewPreferences],
+        sent: NewPreferences | PreferencesPatch,
         *,
         actor: str,
         if_match: str | None = None,
     ) -> Preferences:
-        """Replace a user's preferences by the result of `edit`; returns the new ones.
+        """Replace or patch a user's preferences; returns the new ones.
 
         This is for changes by callers, so opt-outs that the recipient chose do not change.
 
@@ -93,13 +122,16 @@ class PreferencesStore:
         """
         async with self._database.transaction() as connection:
             row = await lock_user(connection, user_id)
-            refused = await self._opt_outs.read(connection, user_id)
+            refused = await self._opt_outs.read(connection, row["id"])
             held = chosen(_preferences(row), refused)
             require_tag(if_match, tag_of(held))
-            new = await _checked(connection, edit(held), held)
-            stored = chosen(new, refused)
-            await self._store(connection, user_id, _preferences(row), stored, actor=actor)
-            return stored
+            named = []
+            if isinstance(sent, PreferencesPatch):
+                named = choices_in(sent)
+                sent = patched(held, sent)
+            return await self._store(
+                connection, row, await _checked(connection, sent, held), named, actor=actor
+            )
 
     async def choose(
         self,
@@ -107,45 +139,97 @@ class PreferencesStore:
         choices_for: Callable[[Preferences], Sequence[Choice]],
         *,
         actor: str,
-        edit: Callable[[Preferences], NewPreferences] | None = None,
+        patch: PreferencesPatch | None = None,
         frequencies: Mapping[str, Frequency | None] | None = None,
         address: str | None = None,
         if_match: str | None = None,
     ) -> Preferences:
         """Turn switches as the recipient chose them; returns the new preferences.
 
-        `edit` is for callers who change more than these. `address` got the message whose link the recipient
-        followed. Raises the same errors as `change`.
+        The switches in `patch` count as choices too. The recipient owns `address`, for example because it got
+        the message with the link. Raises the same errors as `change`.
         """
         async with self._database.transaction() as connection:
             row = await lock_user(connection, user_id)
-            refused = await self._opt_outs.read(connection, user_id)
-            held = chosen(_preferences(row), refused)
-            require_tag(if_match, tag_of(held))
+            return await self.choose_locked(
+                connection,
+                row,
+                choices_for,
+                actor=actor,
+                patch=patch,
+                frequencies=frequencies,
+                address=address,
+                if_match=if_match,
+            )
+
+    async def choose_locked(
+        self,
+        connection: Connection,
+        row: asyncpg.Record,
+        choices_for: Callable[[Preferences], Sequence[Choice]],
+        *,
+        actor: str,
+        patch: PreferencesPatch | None = None,
+        frequencies: Mapping[str, Frequency | None] | None = None,
+        address: str | None = None,
+        if_match: str | None = None,
+    ) -> Preferences:
+        """Do the same as `choose`, in a transaction that has locked the user's row."""
+        refused = await self._opt_outs.read(connection, row["id"])
+        held = chosen(_preferences(row), refused)
+        require_tag(if_match, tag_of(held))
+        if address is None:
             choices = choices_for(held)
-            # Recipients can only make valid choices. An opt-out is stored even if its category or sender is
-            # deleted at the same time.
-            new = await _checked(connection, edit(held), held) if edit else chosen(held, choices)
-            new = with_frequencies(new, frequencies or {})
-            await self._opt_outs.note(connection, user_id, choices, address)
-            stored = chosen(new, await self._opt_outs.read(connection, user_id))
-            # Without this field, the entry would look like one of the first release, which did not store it.
-            detail = {"refused": [_name(one) for one in choices if not one.wanted and one not in refused]}
-            await self._store(connection, user_id, _preferences(row), stored, actor=actor, detail=detail)
-            return stored
+        else:
+            contact = await self._read_contact(connection, row["id"])
+            choices = choices_for(preferences_at(contact, address, held))
+            await self._end_unsubscription(connection, contact, address, choices, actor)
+        if patch:
+            held = await _checked(connection, patched(held, patch), held)
+        # Recipients can only make valid choices. An opt-out is stored even if its category or sender is
+        # deleted at the same time.
+        new = with_frequencies(chosen(held, choices), frequencies or {})
+        choices = [*choices, *(choices_in(patch) if patch else ())]
+        await self._opt_outs.note(connection, row["id"], choices, address)
+        # Without this field, the entry would look like one of the first release, which did not store it.
+        detail = {"refused": [_name(one) for one in choices if not one.wanted and one not in refused]}
+        return await self._store(connection, row, new, choices, actor=actor, detail=detail)
+
+    async def _end_unsubscription(
+        self, connection: Connection, contact: Contact, address: str, choices: Sequence[Choice], actor: str
+    ) -> None:
+        """If the choices turn on a suppressed channel, replace the entry by an opt-out, which they then end.
+
+        In this way, the categories that stay off are opt-outs of the address too.
+        """
+        turned_on = {one.channel for one in choices if one.wanted and one.category is None}
+        channels = unsubscribed_channels(contact, address)
+        kind = kind_of(address)
+        if kind and turned_on.intersection(channels):
+            await self._suppressions.end_unsubscription(connection, kind, address, actor=actor)
+            await self._opt_outs.note(
+                connection, contact.user_id, [Choice(channel=one) for one in channels], address
+            )
 
     async def _store(
         self,
         connection: Connection,
-        user_id: UUID,
-        held: Preferences,
+        row: asyncpg.Record,
         new: Preferences,
+        named: Sequence[Choice],
         *,
         actor: str,
         detail: dict[str, list[str]] | None = None,
-    ) -> None:
-        stored = msgspec.to_builtins(new)
-        before = msgspec.to_builtins(held)
+    ) -> Preferences:
+        """Store preferences, and return them with the opt-outs. `named`: the switches in the request."""
+        user_id = row["id"]
+        refused = await self._opt_outs.read(connection, user_id)
+        # The opt-outs of a borrowed device must not become the user's own preferences.
+        borrowed = await self._opt_outs.read_from_devices(connection, user_id) if refused else []
+        own = restore_switches(new, _preferences(row), [one for one in borrowed if one not in named])
+        own = chosen(own, [one for one in refused if one not in borrowed])
+        stored = msgspec.to_builtins(own)
+        before = msgspec.to_builtins(_preferences(row))
         await connection.execute(_REPLACE, user_id, stored)
         changed = [name for name, value in stored.items() if value != before[name]]
         if changed or any((detail or {}).values()):
@@ -153,6 +237,7 @@ class PreferencesStore:
             await record(connection, actor, "preferences.changed", str(user_id), noted)
         # Before the commit, so that a crash between the two leaves no outdated contact in the cache.
         await self._forget(connection, [user_id, *await paired_with(connection, user_id)])
+        return chosen(own, borrowed)
 
 
 async def _checked(connection: Connection, new: NewPreferences, held: Preferences) -> Preferences:

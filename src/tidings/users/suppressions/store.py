@@ -187,14 +187,27 @@ class SuppressionStore:
         statement = _REMOVE.format(kind.suppression_table, f"{is_address(kind, '$1')} and reason = any($2)")
         await self._take_off(actor, [statement], address, list(PRESUMED_DEAD))
 
+    async def end_unsubscription(
+        self, connection: Connection, kind: AddressKind, address: str, *, actor: str
+    ) -> None:
+        """Delete an address's entry with the reason `unsubscribe`, in a transaction that is about to end."""
+        statement = _REMOVE.format(kind.suppression_table, f"{is_address(kind, '$1')} and reason = $2")
+        gone = await connection.fetch(statement, address, SuppressionReason.UNSUBSCRIBE)
+        await self._record_removals(connection, gone, actor, "The recipient subscribed again")
+
     async def _take_off(
         self, actor: str, statements: Sequence[str], *values: object, why: str | None = None
     ) -> None:
         async with self._database.transaction() as connection:
-            if gone := [row for one in statements for row in await connection.fetch(one, *values)]:
-                actions = [_audited("suppression.removed", row, why) for row in gone]
-                await record_all(connection, actor, actions)
-                await self._forget_owners(connection, gone)
+            gone = [row for one in statements for row in await connection.fetch(one, *values)]
+            await self._record_removals(connection, gone, actor, why)
+
+    async def _record_removals(
+        self, connection: Connection, gone: Sequence[asyncpg.Record], actor: str, why: str | None
+    ) -> None:
+        if gone:
+            await record_all(connection, actor, [_audited("suppression.removed", row, why) for row in gone])
+            await self._forget_owners(connection, gone)
 
     async def _forget_owners(self, connection: Connection, entries: Sequence[asyncpg.Record]) -> None:
         held = [[row.get(name) for row in entries] for name in ("token_sha256", "key", *SINGLE_FIELDS)]

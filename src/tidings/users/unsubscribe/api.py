@@ -15,7 +15,8 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
 from tidings.contracts.followers import MAX_MUTES, MuteChanges
 from tidings.contracts.topics import Mute, has_name, is_prefix
-from tidings.contracts.users import Category
+from tidings.contracts.users import Category, SuppressionReason
+from tidings.contracts.users.consent import ObstacleReason
 from tidings.kit.errors import Conflict, Gone, NotFound
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.requests import UNLOGGED_PATH
@@ -23,7 +24,7 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.security.signed_links import InvalidLink
 from tidings.users.unsubscribe.pages import page
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre, RecipientVisit
-from tidings.users.unsubscribe.rules import PageSender, is_on, mute_id, submitted, switch_id
+from tidings.users.unsubscribe.rules import PageSender, mute_id, submitted, switch_id
 from tidings.users.unsubscribe.words import Language, Words, filled, language_for, named
 
 MAX_FORM_BYTES = 64 * 1024
@@ -194,8 +195,7 @@ async def _unsubscribe_page(
     asks = visit.gets_them and not visit.always_gets
     only_in = None
     mutes = []
-    is_stored = visit.user.erased_at is None
-    if asks and is_stored and visit.topic and has_name(visit.topic) and visit.category:
+    if asks and visit.acts_for_user and visit.topic and has_name(visit.topic) and visit.category:
         mutes = [
             _mute_row(one, visit, language, is_on=True)
             for one in await centre.mutes(visit)
@@ -217,7 +217,7 @@ async def _unsubscribe_page(
         "offers_undo": visit.can_resume and not visit.always_gets,
         "resume": RESUME,
         # Relative, so that it is also right where a proxy serves the gateway below a path of its own.
-        "preferences_url": f"..{centre.preferences_path(visit)}",
+        "preferences_url": None if visit.address_only else f"..{centre.preferences_path(visit)}",
     }
     return page("unsubscribe.html", language, values, sender=visit.sender, status=status)
 
@@ -247,31 +247,18 @@ def _is_one_of_several(sender: PageSender) -> bool:
 def _preferences_page(
     request: PageRequest, visit: RecipientVisit, mutes: Sequence[Mute], *, saved: bool
 ) -> Response[str]:
-    chosen = visit.preferences
     language = _language(request, visit.user.locale)
     legend = language.words.sender_channels if _is_one_of_several(visit.sender) else language.words.channels
-    labels = [(channel, language.channels[channel]) for channel in visit.channels]
     values = {
         "saved": saved,
-        "can_opt_in": visit.user.erased_at is None,
         "address": visit.address,
         "channels_legend": filled(legend, sender=visit.sender.name),
-        "channels": [
-            {"name": channel, "label": label, "id": channel, "on": chosen.allow(visit.sender.id, channel)}
-            for channel, label in labels
-        ],
+        "channels": _list_switches(None, visit, language),
+        "obstacles": _explain_obstacles(visit, language),
         "categories": [
             {
                 "category": named(category, language, visit.user.locale),
-                "switches": [
-                    {
-                        "id": switch_id(category, channel),
-                        "name": channel,
-                        "label": label,
-                        "on": is_on(chosen, category, channel),
-                    }
-                    for channel, label in labels
-                ],
+                "switches": _list_switches(category, visit, language),
                 "frequencies": _frequencies(category, visit, language),
             }
             for category in visit.categories
@@ -279,6 +266,38 @@ def _preferences_page(
         "mutes": [_mute_row(one, visit, language, is_on=True) for one in mutes],
     }
     return page("preferences.html", language, values, sender=visit.sender)
+
+
+def _list_switches(
+    category: Category | None, visit: RecipientVisit, language: Language
+) -> list[dict[str, object]]:
+    return [
+        {
+            "id": switch_id(category, channel) if category else channel,
+            "name": channel,
+            "label": language.channels[channel],
+            "on": visit.switches.is_on(category, channel),
+            "can_opt_in": visit.acts_for_user and not visit.switches.is_locked(category, channel),
+        }
+        for channel in visit.channels
+    ]
+
+
+def _explain_obstacles(visit: RecipientVisit, language: Language) -> list[tuple[str, list[str]]]:
+    """The texts about obstacles that no switch ends, each with the names of its channels."""
+    words = language.words.obstacles
+    channels: dict[str, list[str]] = {}
+    for channel in visit.channels:
+        obstacle = visit.switches.obstacle_on(channel)
+        reason = obstacle.reason if obstacle else None
+        if any(visit.switches.is_locked(one, channel) for one in visit.categories):
+            text = words.stopped if reason == SuppressionReason.STOPPED else words.blocked
+        elif reason == ObstacleReason.NO_ADDRESS and visit.acts_for_user:
+            text = words.no_address
+        else:
+            continue
+        channels.setdefault(text, []).append(language.channels[channel])
+    return list(channels.items())
 
 
 def _frequencies(category: Category, visit: RecipientVisit, language: Language) -> list[dict[str, object]]:

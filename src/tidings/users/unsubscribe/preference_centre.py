@@ -26,13 +26,14 @@ from tidings.contracts.users import Category, Contact, Preferences, User
 from tidings.contracts.users.choices import CategoryObstacle, Choices
 from tidings.contracts.users.consent import find_obstacle
 from tidings.users.categories.store import CategoryStore
-from tidings.users.contacts.store import ContactStore
+from tidings.users.opt_outs.opt_ins import preferences_at
 from tidings.users.opt_outs.rules import Choice, chosen, staying_with
 from tidings.users.people.store import UserStore, erased_user
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.senders.store import SenderStore
 from tidings.users.topics.store import MuteStore
-from tidings.users.unsubscribe.rules import PageSender, Submitted, frequencies, mute_id, turned
+from tidings.users.unsubscribe.rules import PageSender, Submitted, frequencies, mute_id
+from tidings.users.unsubscribe.switches import Switches
 from tidings.users.unsubscribe.words import language_for, named
 
 RECIPIENT = "recipient"
@@ -51,9 +52,11 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     `address` got the message. Pages show no other, because the user's current one may be someone else's.
     `categories` are those of the sender, and those that belong to no sender. `channels` have switches.
     `offered` are the mutes that a link for muting can add and remove, its own `topic` first.
+    With `address_only`, the link neither shows nor changes anything of the user.
     """
 
     user: User
+    contact: Contact
     preferences: Preferences
     sender: PageSender
     categories: Sequence[Category]
@@ -64,6 +67,19 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     topic: str | None = None
     offered: Sequence[Mute] = ()
     notification_id: UUID | None = None
+    address_only: bool = False
+
+    @property
+    def acts_for_user(self) -> bool:
+        """Whether the visitor can do more than opt the address out, which may be someone else's by now."""
+        return self.user.erased_at is None and not self.address_only
+
+    @property
+    def switches(self) -> Switches:
+        """The recipient's switches."""
+        return Switches(
+            contact=self.contact, preferences=self.preferences, address=self.address, sender=self.sender
+        )
 
     @property
     def always_gets(self) -> bool:
@@ -72,19 +88,18 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def gets_them(self) -> bool:
-        """Whether the recipient currently gets the messages that the link is about."""
-        allowed = self.preferences.allow(self.sender.id, self.channel)
-        return allowed and (self.category is None or self.category.wanted(self.preferences, self.channel))
+        """Whether the recipient's choices allow the messages that the link is about."""
+        return self.switches.is_chosen(self.category, self.channel)
 
     @property
     def can_resume(self) -> bool:
         """Whether one click brings the messages back.
 
-        It does not if both the category and the whole channel are off, or for an erased user, whose address
-        may be someone else's.
+        It does not if both the category and the whole channel are off, or if the address is blocked.
         """
-        allowed = self.preferences.allow(self.sender.id, self.channel)
-        return not (self.gets_them or self.user.erased_at) and (self.category is None or allowed)
+        if self.gets_them or not self.acts_for_user or self.switches.is_locked(self.category, self.channel):
+            return False
+        return self.category is None or self.switches.is_chosen(None, self.channel)
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -96,7 +111,6 @@ class PreferenceCentre:
 
     secrets: Sequence[str]
     people: UserStore
-    contacts: ContactStore
     preferences: PreferencesStore
     mute_store: MuteStore
     categories: CategoryStore
@@ -117,19 +131,23 @@ class PreferenceCentre:
         link = read_link(self.secrets, purpose, token)
         user = await self.people.user(link.user_id)
         known = await self._known()
-        preferences = user.preferences
         channels = self.channels
-        if user.erased_at is not None:
+        if user.erased_at is not None or link.address_only:
             if link.address is None or (kind := kind_of(link.address)) is None:
                 raise erased_user(user.id)
             channels = [one for one in channels if staying_with(kind, [Choice(channel=one)])]
             # Another user with the address may have opted in to a category that is off by default.
             opt_ins = [Choice(channel=link.channel, category=one.id, wanted=True) for one in known]
-            preferences = await self.preferences.of_address(link.address, chosen(preferences, opt_ins))
+            preferences = await self.preferences.of_address(link.address, chosen(Preferences(), opt_ins))
+            contact = Contact(user_id=user.id, preferences=preferences)
+        else:
+            contact = await self.preferences.read_contact(user.id)
+            preferences = preferences_at(contact, link.address, user.preferences)
         category = next((category for category in known if category.id == link.category), None)
-        sender = await self._sender(link.sender or (category and category.sender) or DEFAULT_SENDER)
+        sender = await self._sender(link.sender or (category and category.sender) or DEFAULT_SENDER, known)
         return RecipientVisit(
             user=user,
+            contact=contact,
             preferences=preferences,
             sender=sender,
             categories=[one for one in known if one.sender in {None, sender.id}],
@@ -140,6 +158,7 @@ class PreferenceCentre:
             topic=link.topic,
             offered=_offered(link) if purpose == MUTE else (),
             notification_id=link.notification_id,
+            address_only=link.address_only,
         )
 
     async def choices(
@@ -147,7 +166,7 @@ class PreferenceCentre:
     ) -> Choices:
         """A user's preferences, with the categories of `senders`, or of all. Raises the errors of `open`."""
         user = await self.people.user(user_id)
-        contact = await self._read_contact(user.id)
+        contact = await self.preferences.read_contact(user.id)
         wanted = locale or user.locale
         language = language_for(wanted, accept_language)
         known = [one for one in await self._known() if not senders or one.sender in {None, *senders}]
@@ -169,17 +188,10 @@ class PreferenceCentre:
                         category=category.id, channel=channel, reason=found.reason, message=found.message
                     )
 
-    async def _read_contact(self, user_id: UUID) -> Contact:
-        async with self.people.database.connection(by_key=True) as connection:
-            contact = (await self.contacts.read(connection, [user_id])).get(user_id)
-        if contact is None:
-            raise erased_user(user_id)
-        return contact
-
     async def _known(self) -> list[Category]:
         return sorted(await self.categories.translated(), key=lambda one: (one.required, one.id))
 
-    async def _sender(self, sender_id: str) -> PageSender:
+    async def _sender(self, sender_id: str, categories: Sequence[Category]) -> PageSender:
         """The sender as pages show it. A deleted one has no name and no look, and not those of another."""
         known = await self.senders.all()
         others = frozenset({DEFAULT_SENDER, *known} - {sender_id}) if known else frozenset()
@@ -189,7 +201,12 @@ class PreferenceCentre:
         if found is None:
             return PageSender(id=sender_id, others=others | {DEFAULT_SENDER})
         return PageSender(
-            id=sender_id, name=found.name, logo_url=found.logo_url, color=found.color, others=others
+            id=sender_id,
+            name=found.name,
+            logo_url=found.logo_url,
+            color=found.color,
+            others=others,
+            has_categories=any(one.sender == sender_id for one in categories),
         )
 
     async def stop(self, visit: RecipientVisit, *, one_click: bool) -> RecipientVisit:
@@ -199,7 +216,7 @@ class PreferenceCentre:
         """
         if visit.always_gets:
             return visit
-        preferences = await self._choose(visit, wanted=False)
+        after = await self._choose(visit, wanted=False)
         category = visit.category.id if visit.category else None
         log.info(
             "unsubscribed",
@@ -209,18 +226,18 @@ class PreferenceCentre:
             channel=visit.channel,
             one_click=one_click,
         )
-        return msgspec.structs.replace(visit, preferences=preferences)
+        return after
 
     async def resume(self, visit: RecipientVisit) -> RecipientVisit:
         """Turn the messages that the link is about on again, for recipients who stopped them by mistake."""
         if not visit.can_resume:
             return visit
-        preferences = await self._choose(visit, wanted=True)
+        after = await self._choose(visit, wanted=True)
         category = visit.category.id if visit.category else None
         log.info("subscribed_again", user_id=str(visit.user.id), category=category, sender=visit.sender.id)
-        return msgspec.structs.replace(visit, preferences=preferences)
+        return after
 
-    async def _choose(self, visit: RecipientVisit, *, wanted: bool) -> Preferences:
+    async def _choose(self, visit: RecipientVisit, *, wanted: bool) -> RecipientVisit:
         """Turn the messages that the link is about on or off."""
 
         def choices_for(held: Preferences) -> list[Choice]:
@@ -235,15 +252,22 @@ class PreferenceCentre:
         visit: RecipientVisit,
         choices_for: Callable[[Preferences], Sequence[Choice]],
         every: Mapping[str, Frequency | None] | None = None,
-    ) -> Preferences:
-        """Store the visitor's choices. An erased user can only opt out: the address may be someone else's."""
-        if visit.user.erased_at is not None and visit.address is not None:
+    ) -> RecipientVisit:
+        """Store the visitor's choices."""
+        if not visit.acts_for_user and visit.address is not None:
             refused = [one for one in choices_for(visit.preferences) if not one.wanted]
-            await self.preferences.refuse_at(visit.address, refused, erased_id=visit.user.id, actor=RECIPIENT)
-            return chosen(visit.preferences, refused)
-        return await self.preferences.choose(
-            visit.user.id, choices_for, frequencies=every, actor=RECIPIENT, address=visit.address
-        )
+            await self.preferences.refuse_at(
+                visit.address, refused, subject=str(visit.user.id), actor=RECIPIENT
+            )
+            preferences = chosen(visit.preferences, refused)
+            contact = Contact(user_id=visit.user.id, preferences=preferences)
+        else:
+            own = await self.preferences.choose(
+                visit.user.id, choices_for, frequencies=every, actor=RECIPIENT, address=visit.address
+            )
+            contact = await self.preferences.read_contact(visit.user.id)
+            preferences = preferences_at(contact, visit.address, own)
+        return msgspec.structs.replace(visit, contact=contact, preferences=preferences)
 
     async def save(self, visit: RecipientVisit, sent: Submitted) -> RecipientVisit:
         """Store the choices from the preference centre."""
@@ -251,13 +275,19 @@ class PreferenceCentre:
             held = [one for one in await self.mutes(visit) if mute_id(one) in sent.unmute]
             await self.change_mutes(visit, MuteChanges(remove=held))
             return visit
-        preferences = await self._store(
-            visit,
-            lambda held: turned(held, visit.categories, visit.channels, sent, visit.sender),
-            frequencies(visit.categories, sent),
-        )
+        known = (await self.categories.all()).values()
+
+        def choices_for(held: Preferences) -> list[Choice]:
+            switches = msgspec.structs.replace(visit.switches, preferences=held)
+            return [
+                one
+                for channel in visit.channels
+                for one in switches.read_choices(sent, channel, visit.categories, known)
+            ]
+
+        after = await self._store(visit, choices_for, frequencies(visit.categories, sent))
         log.info("preferences_saved", user_id=str(visit.user.id))
-        return msgspec.structs.replace(visit, preferences=preferences)
+        return after
 
     async def mutes(self, visit: RecipientVisit) -> Sequence[Mute]:
         """The visitor's mutes, without those for the categories of other senders."""

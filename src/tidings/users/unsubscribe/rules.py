@@ -1,4 +1,4 @@
-"""Reads and interprets the switches of the preference centre."""
+"""The form of the preference centre, and the sender whom it is about."""
 
 from collections.abc import Iterable
 
@@ -37,11 +37,6 @@ def submitted(form: FormMultiDict) -> Submitted:
     return Submitted(channels=channels, shown=shown, on=on, was=was, every=every, unmute=unmute)
 
 
-def is_on(preferences: Preferences, category: Category, channel: Channel) -> bool:
-    """Whether a category's own switch is on, even if the whole channel is off."""
-    return category.wanted(msgspec.structs.replace(preferences, **dict.fromkeys(Channel, True)), channel)
-
-
 class PageSender(msgspec.Struct, frozen=True, kw_only=True):
     """The sender whose name and look a page shows. `others` are the ids of all other senders."""
 
@@ -50,52 +45,33 @@ class PageSender(msgspec.Struct, frozen=True, kw_only=True):
     logo_url: str | None = None
     color: str | None = None
     others: frozenset[str] = frozenset()
+    has_categories: bool = True
+
+    def ids_on(self, channel: Channel) -> list[str]:
+        """The senders that the page's switches for a channel are about.
+
+        A sender without categories is chosen in the options of an email. Requests without an email then come
+        from the default sender.
+        """
+        if self.has_categories or channel is Channel.EMAIL or self.id == DEFAULT_SENDER:
+            return [self.id]
+        return [self.id, DEFAULT_SENDER]
 
     def everything(self, preferences: Preferences, channel: Channel, *, wanted: bool) -> list[Choice]:
         """Turn a whole channel on or off for this sender, and leave it as it is for the others."""
-        key = sender_key(self.id)
-        whole = Choice(channel=channel, wanted=wanted)
-        own = Choice(channel=channel, category=key, wanted=wanted)
+        ids = self.ids_on(channel)
+        own = [Choice(channel=channel, category=sender_key(one), wanted=wanted) for one in ids]
         if not self.others:
-            return [whole, own] if key in preferences.categories else [whole]
+            stored = [one for one in own if one.category in preferences.categories]
+            return [Choice(channel=channel, wanted=wanted), *stored]
         if not wanted or getattr(preferences, channel):
-            return [own]
+            return own
         # The channel was off for all senders, and the recipient only wants this one back.
-        return [
-            whole,
-            own,
-            *(Choice(channel=channel, category=sender_key(one)) for one in sorted(self.others)),
-        ]
+        return [Choice(channel=channel, wanted=True, except_for=self.other_keys(channel)), *own]
 
-
-def turned(
-    preferences: Preferences,
-    categories: Iterable[Category],
-    channels: Iterable[Channel],
-    submitted: Submitted,
-    sender: PageSender,
-) -> list[Choice]:
-    """The switches that a recipient turned before saving. The others continue to follow the defaults.
-
-    A switch that was left as shown is not a choice, even if it has been turned elsewhere since.
-    """
-    known = list(categories)
-    choices = []
-    for channel in channels:
-        wanted = channel in submitted.channels
-        if wanted != preferences.allow(sender.id, channel) and _is_touched(submitted, channel, wanted=wanted):
-            choices.extend(sender.everything(preferences, channel, wanted=wanted))
-        for category in known:
-            switch = switch_id(category, channel)
-            wanted = switch in submitted.on
-            if (
-                category.id in submitted.shown
-                and not category.required
-                and wanted != is_on(preferences, category, channel)
-                and _is_touched(submitted, switch, wanted=wanted)
-            ):
-                choices.append(Choice(channel=channel, category=category.id, wanted=wanted))
-    return choices
+    def other_keys(self, channel: Channel) -> tuple[str, ...]:
+        """The keys in preferences of the senders that the switches for a channel are not about."""
+        return tuple(map(sender_key, sorted(self.others.difference(self.ids_on(channel)))))
 
 
 def frequencies(categories: Iterable[Category], submitted: Submitted) -> dict[str, Frequency | None]:
@@ -107,10 +83,6 @@ def frequencies(categories: Iterable[Category], submitted: Submitted) -> dict[st
         for every in (None, *Frequency)
         if category.digest and switch_id(category, every) in changed
     }
-
-
-def _is_touched(submitted: Submitted, switch: str, *, wanted: bool) -> bool:
-    return not submitted.was or wanted != (switch in submitted.was)
 
 
 def switch_id(category: Category, choice: Channel | Frequency | None) -> str:

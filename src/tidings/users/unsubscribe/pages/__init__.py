@@ -26,8 +26,8 @@ HEADERS = {
     "X-Content-Type-Options": "nosniff",
 }
 
-_OFF = 'form:has([name="channel"][value="{0}"]:not(:checked)) label.{0} {{ opacity: 0.55; }}'
-"""Shows the switches of a channel that is off in a paler colour."""
+_OFF = 'form:has([name="channel"][value="{0}"][checked]:not(:checked)) label.{0} {{ opacity: 0.55; }}'
+"""Shows the switches of a channel that the recipient has just turned off in a paler colour."""
 _STYLE: Final = "\n".join(
     [files(__package__).joinpath("style.css").read_text("utf-8"), *map(_OFF.format, Channel)]
 )

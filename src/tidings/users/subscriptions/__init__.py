@@ -1,0 +1,1 @@
+"""Subscriptions to lists: the member and the recipient's choice, changed together."""

@@ -1,0 +1,86 @@
+"""Subscriptions over HTTP."""
+
+import msgspec
+from litestar import Response
+from litestar.di import NamedDependency
+from litestar.params import FromPath, JSONBody
+
+from tidings.contracts.codes import Channel
+from tidings.contracts.users.subscriptions import Subscription, SubscriptionChange
+from tidings.contracts.warnings import warning_headers
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.routes import Routes
+from tidings.kit.security.auth import AuthenticatedRequest, requires
+from tidings.users import examples
+from tidings.users.audiences.api import checked_audience_id
+from tidings.users.opt_outs.rules import refuse_test_key
+from tidings.users.preferences.effects import usual_sender_of, warn_of_obstacle
+from tidings.users.subscriptions.store import SubscriptionStore
+
+CHANGE = SubscriptionChange(to="ada@example.com", category="marketing")
+SUBSCRIBED = Subscription(
+    user_id=examples.ADA.id, audience="weekly", category="marketing", channel=Channel.EMAIL, subscribed=True
+)
+
+Store = NamedDependency[SubscriptionStore]
+
+routes = Routes(
+    "/audiences/{audience_id:str}",
+    guards=[requires("users:write")],
+    tags=["audiences"],
+    errors={
+        403: "`missing_scope` or `live_key_required`",
+        404: "`unknown_audience` or `unknown_user`",
+        409: "`audience_has_filter`",
+        410: "`erased_user`",
+        422: "`invalid_request`: the recipient is invalid, or the category is missing or unknown",
+    },
+)
+
+
+@routes.post(
+    "/subscribe",
+    status_code=200,
+    summary="Subscribe a recipient to a list",
+    operation_class=example_of(request=CHANGE, response_body=SUBSCRIBED),
+)
+async def subscribe(
+    audience_id: FromPath[str],
+    data: JSONBody[SubscriptionChange],
+    subscriptions: Store,
+    request: AuthenticatedRequest,
+) -> Response[Subscription]:
+    """Stores the recipient, adds them to the list and turns the category on, as their own choice.
+
+    This ends an opt-out, and a suppression with the reason `unsubscribe`. If the whole channel was off, its
+    other categories stay off. You can repeat the request. It needs a live key.
+    """
+    caller = request.user
+    refuse_test_key(caller)
+    subscription = await subscriptions.subscribe(
+        checked_audience_id(audience_id), data, usual_sender_of(caller), actor=caller.owner
+    )
+    warnings = [warn_of_obstacle("$.to", subscription.obstacle)] if subscription.obstacle else []
+    return Response(subscription, headers=warning_headers(warnings))
+
+
+@routes.post(
+    "/unsubscribe",
+    status_code=200,
+    summary="Unsubscribe a recipient from a list",
+    operation_class=example_of(
+        request=CHANGE, response_body=msgspec.structs.replace(SUBSCRIBED, subscribed=False)
+    ),
+)
+async def unsubscribe(
+    audience_id: FromPath[str],
+    data: JSONBody[SubscriptionChange],
+    subscriptions: Store,
+    request: AuthenticatedRequest,
+) -> Subscription:
+    """Removes the recipient from the list, and stores their opt-out from the category.
+
+    For an unknown address, only the opt-out is stored. You can repeat the request. It needs a live key.
+    """
+    refuse_test_key(request.user)
+    return await subscriptions.unsubscribe(checked_audience_id(audience_id), data, actor=request.user.owner)

@@ -1,0 +1,183 @@
+"""Subscribes and unsubscribes. One transaction changes the list and stores the recipient's choice."""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from uuid import UUID
+
+from asyncpg import Record
+
+from tidings.contracts.channels import CHANNELS, channels_with, kind_of
+from tidings.contracts.codes import Channel
+from tidings.contracts.recipients import To, WantedRecipient
+from tidings.contracts.users import Category, Preferences
+from tidings.contracts.users.consent import find_obstacle
+from tidings.contracts.users.subscriptions import Subscription, SubscriptionChange
+from tidings.kit.audit.store import record
+from tidings.kit.errors import FieldFault, invalid_field
+from tidings.kit.postgres.database import Connection, Database
+from tidings.users.addresses import confirmed_in
+from tidings.users.audiences.members import change_list, lock_list, not_a_list
+from tidings.users.audiences.store import AudienceStore
+from tidings.users.categories.store import CategoryStore
+from tidings.users.older_calls.pairs import paired_with
+from tidings.users.opt_outs.opt_ins import opt_in_to
+from tidings.users.opt_outs.rules import Choice
+from tidings.users.people.identities import find_ids, lock_names, release_former_addresses
+from tidings.users.people.store import USER, UserStore, lock_user
+from tidings.users.phone_numbers import PhoneNumbers
+from tidings.users.preferences.store import PreferencesStore
+from tidings.users.recipients.rules import NamedUser, read_recipient
+from tidings.users.recipients.store import NotStored, RecipientStore
+from tidings.users.validation import refuse
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class SubscriptionStore:
+    """Changes subscriptions.
+
+    Both changes raise `NotFound` for an unknown list or id, `Gone` for the id of an erased user, `Conflict`
+    for an audience with a filter, and `Unprocessable` for an invalid recipient or category.
+    """
+
+    database: Database
+    people: UserStore
+    recipients: RecipientStore
+    preferences: PreferencesStore
+    audiences: AudienceStore
+    categories: CategoryStore
+    phones: PhoneNumbers
+
+    async def subscribe(
+        self, audience_id: str, change: SubscriptionChange, usual_sender: str, *, actor: str
+    ) -> Subscription:
+        """Store the recipient, add them to the list, and turn the category on."""
+        known = await self.categories.all()
+        category = await self._choose_category(audience_id, change, known)
+        named = await self._read_recipient(change.to, actor)
+        channel = change.channel or _default_channel(named)
+        user_id = named if isinstance(named, UUID) else await self._store_recipient(named)
+
+        def choices_for(held: Preferences) -> list[Choice]:
+            return opt_in_to([category.id], channel, held, known.values(), usual_sender)
+
+        async with self.database.transaction(by_key=True) as connection:
+            row = await lock_user(connection, user_id)
+            if not category.required:
+                address = _own_address(row, channel)
+                await self.preferences.choose_locked(
+                    connection, row, choices_for, actor=actor, address=address
+                )
+            await _change_members(connection, audience_id, actor, add=[row["id"]])
+        contact = await self.preferences.read_contact(row["id"])
+        return Subscription(
+            user_id=contact.user_id,
+            audience=audience_id,
+            category=category.id,
+            channel=channel,
+            subscribed=True,
+            obstacle=find_obstacle(contact, category, channel, category.sender or usual_sender),
+        )
+
+    async def unsubscribe(self, audience_id: str, change: SubscriptionChange, *, actor: str) -> Subscription:
+        """Remove the recipient from the list, and store the opt-out. An unknown address becomes no user."""
+        category = await self._choose_category(audience_id, change, await self.categories.all())
+        named = await self._read_recipient(change.to, actor)
+        channel = change.channel or _default_channel(named)
+        refused = [] if category.required else [Choice(channel=channel, category=category.id)]
+        user_id, address = (
+            (named, None) if isinstance(named, UUID) else await self._find_recipient(named, channel)
+        )
+        if user_id:
+            async with self.database.transaction(by_key=True) as connection:
+                row = await lock_user(connection, user_id)
+                user_id = row["id"]
+                await self.preferences.choose_locked(
+                    connection, row, lambda _: refused, actor=actor, address=address
+                )
+                members = [row["id"], *await paired_with(connection, row["id"])]
+                await _change_members(connection, audience_id, actor, remove=members)
+        elif address:
+            await self.preferences.refuse_at(address, refused, subject=audience_id, actor=actor)
+        return Subscription(
+            user_id=user_id, audience=audience_id, category=category.id, channel=channel, subscribed=False
+        )
+
+    async def _choose_category(
+        self, audience_id: str, change: SubscriptionChange, known: Mapping[str, Category]
+    ) -> Category:
+        audience = await self.audiences.read(audience_id)
+        if audience.filter is not None:
+            raise not_a_list(audience_id)
+        category_id = change.category or audience.category
+        if not isinstance(category_id, str):
+            message = f"The list {audience_id} has no `category`. Name one here, or store one with the list"
+            raise invalid_field("$.category", message)
+        if category_id not in known:
+            message = f"There is no category {category_id}. Add it with PUT /v1/categories/{category_id}"
+            raise invalid_field("$.category", message)
+        return known[category_id]
+
+    async def _read_recipient(self, to: To, actor: str) -> NamedUser | UUID:
+        if isinstance(to, str) and not kind_of(to):
+            return await self.people.id_of(to)
+        named, faults = read_recipient(WantedRecipient(to=to, actor=actor), self.phones)
+        _refuse_recipient(faults)
+        return named
+
+    async def _store_recipient(self, named: NamedUser) -> UUID:
+        if named.person.external_id is None:
+            # The subscriber wants messages at this address, and not at the new one of its former account.
+            async with self.database.transaction() as connection:
+                await lock_names(connection, named.person.addresses.values())
+                await release_former_addresses(connection, named.person.addresses.values())
+        try:
+            found, _ = await self.recipients.find([named])
+        except NotStored as error:
+            raise invalid_field("$.to.attributes", error.fault.message) from error
+        refused = await self.recipients.add_destinations([named], found)
+        _refuse_recipient(refused.get(named.key, []))
+        return USER.found(found[named.key], named.person.external_id)
+
+    async def _find_recipient(self, named: NamedUser, channel: Channel) -> tuple[UUID | None, str | None]:
+        """The user who is meant, and the address that opts out. At least one of them is set."""
+        person = named.person
+        address = CHANNELS[channel].address_of(person) or person.address
+        async with self.database.connection(by_key=True) as connection:
+            found = await find_ids(connection, [person], [named.device])
+        if not found:
+            return None, USER.found(address, person.external_id or "with this device")
+        user_id, _ = found[0]
+        # An address beside an external id may be unconfirmed.
+        return user_id, None if person.external_id else address
+
+
+async def _change_members(
+    connection: Connection,
+    audience_id: str,
+    actor: str,
+    *,
+    add: Collection[UUID] = (),
+    remove: Collection[UUID] = (),
+) -> None:
+    number = await lock_list(connection, audience_id)
+    added, removed = await change_list(connection, number, add=add, remove=remove)
+    if added or removed:
+        await record(
+            connection, actor, "audience_members.changed", audience_id, {"added": added, "removed": removed}
+        )
+
+
+def _default_channel(named: NamedUser | UUID) -> Channel:
+    """The channel of the first address that a request names, or else email."""
+    kinds = [] if isinstance(named, UUID) else list(named.person.addresses)
+    return channels_with(kinds[0])[0] if kinds else Channel.EMAIL
+
+
+def _own_address(row: Record, channel: Channel) -> str | None:
+    """A user's address on a channel, unless it is unconfirmed."""
+    kind = CHANNELS[channel].single_kind
+    return row[kind.name] if kind and confirmed_in(dict(row)).get(kind.name, True) else None
+
+
+def _refuse_recipient(faults: Sequence[FieldFault]) -> None:
+    refuse([FieldFault(field=f"$.to{one.field.removeprefix('$')}", message=one.message) for one in faults])
