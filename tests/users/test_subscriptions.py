@@ -1,0 +1,165 @@
+"""Subscribing and unsubscribing are one call each, and count as the recipient's choice."""
+
+import asyncio
+import json
+from uuid import uuid4
+
+import pytest
+
+from support.servers import SERVICE_SECRET
+from tidings.kit.security.auth import ServiceTokens
+from users.conftest import fresh_phone
+from users.obstacles import choose, identify, obstacles_of, suppress
+from users.test_opt_outs import new_address
+
+OFF = "category_switched_off"
+
+
+@pytest.fixture(scope="module", autouse=True)
+async def _lists(users):
+    for path, body in {
+        "/categories/tips": {"name": "Tips"},
+        "/audiences/weekly": {"name": "Weekly", "category": "marketing"},
+        "/audiences/tips": {"name": "Tips", "category": "tips"},
+        "/audiences/plain": {"name": "Plain"},
+    }.items():
+        (await users.put(path, json=body)).raise_for_status()
+
+
+async def change(users, action, to, audience="weekly", **fields):
+    response = await users.post(f"/audiences/{audience}/{action}", json={"to": to, **fields})
+    assert response.status_code == 200, response.text
+    return response.json()
+
+
+async def lists_of(users, user_id):
+    return (await users.get(f"/users/{user_id}/export")).json()["audiences"]
+
+
+async def test_guest_subscribes_again(users):
+    """Each call can be repeated, and leaves a list with another category alone."""
+    address = new_address()
+    guest = (await change(users, "subscribe", address, "tips"))["user_id"]
+    same = {
+        "user_id": guest,
+        "audience": "weekly",
+        "category": "marketing",
+        "channel": "email",
+        "obstacle": None,
+    }
+    for subscribes in (True, True, False, False, True):
+        result = await change(users, "subscribe" if subscribes else "unsubscribe", address.upper())
+        assert result == same | {"subscribed": subscribes}
+        assert await obstacles_of(users, guest) == ({} if subscribes else {"marketing": OFF})
+        assert await lists_of(users, guest) == (["tips", "weekly"] if subscribes else ["tips"])
+
+
+@pytest.mark.parametrize("stop", ["channel", "sender", "suppression", "caller"])
+async def test_other_categories_stay_off(users, add_user, stop):
+    """They also do for another user of the address. A caller's switch does not become an opt-out."""
+    address = new_address()
+    ada = await add_user(email=address)
+    twin = await add_user(email=address)
+    if stop == "suppression":
+        await suppress(users, address, "unsubscribe")
+    elif stop == "sender":
+        await choose(users, twin, categories={"sender:default": {"email": False}})
+    elif stop == "channel":
+        await choose(users, twin, email=False)
+    else:
+        await choose(users, ada, by="caller", email=False)
+
+    results = await asyncio.gather(*(change(users, "subscribe", ada, one) for one in ("weekly", "tips")))
+
+    assert [one["obstacle"] for one in results] == [None, None]
+    assert await obstacles_of(users, ada) == {"general": OFF}
+    assert await obstacles_of(users, twin) == ({} if stop == "caller" else {"general": OFF})
+
+
+async def test_other_categories_stay_off_at_a_former_address(users, add_user):
+    old = new_address()
+    ada = await add_user(email=old)
+    await choose(users, ada, email=False)
+    await users.patch(f"/users/{ada}", json={"email": new_address()})
+    await change(users, "subscribe", ada)
+    assert await obstacles_of(users, await add_user(email=old)) == {"general": OFF, "tips": OFF}
+
+
+async def test_complaint_remains_an_obstacle(users):
+    address = new_address()
+    await suppress(users, address, "complaint")
+    response = await users.post("/audiences/weekly/subscribe", json={"to": address})
+    assert response.json()["obstacle"]["reason"] == "complaint"
+    assert [one["field"] for one in json.loads(response.headers["Tidings-Warning"])] == ["$.to"]
+
+
+async def test_phone_number_subscribes_to_text_messages(users):
+    phone = fresh_phone()
+    assert (await change(users, "subscribe", phone))["channel"] == "sms"
+    assert (await change(users, "subscribe", phone, channel="email"))["obstacle"]["reason"] == "no_address"
+
+
+async def test_unknown_address_only_leaves_its_opt_out(users, add_user):
+    address = new_address()
+    assert (await change(users, "unsubscribe", address))["user_id"] is None
+    assert (await users.get("/users", params={"email": address})).json()["users"] == []
+    assert await obstacles_of(users, await add_user(email=address)) == {"marketing": OFF}
+
+
+async def test_former_address_unsubscribes_the_account_and_subscribes_a_guest(users):
+    name = uuid4().hex
+    old = new_address()
+    ada = await identify(users, name, email=old, confirmed=True)
+    await change(users, "subscribe", name)
+    await identify(users, name, email=new_address(), confirmed=True)
+    assert (await change(users, "unsubscribe", old))["user_id"] == ada
+
+    guest = (await change(users, "subscribe", old))["user_id"]
+
+    assert [await lists_of(users, one) for one in (ada, guest)] == [[], ["weekly"]]
+    assert [await obstacles_of(users, one) for one in (ada, guest)] == [{"marketing": OFF}, {}]
+
+
+async def test_unconfirmed_account_subscribes_only_itself(users):
+    name = uuid4().hex
+    address = new_address()
+    guest = (await change(users, "subscribe", address))["user_id"]
+    await identify(users, name, email=address)
+    await change(users, "unsubscribe", {"external_id": name, "email": address})
+    assert (await obstacles_of(users, guest), await lists_of(users, guest)) == ({}, ["weekly"])
+    await suppress(users, address, "unsubscribe")
+    assert (await change(users, "subscribe", name))["obstacle"]["reason"] == "unsubscribe"
+
+
+@pytest.mark.parametrize("action", ["subscribe", "unsubscribe"])
+@pytest.mark.parametrize(
+    ("audience", "fields", "code"),
+    [
+        ("missing", {}, "unknown_audience"),
+        ("everyone", {}, "audience_has_filter"),
+        ("plain", {}, "invalid_request"),
+        ("weekly", {"category": "missing"}, "invalid_request"),
+        ("weekly", {"to": "ada@"}, "invalid_request"),
+        ("weekly", {"to": {}}, "invalid_request"),
+        ("weekly", {"to": "missing"}, "unknown_user"),
+        ("weekly", {"to": {"external_id": "missing"}}, "unknown_user"),
+    ],
+)
+async def test_rejected_change_stores_no_user(users, action, audience, fields, code):
+    address = new_address()
+    response = await users.post(f"/audiences/{audience}/{action}", json={"to": address, **fields})
+    assert response.json()["code"] == code
+    assert (await users.get("/users", params={"email": address})).json()["users"] == []
+
+
+@pytest.mark.parametrize("action", ["subscribe", "unsubscribe"])
+async def test_subscriptions_need_a_live_key(users, action):
+    token = ServiceTokens("gateway", SERVICE_SECRET).sign(
+        "users", ["users:write"], on_behalf_of="key", sandbox=True
+    )
+    response = await users.post(
+        f"/audiences/weekly/{action}",
+        json={"to": new_address()},
+        headers={"Authorization": f"Bearer {token}"},
+    )
+    assert response.json()["code"] == "live_key_required"
