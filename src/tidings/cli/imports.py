@@ -32,6 +32,7 @@ _OPTIONS = {
     r"\?sheet=": "--sheet",
     r"Content-Type: text/csv; charset=": "--encoding ",
     r"text/csv; charset=": "--encoding ",
+    r"add column=(.+?=(?:confirmed|attribute))": r"add --column '\1'",
     r"date_order=": "--date-order ",
     r"decimal_mark=": "--decimal-mark ",
     r"phone_country=": "--phone-country ",
@@ -49,6 +50,12 @@ def users() -> None:
 @click.argument("file", type=click.File("rb"))
 @click.option("--dry-run", is_flag=True, help="Show how each column is read, and store nothing.")
 @click.option("--audience", metavar="ID", help="Add the users to this list. A missing list is created.")
+@click.option(
+    "--confirmed/--unconfirmed",
+    default=None,
+    help="Whether the accounts have confirmed their addresses, if the file has no column `confirmed`. "
+    "Confirming an address merges its guest into the account.",
+)
 @click.option(
     "--column",
     "corrections",

@@ -28,6 +28,9 @@ _ADJUSTED: Mapping[str, tuple[str, str]] = {
     Adjustment.CHANGED_ADDRESSES: ("contact detail", "replaced"),
     Adjustment.CHANGED_DETAILS: ("line", "with another name, locale or time zone for an account"),
     Adjustment.FORMER_ADDRESSES: ("new user", "at a former address of an account"),
+    Adjustment.ERASED_ADDRESSES: ("new user", "at the address of an erased user"),
+    Adjustment.KEPT_DETAILS: ("line", "with details that the account does not take"),
+    Adjustment.UNMERGED_GUESTS: ("guest", "not merged into the account with their address"),
     Adjustment.SKIPPED_LINES: ("line", "above the header"),
     Adjustment.JOINED_LINES: ("line", "read as part of a quoted cell"),
     Adjustment.UNIDENTIFIED_LINES: ("line", "without an id or an address"),
@@ -80,6 +83,7 @@ class TableOptions(TypedDict, total=False):
     """How to read a CSV or .xlsx file. `columns` corrects columns, by their name or `#` and their number."""
 
     audience: str | None
+    confirmed: bool | None
     other_columns: Literal["refuse", "attributes", "ignore"] | None
     columns: Mapping[str, str]
     sheet: str | None
@@ -119,6 +123,7 @@ async def follow_table(
     asked: dict[str, Any] = {
         name: one for name, one in options.items() if one and name not in {"columns", "encoding"}
     }
+    asked["confirmed"] = options.get("confirmed")  # false is not the default
     columns = [f"{name}={meaning}" for name, meaning in options.get("columns", {}).items()]
     params = {**query(**asked), "column": columns}
     headers = _media_type(content, options.get("encoding"))

@@ -70,7 +70,12 @@ class PeopleClient(HttpClient):
         )
 
     async def import_many(
-        self, people: Iterable[NewUser], *, audience: str | None = None, dry_run: bool = False
+        self,
+        people: Iterable[NewUser],
+        *,
+        audience: str | None = None,
+        confirmed: bool | None = None,
+        dry_run: bool = False,
     ) -> Imported:
         """Create or update any number of users, and add them to an `audience` if you name one.
 
@@ -78,7 +83,7 @@ class PeopleClient(HttpClient):
         change. The result lists each user that was rejected, with the reason. You can repeat the import: if
         there is no response, or only a part of one, some users may be stored. A `dry_run` stores nothing.
         """
-        params = query(audience=audience, dry_run=dry_run or None)
+        params = query(audience=audience, confirmed=confirmed, dry_run=dry_run or None)
         return await import_each(self._http, f"{PATH}/import", people, params)
 
     async def import_file(self, content: bytes, **options: Unpack[TableOptions]) -> Imported:

@@ -16,6 +16,7 @@ _FIELDS: Final = {
     "first name": "First name",
     "last name": "Last name",
     "external_id": "External ID",
+    "confirmed": "Address is confirmed",
     "locale": "Language",
     "time_zone": "Time zone",
 }
@@ -42,6 +43,8 @@ _ADVICE: Final = {
     r"([Rr])ename it to attributes\.\S+": r"\1ead it as an attribute",
     r"([Rr])ename it to": r"\1ead it as",
     r"The file has no header.*": "No column has a known name. Choose what they contain under “Read as”",
+    r"add column=.+?=confirmed": "read it as “Address is confirmed”",
+    r"add column=.+?=attribute": "read it as an attribute",
     r"Remove one of them": "Choose “Do not import” for one of them",
     r"give its encoding: .*1252": "choose its encoding",
     r"([Ii])mport it with date_order=.*": "Choose the order under “Dates”",

@@ -90,6 +90,13 @@ FirstRows = Annotated[
     int | None,
     QueryParameter(ge=1, description="A lower limit for the rows, to try the beginning of a large file"),
 ]
+Confirmed = Annotated[
+    bool | None,
+    QueryParameter(
+        description="Whether the accounts in the file have confirmed their addresses. A column or key "
+        "`confirmed` takes precedence. Confirming an address merges its guest into the account"
+    ),
+]
 Rejected = Annotated[
     bool, QueryParameter(description="Return the cells of the rejected rows of a table, as `rejected`")
 ]
@@ -120,6 +127,7 @@ async def import_users(
     phone_numbers: NamedDependency[PhoneNumbers],
     other_columns: Others = OtherColumns.REFUSE,
     audience: List = None,
+    confirmed: Confirmed = None,
     dry_run: DryRunFlag = False,
     sheet: Sheet = None,
     date_order: Order = None,
@@ -151,7 +159,7 @@ async def import_users(
         await import_store.check_audience(audience)
     phones = _phones(phone_country or phone_numbers.country)
     corrections = read_corrections(column or ())
-    options = Options(phones, other_columns, date_order, decimal_mark, corrections)
+    options = Options(phones, other_columns, date_order, decimal_mark, corrections, confirmed)
     rows = (read_ndjson if request.content_type[0] == NDJSON else read_csv)(lines, options, report)
     store = (
         partial(import_store.dry_run, overlaps=Overlaps(), forecast=ImportForecast())

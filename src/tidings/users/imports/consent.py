@@ -145,6 +145,12 @@ def is_ticked(cell: str) -> bool | None:
     return None if meaning is _Meaning.NOTHING else meaning is _Meaning.YES
 
 
+def read_yes_or_no(cell: str) -> bool | None:
+    """Whether a cell has a yes, a tick or a date. A cell without a value says no; None for other cells."""
+    meaning = _meaning_of(cell)
+    return meaning is _Meaning.YES if meaning in {_Meaning.YES, _Meaning.NO, _Meaning.NOTHING} else None
+
+
 def part_of(field: str) -> ColumnPart:
     """The meaning of a consent column, on any channel."""
     return ColumnPart(field.removeprefix(TEXTS).removeprefix(EVERYTHING))

@@ -18,6 +18,7 @@ from tidings.kit.http.spellings import normalize_input
 from tidings.users.addresses import FIELDS
 from tidings.users.imports.batches import MAX_WARNINGS, Report, note
 from tidings.users.imports.columns import IDENTIFYING, OtherColumns, name_warning
+from tidings.users.imports.confirmations import CONFIRMED, UNREAD_KEY, read_confirmation
 from tidings.users.imports.consent import Consent, cell_warning, clear_consent_in, consent_in, count_reasons
 from tidings.users.imports.headers import Corrections, find_header
 from tidings.users.imports.languages import language_tag
@@ -88,6 +89,8 @@ class Options:
     date_order: DateOrder | None = None
     decimal_mark: DecimalMark | None = None
     corrections: Corrections = field(default_factory=dict)
+    confirmed: bool | None = None
+    """Whether addresses are confirmed, for lines that do not say so themselves."""
 
 
 def read_ndjson(lines: AsyncIterator[Line], options: Options, report: Report) -> AsyncIterator[Row]:
@@ -108,7 +111,9 @@ async def read_csv(lines: AsyncIterator[Line], options: Options, report: Report)
     Raises:
         UnreadableImport: the header or the encoding is unknown.
     """
-    header, lines = await find_header(lines, options.others, options.corrections)
+    header, lines = await find_header(
+        lines, options.others, options.corrections, confirms_all=bool(options.confirmed)
+    )
     if header:
         table = Table(header, report, options.date_order, options.decimal_mark)
         row_of = partial(_of_cells, options=options, table=table)
@@ -130,8 +135,11 @@ def _at_fault(line: int, faults: Sequence[FieldFault]) -> Row:
 def _of_object(line: int, given: object, *, options: Options, report: Report, warned: set[str]) -> Row:
     if isinstance(given, dict) and type(given.get("external_id")) is int:
         given["external_id"] = str(given["external_id"])
-    if not isinstance(given, dict) or options.others is OtherColumns.REFUSE:
+    if not isinstance(given, dict):
         return _row(line, given, phones=options.phones)
+    if options.others is OtherColumns.REFUSE:
+        stated = str(given.pop(CONFIRMED)) if CONFIRMED in given else None
+        return _with_confirmation(_row(line, given, phones=options.phones), stated, options)
     others = {key: given.pop(key) for key in list(given) if plain(key) not in _FIELDS}
     choices = [
         (str(name), "" if value is None else str(value))
@@ -144,10 +152,12 @@ def _of_object(line: int, given: object, *, options: Options, report: Report, wa
     if unclear := next((key for key in others if field_of(key) is None and may_refuse(key)), None):
         message = f"{unclear!r} may contain an opt-out. {about_consent(unclear)}"
         row = _at_fault(line, [FieldFault(field="$", message=message)])
+    elif options.confirmed and CONFIRMED in others:
+        row = _at_fault(line, [FieldFault(field=f"$.{CONFIRMED}", message=UNREAD_KEY)])
     else:
         try:
             consent = consent_in(choices, has_phone=bool(given.get("phone")))
-            row = _row(line, given, consent, phones=options.phones)
+            row = _with_confirmation(_row(line, given, consent, phones=options.phones), None, options)
         except msgspec.ValidationError as error:
             row = _at_fault(line, [shape_fault(error)])
         except ValueError as error:
@@ -156,6 +166,17 @@ def _of_object(line: int, given: object, *, options: Options, report: Report, wa
     row = _with_opt_out(row, [*texts, *choices], phones=options.phones) if row.faults else row
     count_reasons(report, row, [str(one) for key, one in others.items() if one and is_reason(key)])
     return row
+
+
+def _with_confirmation(row: Row, cell: str | None, options: Options) -> Row:
+    """The row with `confirmed`, from its `cell` or from the option for the whole file."""
+    try:
+        confirmed = options.confirmed if cell is None else read_confirmation(cell)
+    except ValueError as error:
+        return _at_fault(row.line, [*row.faults, FieldFault(field=f"$.{CONFIRMED}", message=str(error))])
+    if confirmed is None or row.person is None or row.person.external_id is None:
+        return row
+    return replace(row, person=msgspec.structs.replace(row.person, confirmed=confirmed))
 
 
 def _with_opt_out(row: Row, cells: list[tuple[str, str]], *, phones: ImportedPhones) -> Row:
@@ -184,18 +205,20 @@ def kept_note(line: int, owner: Mapping[str, str]) -> ImportFault:
 
 
 def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, warned: set[str]) -> None:
-    """Warn once about each unknown key whose name or value looks like consent."""
+    """Warn once about each unknown key whose name or value looks like consent or a confirmation."""
     for key, value in others.items():
         if key in warned or len(warned) >= MAX_WARNINGS or field_of(key):
             continue
-        if warning := name_warning(key) or cell_warning(key, value if isinstance(value, str) else ""):
+        warning = name_warning(key) or cell_warning(key, value if isinstance(value, str) else "")
+        if warning or key == CONFIRMED:
             warned.add(key)
-            report.warnings.append(ImportFault(line=line, field="$", message=warning))
+            report.warnings.append(ImportFault(line=line, field="$", message=warning or UNREAD_KEY))
 
 
 def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, table: Table) -> Row:
     keeps_others = options.others is not OtherColumns.REFUSE
     given = {name: cell for name, cell in cells if name not in CONSENT}
+    stated = given.pop(CONFIRMED, "") if CONFIRMED in table.header.fields else None
     faults = _id_faults(given["external_id"]) if "external_id" in given else []
     if "name" in given and is_always_nothing(given["name"]) and not faults:
         table.warn(
@@ -223,6 +246,7 @@ def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, tabl
         notes += _drop_unknown_details(line, given, options.phones)
     texts = {name.removeprefix(ATTRIBUTE): cell for name, cell in given.items() if name.startswith(ATTRIBUTE)}
     row = _row(line, _fields(given), consent, phones=options.phones, needs_phone=not keeps_others)
+    row = _with_confirmation(row, stated, options)
     if row.person is None:
         return row
     if row.person.external_id is None and not row.person.addresses:

@@ -19,9 +19,11 @@ from tidings.users.imports.columns import (
     best_split,
     first_header,
     is_contact,
+    refuse_twice,
     suggestions,
     with_fields,
 )
+from tidings.users.imports.confirmations import CONFIRMED, describe_unread_column, find_confirming_column
 from tidings.users.imports.lines import Line, UnreadableImport, chained
 from tidings.users.imports.names import CONSENT, attribute_named, field_of, is_added
 from tidings.users.imports.surveys import LONGEST_EXAMPLE, MAX_EXAMPLES
@@ -45,7 +47,7 @@ def read_corrections(written: Sequence[str]) -> Corrections:
     corrections = {}
     for one in written:
         column, _, meaning = (part.strip() for part in one.rpartition("="))
-        if not column or not (meaning in {AS_ATTRIBUTE, AS_NOTHING} or field_of(meaning)):
+        if not column or not (meaning in {AS_ATTRIBUTE, AS_NOTHING, CONFIRMED} or field_of(meaning)):
             message = (
                 f"{one[:100]!r} does not say how to read a column. Write its name, =, and then "
                 f"{AS_NOTHING}, {AS_ATTRIBUTE} or the name of a known column, such as Number=external_id"
@@ -56,21 +58,36 @@ def read_corrections(written: Sequence[str]) -> Corrections:
 
 
 async def find_header(
-    lines: Lines, others: OtherColumns, corrections: Corrections
+    lines: Lines, others: OtherColumns, corrections: Corrections, *, confirms_all: bool
 ) -> tuple[ColumnNames | None, Lines]:
     """The header with the field of each column, and the lines below it. An empty file has no header.
 
     Raises:
-        UnreadableImport: there is no header, or it has an unknown column or the same one twice.
+        UnreadableImport: there is no header, or it has an unknown column or the same one twice. Or the
+            caller `confirms_all` addresses, and a column that is not read may contradict that.
     """
     header, below = await _located(lines, guess=bool(corrections))
     if header is None:
         return None, below
-    names = _corrected(header, corrections, others)
+    meant = _meanings_by_index(header, corrections)
+    names = _corrected(header, meant, others)
+    confirming = [place for place, meaning in meant.items() if meaning == CONFIRMED]
+    warnings = []
+    if not confirming and (found := find_confirming_column([name or "" for name in names])) is not None:
+        if others is OtherColumns.REFUSE:
+            confirming.append(found)
+        elif confirms_all:
+            raise UnreadableImport(header.line, describe_unread_column(header.cells[found]))
+        else:
+            warnings.append(describe_unread_column(header.cells[found]))
+    names = [None if place in confirming else name for place, name in enumerate(names)]
     read = with_fields(replace(header, cells=[name or "" for name in names]), others)
     fields = [IGNORED if name is None else field for name, field in zip(names, read.fields, strict=True)]
+    for place in confirming:
+        fields[place] = CONFIRMED
+        refuse_twice(header.line, header.cells, fields)
     read = replace(read, cells=header.cells, fields=fields)
-    return replace(read, warnings=[*read.warnings, *_doubts(read, corrections)]), below
+    return replace(read, warnings=[*read.warnings, *warnings, *_doubts(read, corrections)]), below
 
 
 def _doubts(header: ColumnNames, corrections: Corrections) -> Iterator[str]:
@@ -131,8 +148,7 @@ def _guessed(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
     return ColumnNames(numbered, [], separator, lines[row].number, above=lines[:row]), row
 
 
-def _corrected(header: ColumnNames, corrections: Corrections, others: OtherColumns) -> list[str | None]:
-    """The name under which each column is read; None if it is left out."""
+def _meanings_by_index(header: ColumnNames, corrections: Corrections) -> dict[int, str]:
     meant: dict[int, str] = {}
     for column, meaning in corrections.items():
         places = [
@@ -143,6 +159,11 @@ def _corrected(header: ColumnNames, corrections: Corrections, others: OtherColum
         if not places:
             raise UnreadableImport(header.line, f"The file has no column {column[:100]!r}")
         meant |= dict.fromkeys(places, meaning)
+    return meant
+
+
+def _corrected(header: ColumnNames, meant: Mapping[int, str], others: OtherColumns) -> list[str | None]:
+    """The name under which each column is read; None if it is left out."""
     # A corrected column takes its field from the one that would have had it.
     taken = {field for field in map(field_of, meant.values()) if field and field not in CONSENT}
     displaced = AS_NOTHING if others is OtherColumns.IGNORE else AS_ATTRIBUTE
