@@ -144,7 +144,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     suppressions,
                     devices,
                     AuditLog(database),
-                    ImportStore(database, forget, opt_outs, suppressions),
+                    ImportStore(database, forget, opt_outs, suppressions, confirmer),
                     ContactFinder(contact_cache, contacts),
                     recipients,
                     SubscriptionStore(

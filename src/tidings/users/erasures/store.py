@@ -14,6 +14,7 @@ from tidings.kit.errors import Conflict
 from tidings.kit.ids import uuid_of
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import TEXT_FIELDS
+from tidings.users.erased_addresses import remember_erased_addresses
 from tidings.users.erasures import pending_store
 from tidings.users.erasures.address_store import (
     AddressUse,
@@ -186,6 +187,7 @@ class Eraser:
         for one in (*user_ids, *merged_ids):
             await remove_from_filters(connection, one)
             await record(connection, actor, "user.erased", str(one))
+        await remember_erased_addresses(connection, user_ids, self.opt_outs.keys)
         for one in user_ids:
             await self.opt_outs.outlive(connection, one)
             await end_placeholders(connection, [one])

@@ -164,7 +164,7 @@ async def import_users(
     store = (
         partial(import_store.dry_run, overlaps=Overlaps(), forecast=ImportForecast())
         if dry_run
-        else partial(import_store.store, overlaps=Overlaps(), actor=request.user.owner, audience=audience)
+        else partial(import_store.store, overlaps=Overlaps(), caller=request.user, audience=audience)
     )
     return await stream_events(upload, import_rows(rows, store, report, dry_run=dry_run))
 

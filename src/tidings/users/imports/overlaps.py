@@ -3,6 +3,7 @@
 For a dry run, this also counts the users that an import would create.
 """
 
+import dataclasses
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 from uuid import UUID
@@ -13,19 +14,31 @@ from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.users.erased_addresses import find_erased_addresses
 from tidings.users.imports.batches import note
 from tidings.users.imports.formats import Row
+from tidings.users.imports.gaps import (
+    only_fills_gaps,
+    read_stored_users,
+    warn_of_kept_details,
+    without_former_addresses,
+)
+from tidings.users.people.confirmations import GuestMatch
+from tidings.users.people.identities import find_ids
+from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, outgrows_limit
 from tidings.users.recipients.rules import key_of
 
 # `limit` keeps the other conditions out of the look-up, so that only the index of former addresses fits.
 # While that index is being built after an upgrade, each line would read the whole table, so none is checked.
 _FORMER_OWNERS = """
     select line, string_agg(quote_literal(external_id), ' or ' order by external_id)
-    from unnest($1::int[], $2::text[], $3::text[]) as given (line, email, phone), lateral (
+    from unnest($1::int[], $2::text[], $3::text[], $4::uuid[])
+        as given (line, email, phone, user_id), lateral (
         select * from users where former_addresses && array[lower(given.email), given.phone] limit 10
     ) as users
     where external_id is not null and (lower(users.email) = lower(given.email)) is not true
         and (given.email is not null or users.phone is distinct from given.phone)
+        and users.id is distinct from given.user_id
         and (select indisvalid from pg_index where indexrelid = to_regclass('users_by_former_address'))
     group by line order by line
 """
@@ -35,7 +48,15 @@ _MISSED = (
 )
 _SECOND_USER = (
     "This line adds a user with a former address of the user {}, whose opt-outs do not apply to it. If it "
-    "is the same person, name that external_id instead of the address, and erase the added user"
+    "is the same person, merge the added user into that one"
+)
+_ERASED = (
+    "This line adds a user at the address of an erased user. If the file is older than the erasure, erase "
+    "the user again"
+)
+_UNMERGED = (
+    "The guest {} has an address of this account, but is not merged ({}). If it is the same person, merge "
+    "the guest into the account"
 )
 _REPLACED = """
     select line, external_id, concat_ws(' and the ',
@@ -70,8 +91,11 @@ class Overlaps:
             return
         addresses = [hash((kind.name, kind.key(one))) for kind, one in person.addresses.items()]
         address = next(iter(addresses), None)
+        if person.confirmed is False:
+            addresses = []  # other lines with these addresses mean a guest
         earlier = self._earlier.get(hash(key))
-        if earlier is None and address and (same := self._earlier.get(address)) and not same.has_id:
+        may_take_over = earlier is None and not isinstance(person.confirmed, bool)
+        if may_take_over and address and (same := self._earlier.get(address)) and not same.has_id:
             earlier = same
         has_id = person.external_id is not None or bool(earlier and earlier.has_id)
         this = _Earlier(line, has_id, address or (earlier.address if earlier else None))
@@ -79,8 +103,10 @@ class Overlaps:
         if earlier:
             yield _merged(earlier, this, f"$.{key[0]}")
             return
-        for kind, new in person.addresses.items():
-            if stored and stored[kind.name] and kind.key(stored[kind.name]) != kind.key(new):
+        if stored is None or only_fills_gaps(person, stored):
+            return
+        for kind, new in without_former_addresses(person, stored).addresses.items():
+            if stored[kind.name] and kind.key(stored[kind.name]) != kind.key(new):
                 message = f"{new} replaces the stored {kind.noun} of this user. Their opt-outs apply to both"
                 yield note(Adjustment.CHANGED_ADDRESSES, line, message, f"$.{kind.name}")
 
@@ -99,13 +125,73 @@ def _merged(earlier: _Earlier, this: _Earlier, path: str) -> ImportFault:
     return note(Adjustment.MERGED_LINES, this.line, message, path)
 
 
+async def compare_with_stored(
+    connection: Connection, rows: Sequence[Row], overlaps: Overlaps, keys: Sequence[bytes]
+) -> tuple[list[Row], list[ImportFault]]:
+    """The rows, less attributes beyond the limit, and the warnings. `keys` are those of `OptOuts`."""
+    named = [(row.line, row.person) for row in rows if row.person]
+    found = await find_ids(connection, [person for _, person in named])
+    ids = {named[place][0]: user_id for place, (user_id, _) in found.items()}
+    users = await read_stored_users(connection, ids.values())
+    people = {row.line: row.person for row in rows if row.person and not row.faults}
+    stored = {line: users[ids[line]] for line in people if ids.get(line) in users}
+    replacing = {line: ids[line] for line, user in stored.items() if not only_fills_gaps(people[line], user)}
+    notes = [one for line, person in people.items() for one in overlaps.notes(line, person, stored.get(line))]
+    notes += await at_former_addresses(connection, rows, ids)
+    notes += await replaced_details(connection, people, replacing)
+    new = {line: person for line, person in people.items() if line not in stored}
+    notes += await _warn_of_erased_addresses(connection, new, keys)
+    fitted = {row.line: row for row in rows}
+    for line, user in stored.items():
+        notes += warn_of_kept_details(line, people[line], fitted[line].readings, user)
+        if line not in replacing:
+            continue
+        if outgrows_limit(user["attributes"], changed := user["attributes"] | people[line].attributes):
+            person = replace(people[line], attributes={})
+            fitted[line] = dataclasses.replace(fitted[line], person=person, readings={})
+            message = f"The line is accepted without its attributes. {TOO_MANY_ATTRIBUTES.message}"
+            notes.append(note(Adjustment.DROPPED_CELLS, line, message, TOO_MANY_ATTRIBUTES.field))
+        else:
+            user["attributes"] = changed
+    return list(fitted.values()), notes
+
+
+async def _warn_of_erased_addresses(
+    connection: Connection, new: Mapping[int, NewUser], keys: Sequence[bytes]
+) -> list[ImportFault]:
+    addresses = {one: (line, kind) for line, person in new.items() for kind, one in person.addresses.items()}
+    erased = await find_erased_addresses(connection, addresses, keys)
+    kinds = dict(addresses[one] for one in addresses if one in erased)
+    return [
+        note(Adjustment.ERASED_ADDRESSES, line, _ERASED, f"$.{kind.name}") for line, kind in kinds.items()
+    ]
+
+
+def warn_of_unmerged_guests(matches: Sequence[GuestMatch], lines: Mapping[UUID, int]) -> list[ImportFault]:
+    """Warnings for guests who stay, unless the line asks for that. `lines` has the line of each account."""
+    return [
+        note(
+            Adjustment.UNMERGED_GUESTS,
+            lines[one.account_id],
+            _UNMERGED.format(one.guest_id, one.reason),
+            "$.confirmed",
+        )
+        for one in matches
+        if one.reason not in {None, "merge_off"}
+    ]
+
+
 async def at_former_addresses(
     connection: Connection, rows: Sequence[Row], ids: Mapping[int, UUID]
 ) -> list[ImportFault]:
     """Warnings for opt-outs and new users at a user's former address, which may have changed hands."""
     refusing = {row.line for row in rows if row.consent.refused}
     people = {row.line: row.person for row in rows if row.person and row.person.external_id is None}
-    given = [(at, one.email, one.phone) for at, one in people.items() if at in refusing or at not in ids]
+    given = [
+        (at, one.email, one.phone, ids.get(at))
+        for at, one in people.items()
+        if at in refusing or at not in ids
+    ]
     if not given:
         return []
     await connection.execute("set local enable_bitmapscan = on")  # the only way to read a GIN index
@@ -146,6 +232,8 @@ class ImportForecast:
     def creates(self, person: NewUser, stored: tuple[UUID, str | None] | None) -> bool:
         """Whether a line adds a user. `stored` is the id and the external id of the user that it finds."""
         addresses = [one.lower() for one in person.addresses.values()]
+        if person.confirmed is False:
+            addresses = []  # other lines with these addresses mean a guest
         if person.external_id is not None:
             known = person.external_id in self._external_ids or self._names(addresses, person, stored)
             self._external_ids.add(person.external_id)
@@ -160,7 +248,7 @@ class ImportForecast:
     def _names(self, addresses: list[str], person: NewUser, stored: tuple[UUID, str | None] | None) -> bool:
         """Whether a line with an external id means a known user. A user gets only one such id."""
         if stored is None or (stored[1] is None and stored[0] in self._named):
-            return self._takes(addresses, person)
+            return self._takes(addresses, person) and not person.confirmed  # a merge leaves a new account
         self._named.add(stored[0])
         return True
 

@@ -34,9 +34,7 @@ _EMPTY: Final[tuple[object, ...]] = (None, "", [], {})
 
 def combine_users(remaining: Row, merged: Row) -> dict[str, Any]:
     """The row of the remaining user after the merge."""
-    gaps = {name: merged[name] for name in TEXT_FIELDS if merged[name] and not remaining[name]}
-    combined = {**remaining, **gaps}
-    combined |= _combine_attributes(combined, merged)
+    combined = combine_details(remaining, merged)
     combined["preferences"] = _combine_preferences(remaining["preferences"], merged["preferences"])
     combined["former_addresses"] = _former_addresses(combined, merged) or None
     combined["confirmations"] = _combine_confirmations(combined, remaining, merged)
@@ -52,6 +50,13 @@ def combine_users(remaining: Row, merged: Row) -> dict[str, Any]:
     if merged["external_id"] is None:
         combined |= _inherit_details(combined, gained)
     return combined
+
+
+def combine_details(remaining: Row, merged: Row) -> dict[str, Any]:
+    """The row of the remaining user, with the fields and attributes that it lacks, and the tags of both."""
+    gaps = {name: merged[name] for name in TEXT_FIELDS if merged[name] and not remaining[name]}
+    combined = {**remaining, **gaps}
+    return combined | _combine_attributes(combined, merged)
 
 
 def discarded_details(combined: Row, merged: Row) -> list[str]:

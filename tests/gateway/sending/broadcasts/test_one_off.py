@@ -1,0 +1,102 @@
+"""Getting a message does not make a subscriber."""
+
+from typing import Any
+from uuid import UUID, uuid4
+
+import pytest
+
+from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster
+from gateway.sending.broadcasts.test_colleagues import bearer, new_key
+from support.world import World
+
+CSV = {"Content-Type": "text/csv"}
+
+
+@pytest.fixture
+async def domain(world: World) -> Audience:
+    """An audience of all users at the domain that is its id."""
+    name = f"{uuid4().hex}.example.com"
+    body = {"name": name, "filter": {"field": "domain", "is": name}}
+    assert (await world.users.http.put(f"/audiences/{name}", json=body)).is_success
+    return Audience(world, name)
+
+
+async def send(caster: Caster, to: object, headers: dict[str, str] | None = None) -> None:
+    body = {"request_id": uuid4().hex, "to": to, "content": NEWS}
+    response = await caster.http.post("/v1/notifications", json=body, headers=headers)
+    assert response.status_code == 202, response.text
+
+
+def warnings_in(body: dict[str, Any], code: str) -> list[str]:
+    return [one["message"] for one in body["warnings"] if one["code"] == code]
+
+
+@pytest.mark.parametrize("skip", [False, True])
+async def test_broadcast_warns_of_one_off_recipients_or_skips_them(caster, domain, skip):
+    await send(caster, {"external_id": domain.id, "email": f"member@{domain.id}"})
+    await send(caster, [f"invitee@{domain.id}", {"email": f"buyer@{domain.id}", "attributes": {"order": 7}}])
+    recipients = 1 if skip else 3
+    plan = (await caster.post(domain, dry_run=True, skip_one_off=skip)).json()
+    broadcast = (await caster.post(domain, skip_one_off=skip)).json()
+    assert (plan["recipients"], plan["one_off"]) == (recipients, 2)
+    assert broadcast.get("skip_one_off") is (skip or None)
+    for body in (plan, broadcast):
+        assert ["2 one-off" in one for one in warnings_in(body, "one_off_recipients")] == ([] if skip else [True])
+    await caster.wait_for(broadcast["id"], complete=True, people=recipients)
+
+
+@pytest.mark.parametrize("call", ["send", "import", "patch", "list", "confirm"])
+async def test_recipient_of_a_test_key_gets_no_live_broadcast_until_a_live_call(caster, domain, call):
+    users = domain.world.users.http
+    address = f"invented@{domain.id}"
+    test_key = bearer((await new_key(caster, scopes=["notifications:write"], mode="test"))["key"])
+    await send(caster, address, test_key)
+    await send(caster, [address], test_key)
+    plan = (await caster.post(domain, dry_run=True)).json()
+    assert (plan["recipients"], plan.get("one_off")) == (0, None)
+    await caster.wait_for(await caster.send(domain), complete=True, people=0)
+    body = {"audience": domain.id, "notification": {"channel": "email", "content": NEWS}}
+    assert (await caster.http.post("/v1/broadcasts/dry-run", json=body, headers=test_key)).json()["recipients"] == 1
+
+    (guest,) = (await users.get("/users", params={"email": address})).json()["users"]
+    match call:
+        case "send":
+            await send(caster, address)
+        case "import":
+            await users.post("/users/import", content=f"email\n{address}", headers=CSV)
+        case "patch":
+            await users.patch(f"/users/{guest['id']}", json={"name": "Ada"})
+        case "list":
+            await users.put(f"/audiences/list-{domain.id}", json={"name": "Readers"})
+            await users.post(f"/audiences/list-{domain.id}/members", json={"add": [guest["id"]]})
+        case "confirm":
+            await users.post("/users/identify", json={"external_id": domain.id, "email": address, "confirmed": True})
+    await send(caster, address, test_key)
+    plan = (await caster.post(domain, dry_run=True)).json()
+    assert (plan["recipients"], plan.get("one_off")) == (1, 1 if call == "send" else None)
+
+
+@pytest.mark.parametrize("call", ["send", "identify", "put"])
+async def test_account_from_a_test_send_gets_no_live_broadcast_until_a_live_call(caster, domain, call):
+    account = {"external_id": domain.id, "email": f"invented@{domain.id}"}
+    key = await new_key(caster, scopes=["notifications:write", "users:write"], mode="test")
+    for to in (account, domain.id, [domain.id]):
+        await send(caster, to, bearer(key["key"]))
+    assert (await caster.post(domain, dry_run=True)).json()["recipients"] == 0
+    match call:
+        case "send":
+            await send(caster, domain.id)
+        case "identify":
+            await domain.world.users.http.post("/users/identify", json=account)
+        case "put":
+            await domain.world.users.http.put(f"/users/external/{domain.id}", json={"email": account["email"]})
+    assert (await caster.post(domain, dry_run=True)).json()["recipients"] == 1
+
+
+async def test_broadcast_warns_if_its_list_has_another_category(caster, world):
+    readers = Audience(world, uuid4().hex)
+    await world.users.http.put(f"/audiences/{readers.id}", json={"name": "Readers", "category": "marketing"})
+    for category, count in {"marketing": 0, "general": 1}.items():
+        for dry_run in (True, False):
+            response = await caster.post(readers, dry_run=dry_run, notification={"category": category})
+            assert len(warnings_in(response.json(), "other_category")) == count

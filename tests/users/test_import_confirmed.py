@@ -1,0 +1,237 @@
+"""Imports confirm addresses, and one person stays one user in any order."""
+
+from itertools import permutations
+from typing import Any
+from uuid import uuid4
+
+import httpx
+import msgspec
+import pytest
+
+from tidings.users.imports.responses import NDJSON
+from users.conftest import fresh_phone
+from users.test_import_adjustments import tried_and_imported
+from users.test_import_consent import fresh_address, imported, refused, stored
+from users.test_import_workbooks import XLSX, as_xlsx
+from users.test_recipients import ids_of, person
+
+
+async def identify(users: httpx.AsyncClient, name: str, **fields: object) -> dict[str, Any]:
+    response = await users.post("/users/identify", json={"external_id": name, "confirmed": True, **fields})
+    assert response.status_code == 200, response.text
+    return dict(response.json())
+
+
+async def add_list(users: httpx.AsyncClient) -> str:
+    name = uuid4().hex
+    assert (await users.put(f"/audiences/{name}", json={"name": "Readers"})).is_success
+    return name
+
+
+async def list_members(users: httpx.AsyncClient, audience: str) -> list[dict[str, Any]]:
+    return list((await users.get(f"/audiences/{audience}/members")).json()["users"])
+
+
+@pytest.mark.parametrize("order", permutations(["accounts", "newsletter", "send"]), ids="-".join)
+async def test_imports_and_the_first_send_give_the_same_result_in_any_order(users, order):
+    run = uuid4().hex
+    readers = await add_list(users)
+    accounts = f"""external_id,email,confirmed,name,locale,attributes.tags,attributes.city,unsubscribed
+        ada-{run},ada@{run}.example.com,yes,Ada Lovelace,en,customer,London,no
+        bo-{run},bo@{run}.example.com,yes,,de,,,yes
+        typo-{run},cy@{run}.example.com,no,Stranger,,,,yes
+    """
+    newsletter = f"""Email Address,First Name,Last Name,Language,TAGS,City,Subscribed
+        ADA@{run}.example.com,Augusta,King,fr,"vip, beta",Paris,no
+        bo@{run}.example.com,Bo,Berg,,vip,Bonn,yes
+        cy@{run}.example.com,Cy,Young,,beta,,yes
+    """
+    addresses = [f"{name}@{run}.example.com" for name in ("ada", "bo", "cy", "invitee")]
+    for step in order:
+        if step == "accounts":
+            assert (await tried_and_imported(users, accounts))["failed"] == 0
+        elif step == "newsletter":
+            result = await tried_and_imported(users, newsletter, other_columns="attributes", audience=readers)
+            assert result["failed"] == 0
+        else:
+            recipients = await ids_of(users, *addresses)
+
+    async def select(*conditions: object) -> list[dict[str, Any]]:
+        wanted = {"all": [{"field": "domain", "is": f"{run}.example.com"}, *conditions]}
+        return list((await users.post("/audiences/preview", json={"filter": wanted})).json()["sample"])
+
+    async def select_names(**condition: object) -> set[str | None]:
+        return {one["name"] for one in await select(condition)}
+
+    everyone = await select()
+    assert len(everyone) == 5
+    assert {one["name"]: (one["external_id"], one["locale"], one["attributes"]) for one in everyone} == {
+        "Ada Lovelace": (f"ada-{run}", "en", {"tags": ["customer", "vip", "beta"], "city": "London"}),
+        "Bo Berg": (f"bo-{run}", "de", {"first_name": "Bo", "last_name": "Berg", "tags": "vip", "city": "Bonn"}),
+        "Cy Young": (None, None, {"first_name": "Cy", "last_name": "Young", "tags": "beta"}),
+        "Stranger": (f"typo-{run}", None, {}),
+        None: (None, None, {}),
+    }
+    opt_outs = {(user["name"], one.get("category")) for user in everyone for one in user["opt_outs"]}
+    assert opt_outs == {("Ada Lovelace", "marketing"), ("Bo Berg", None), ("Stranger", None)}
+    assert await select_names(field="audience", **{"is": readers}) == {"Ada Lovelace", "Bo Berg", "Cy Young"}
+    assert await select_names(field="attributes.tags", **{"is": "vip"}) == {"Ada Lovelace", "Bo Berg"}
+    assert await select_names(field="one_off", **{"is": True}) == {None}
+    names = [(await person(users, one))["name"] for one in recipients]
+    assert names == ["Ada Lovelace", "Bo Berg", "Cy Young", None]
+
+
+@pytest.mark.parametrize(
+    ("column", "cells", "expected"),
+    [
+        ("confirmed", "yes|TRUE|t|1|1.0|x|WAHR|Confirmed|sí", True),
+        ("Confirmed", "no|FALSE|f|0|0.0|unconfirmed|Not confirmed|pending|", False),
+        ("email_verified_at", "2026-03-04 10:00:00+00|4.3.2026|1764000000", True),
+        ("confirmed_at", "|NULL|\\N|NaT|0000-00-00 00:00:00", False),
+        ("EmailConfirmed", "True", True),
+        ("is_verified", "false", False),
+        ("E-Mail bestätigt", "ja", True),
+    ],
+)
+async def test_confirmed_column_in_usual_spellings(users, column, cells, expected):
+    lines = {fresh_address(): cell for cell in cells.split("|")}
+    guests = await ids_of(users, *lines)
+    rows = [f"id-{address},{address},{cell}" for address, cell in lines.items()]
+    result = await tried_and_imported(users, "\n".join([f"external_id,email,{column}", *rows]))
+    assert (result["created"], result["warnings"]) == (len(lines), [])
+    for address, guest in zip(lines, guests, strict=True):
+        account = await person(users, f"id-{address}")
+        assert (account["confirmed"], account["attributes"]) == ({"email": expected}, {})
+        assert (guest in account.get("merged_ids", ())) is expected
+
+
+async def test_unclear_confirmation_rejects_the_line_but_keeps_its_opt_out(users):
+    address = fresh_address()
+    await ids_of(users, address)
+    result = await imported(users, f"external_id,email,confirmed,unsubscribed\n{uuid4().hex},{address},maybe,yes")
+    assert [one["field"] for one in result["errors"]] == ["$.confirmed"]
+    assert await refused(users, address) == [None]
+
+
+@pytest.mark.parametrize("option", [True, False])
+async def test_confirmed_option_covers_lines_that_do_not_say_it(users, option):
+    names = [uuid4().hex for _ in range(3)]
+    lines = [
+        {"external_id": names[0], "email": fresh_address()},
+        {"external_id": names[1], "email": fresh_address(), "confirmed": not option},
+    ]
+    await imported(users, msgspec.json.Encoder().encode_lines(lines), kind=NDJSON, confirmed=option)
+    await imported(users, f"external_id,email\n{names[2]},{fresh_address()}", confirmed=option)
+    assert [(await person(users, one))["confirmed"]["email"] for one in names] == [option, not option, option]
+
+
+@pytest.mark.parametrize("kind", ["text/csv", NDJSON])
+@pytest.mark.parametrize(("others", "attributes"), [("attributes", {"confirmed": "yes"}), ("ignore", {})])
+async def test_confirmed_among_other_columns_confirms_nothing(users, kind, others, attributes):
+    line = {"external_id": uuid4().hex, "email": fresh_address(), "confirmed": "yes"}
+    content = msgspec.json.encode(line) if kind == NDJSON else f"{','.join(line)}\n{','.join(line.values())}"
+    (warning,) = (await imported(users, content, kind=kind, other_columns=others))["warnings"]
+    account = await person(users, line["external_id"])
+    assert "'confirmed'" in warning
+    assert account["attributes"] == attributes
+    assert "confirmed" not in account
+
+
+@pytest.mark.parametrize(
+    ("column", "query", "confirmed", "attributes"),
+    [
+        ("attributes.confirmed", {}, None, {"confirmed": "yes"}),
+        ("confirmed", {"column": "confirmed=attribute"}, None, {"confirmed": "yes"}),
+        ("confirmed", {"column": "confirmed=confirmed", "other_columns": "attributes"}, {"email": True}, {}),
+        ("Active", {"column": "Active=confirmed"}, {"email": True}, {}),
+    ],
+)
+async def test_caller_says_what_a_confirmed_column_means(users, column, query, confirmed, attributes):
+    name = uuid4().hex
+    result = await imported(users, f"external_id,email,{column}\n{name},{fresh_address()},yes", **query)
+    account = await person(users, name)
+    assert (account.get("confirmed"), account["attributes"], result["warnings"]) == (confirmed, attributes, [])
+
+
+@pytest.mark.parametrize(
+    ("header", "query", "words"),
+    [
+        ("external_id,email,confirmed", {"confirmed": True, "other_columns": "ignore"}, "=confirmed"),
+        ("external_id,email,phone,email_verified", {}, "Unknown column"),
+        ("email,confirmed", {}, "Unknown column"),
+        ("external_id,email,a,b", {"column": ["a=confirmed", "b=confirmed"]}, "twice"),
+    ],
+)
+async def test_doubtful_confirmations_reject_the_file(users, header, query, words):
+    response = await users.post("/users/import", content=header, headers={"Content-Type": "text/csv"}, params=query)
+    assert response.status_code == 422
+    assert words in response.text
+
+
+@pytest.mark.parametrize(("cell", "created"), [("yes", 1), ("no", 2)])
+async def test_account_and_its_bare_address_in_one_file(users, cell, created):
+    address = fresh_address()
+    content = f"external_id,email,confirmed,name\n,{address},,Guest\n{address},{address},{cell},Ada"
+    assert (await tried_and_imported(users, content))["created"] == created
+    assert (await person(users, address))["name"] == "Ada"
+
+
+async def test_import_names_a_guest_that_is_not_merged(users):
+    address = fresh_address()
+    await imported(users, f"email,bounced\n{address},yes")
+    guest = await stored(users, address)
+    result = await imported(users, f"external_id,email\n{uuid4().hex},{address}", confirmed=True)
+    assert result["adjustments"] == {"unmerged_guests": 1}
+    assert guest["id"] in result["warnings"][0]
+
+
+@pytest.mark.parametrize("line", [",{old},", "{name},{old},yes", "{name},{old},no", ",{new},,\n,{old},"])
+async def test_former_address_finds_the_account_and_is_not_restored(users, line):
+    name = uuid4().hex
+    old = fresh_address()
+    new = fresh_address()
+    readers = await add_list(users)
+    await identify(users, name, email=old)
+    await identify(users, name, email=new)
+    content = f"external_id,email,confirmed,subscribed\n{line.format(name=name, old=old, new=new)},no"
+    result = await tried_and_imported(users, content, audience=readers)
+    assert (result["created"], result["adjustments"]) == (0, {"kept_details": 1})
+    (member,) = await list_members(users, readers)
+    assert (member["external_id"], member["email"], member["confirmed"]) == (name, new, {"email": True})
+    assert await refused(users, new) == ["marketing"]
+    assert await stored(users, old) is None
+
+
+async def test_merged_external_id_only_fills_gaps_of_the_remaining_account(users):
+    remaining = await identify(users, uuid4().hex, email=fresh_address(), name="Ada")
+    name = uuid4().hex
+    content = f"external_id,email,name,locale\n{name},{fresh_address()},Augusta,"
+    await imported(users, content)
+    assert (await users.post(f"/users/{remaining['id']}/merge", json={"from": name})).is_success
+    readers = await add_list(users)
+    result = await tried_and_imported(users, f"{content}fr", audience=readers)
+    assert (result["updated"], result["adjustments"]) == (1, {"kept_details": 1})
+    (member,) = await list_members(users, readers)
+    assert (member["id"], member["email"]) == (remaining["id"], remaining["email"])
+    assert (member["name"], member["locale"]) == ("Ada", "fr")
+
+
+async def test_line_without_id_only_fills_gaps_of_an_account(users):
+    before = await identify(users, uuid4().hex, email=fresh_address(), phone=fresh_phone(), name="Ada")
+    result = await tried_and_imported(users, f"email,phone,name,locale\n{before['email']},{fresh_phone()},Bo,fr")
+    after = await person(users, before["id"])
+    assert (after["phone"], after["name"], after["locale"]) == (before["phone"], "Ada", "fr")
+    assert result["adjustments"] == {"kept_details": 1}
+
+
+async def test_import_counts_addresses_of_erased_users(users):
+    name = uuid4().hex
+    old = fresh_address()
+    new = fresh_address()
+    await identify(users, name, email=old)
+    await identify(users, name, email=new)
+    assert (await users.post("/users/erase", json={"external_id": name})).is_success
+    content = f"email\n{old}\n{new.upper()}\n{fresh_address()}"
+    result = await tried_and_imported(users, content)
+    assert (result["created"], result["adjustments"]) == (3, {"erased_addresses": 2})
+    assert "adjustments" not in await imported(users, content)
