@@ -33,21 +33,9 @@ Guests from earlier releases have no origin, so their attributes decide.
 IS_TEST_ONLY: Final = f"(users.origin is not distinct from '{Origin.TEST_SEND}' and not {_IS_LISTED})"
 """The SQL condition that only sends with test keys have named a user."""
 
-# Most accounts need no update, because they are never one-off recipients.
-_MARK_STORED = f"""
-    update users set origin = '{Origin.STORED}'
-    where id = any($1::uuid[]) and origin is distinct from '{Origin.STORED}'
-        and (external_id is null or origin = '{Origin.TEST_SEND}')
-"""  # noqa: S608 - constants of ours
 _MARK_LIVE = f"""
     update users set origin = '{Origin.SEND}' where id = any($1::uuid[]) and origin = '{Origin.TEST_SEND}'
-"""  # noqa: S608 - the same
-
-
-async def mark_stored(connection: Connection, user_ids: Collection[UUID]) -> None:
-    """Note that a call other than a send has stored these users. The transaction must have locked them."""
-    if user_ids:
-        await connection.execute(_MARK_STORED, list(user_ids))
+"""  # noqa: S608 - constants of ours
 
 
 async def mark_live(connection: Connection, user_ids: Collection[UUID]) -> None:

@@ -6,8 +6,9 @@ from http import HTTPStatus
 
 import structlog
 from cachetools import TTLCache
+from msgspec.structs import replace
 
-from tidings.client.http import BUG, REPEATS, RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.client.http import BUG, REPEATS, Params, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.recipients import (
     MAX_RECIPIENTS,
     FoundRecipient,
@@ -81,10 +82,12 @@ class RecipientsClient:
         if not dry_run and sum(map(_registered, wanted)) > MAX_REGISTERED and (half := len(wanted) // 2):
             first = await self._find(wanted[:half], attempts=attempts)
             return [*first, *await self._find(wanted[half:], attempts=attempts)]
-        query = RecipientQuery(recipients=wanted, dry_run=dry_run)
+        query, params = _build_request(wanted, dry_run=dry_run)
         try:
             # Users that were stored by an attempt without a response are found by the next attempt.
-            answer = await self._http.call("POST", "/recipients?skip_locked=1", body=query, attempts=attempts)
+            answer = await self._http.call(
+                "POST", "/recipients?skip_locked=1", body=query, params=params, attempts=attempts
+            )
         except RemoteProblem as error:
             status = error.problem.status
             is_too_large = status in {HTTPStatus.BAD_REQUEST, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
@@ -123,10 +126,17 @@ class RecipientsClient:
 
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
         """Find the user for the token of an inbox. A new user with only an id is stored as a placeholder."""
-        query = RecipientQuery(recipients=[wanted])
-        params = {"for_token": "true"}
+        query, params = _build_request([wanted])
+        params = {**params, "for_token": "true"}
         found = await self._http.repeatable(FoundRecipients, "POST", "/recipients", body=query, params=params)
         return found.recipients[0]
+
+
+def _build_request(wanted: list[WantedRecipient], *, dry_run: bool = False) -> tuple[RecipientQuery, Params]:
+    """The body and the parameters. `sandbox` becomes a parameter, which release 1.0 does not reject."""
+    indexes = [str(index) for index, one in enumerate(wanted) if one.sandbox]
+    recipients = [replace(one, sandbox=False) if one.sandbox else one for one in wanted]
+    return RecipientQuery(recipients=recipients, dry_run=dry_run), {"sandbox": indexes} if indexes else {}
 
 
 def _registered(wanted: WantedRecipient) -> int:

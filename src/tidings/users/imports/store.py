@@ -28,7 +28,7 @@ from tidings.users.imports.overlaps import (
     compare_with_stored,
     warn_of_unmerged_guests,
 )
-from tidings.users.imports.user_store import ImportedUser, UserWriter, statements_by_user
+from tidings.users.imports.user_store import ImportedUser, LineWriter, statements_by_user
 from tidings.users.older_calls.placeholders import end_placeholders, settle_placeholders
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.confirmations import AddressStatement, Confirmer, lock_with_guests, statements_of
@@ -61,7 +61,7 @@ class ImportStore:
         self._opt_outs = opt_outs
         self._suppressions = suppressions
         self._confirmer = confirmer
-        self._writer = UserWriter(opt_outs, confirmer)
+        self._writer = LineWriter(opt_outs, confirmer)
 
     async def check_audience(self, audience_id: str) -> None:
         """Check that an import can add users to an audience.

@@ -96,7 +96,7 @@ class ImportedUser:
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
-class UserWriter:
+class LineWriter:
     """Creates and updates users inside the caller's transaction, and returns their ids by their keys.
 
     `proposed` maps the ids for new users to those keys.

@@ -27,6 +27,7 @@ from tidings.users.older_calls.inherited import (
 from tidings.users.older_calls.placeholders import settle_placeholders
 from tidings.users.older_calls.takeovers import TAKEOVER_SECONDS, Takeovers
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.origins import Origin
 from tidings.users.people.confirmations import (
     AddressStatement,
     Confirmer,
@@ -45,10 +46,13 @@ CONFIRMING_SECONDS = 5.0
 _VALUES = ", ".join(f"${number}" for number, _ in enumerate(FIELDS, start=2))
 # A violated constraint would write the value, which may be an address, to PostgreSQL's log.
 _ADD = f"""
-    insert into users (id, {FIELD_COLUMNS}) values ($1, {_VALUES})
+    insert into users (id, {FIELD_COLUMNS}, origin) values ($1, {_VALUES}, '{Origin.STORED}')
     on conflict (external_id) do nothing returning *
 """  # noqa: S608 - constants of ours
-_UPDATE = f"update users set ({FIELD_COLUMNS}, updated_at) = ({_VALUES}, now()) where id = $1"  # noqa: S608 - the same
+_UPDATE = f"""
+    update users set ({FIELD_COLUMNS}, origin, updated_at) = ({_VALUES}, '{Origin.STORED}', now())
+    where id = $1
+"""  # noqa: S608 - the same
 _LOCK_ACCOUNT = "select * from users where external_id = $1 and merged_into is null for no key update"
 _MERGED_INTO = "select merged_into from users where external_id = $1"
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Any
 from uuid import UUID
 
+import msgspec
 from litestar import Request, Response
 from litestar.background_tasks import BackgroundTask
 from litestar.di import NamedDependency
@@ -39,13 +40,20 @@ async def find_recipients(
     barrier: NamedDependency[CommitBarrier],
     for_token: FromQuery[bool] = False,
     skip_locked: FromQuery[bool] = False,
+    sandbox: FromQuery[list[int] | None] = None,
 ) -> Response[FoundRecipients]:
     """Find the users for these recipients. New users are stored, and changed details are updated.
 
     The contacts of unchanged users are cached while the gateway commits, so that workers need not ask.
     `for_token` and `skip_locked` are in the query, where release 0.1 reads the one and ignores the other.
+    `sandbox` lists the indexes of the recipients of test keys, and release 1.0 ignores it.
     """
-    read = [read_recipient(one, phone_numbers) for one in data.recipients]
+    of_test_keys = set(sandbox or ())
+    wanted = [
+        msgspec.structs.replace(one, sandbox=True) if index in of_test_keys else one
+        for index, one in enumerate(data.recipients)
+    ]
+    read = [read_recipient(one, phone_numbers) for one in wanted]
     store = replace(recipient_store, skip_locked=skip_locked)
     while True:
         try:

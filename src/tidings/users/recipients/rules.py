@@ -19,6 +19,7 @@ from tidings.users.addresses import FIELDS, TEXT_FIELDS, confirmed_in
 from tidings.users.destinations.rules import CheckedDestination, checked_destination
 from tidings.users.devices.rules import Device, checked_device
 from tidings.users.older_calls.inherited import details_of
+from tidings.users.origins import Origin
 from tidings.users.people.confirmations import AddressStatement, statements_of
 from tidings.users.people.set_times import details_in, last_set
 from tidings.users.phone_numbers import PhoneNumbers
@@ -51,6 +52,7 @@ class NamedUser:
     destinations: tuple[CheckedDestination, ...] = ()
     times: Mapping[str, datetime] = field(default_factory=dict)
     statements: tuple[AddressStatement, ...] = ()
+    sandbox: bool = False
 
     @property
     def key(self) -> Key:
@@ -98,7 +100,13 @@ def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named
     device, wrong = _device(given)
     destinations, invalid = _destinations(given)
     named = NamedUser(
-        fitted, called or None, device, wanted.actor, wanted.id_is_enough, destinations=destinations
+        fitted,
+        called or None,
+        device,
+        wanted.actor,
+        wanted.id_is_enough,
+        destinations=destinations,
+        sandbox=wanted.sandbox,
     )
     if given.confirmed is not None and given.external_id is not None:
         stated = msgspec.structs.replace(fitted, confirmed=given.confirmed, merge=given.merge is not False)
@@ -128,12 +136,19 @@ def takes_over(stored: Mapping[str, Any], named: NamedUser) -> bool:
 
 def is_up_to_date(stored: Mapping[str, Any], named: NamedUser) -> bool:
     """Whether nothing has to be stored for a request."""
+    if is_first_live_send(stored, named):
+        return False
     if named.statements and any(one.changes(stored) for one in named.statements):
         return False
     is_newer = any(moment != last_set(stored, name) for name, moment in newer_times(stored, named).items())
     return not (
         is_newer or takes_over(stored, named) or changes(stored, named) or claimed_details(stored, named)
     )
+
+
+def is_first_live_send(stored: Mapping[str, Any], named: NamedUser) -> bool:
+    """Whether a live key names a user whom only test keys have named before."""
+    return stored["origin"] == Origin.TEST_SEND and not named.sandbox
 
 
 def claimed_details(stored: Mapping[str, Any], named: NamedUser) -> set[str]:
@@ -252,6 +267,7 @@ def _merged(earlier: NamedUser, later: NamedUser) -> NamedUser:
         called=later.called or earlier.called,
         destinations=later.destinations or earlier.destinations,
         id_is_enough=earlier.id_is_enough or later.id_is_enough,
+        sandbox=earlier.sandbox and later.sandbox,
     )
 
 

@@ -21,6 +21,7 @@ from tidings.users.devices.store import DeviceStore
 from tidings.users.older_calls.inherited import drop_mistaken_details, unmark_inherited
 from tidings.users.older_calls.placeholders import add_placeholders, placeholders_among, settle_placeholders
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.origins import Origin, mark_live
 from tidings.users.people.confirmations import AddressStatement, Confirmer, Statements, match_guests
 from tidings.users.people.identities import LOCK, attach_ids, find_rows, lock_names
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, outgrows_limit
@@ -34,13 +35,15 @@ from tidings.users.recipients.rules import (
     changes,
     claimed_details,
     each_once,
+    is_first_live_send,
     is_up_to_date,
     newer_times,
     takes_over,
 )
 
 ADD = f"""
-    insert into users (id, {FIELD_COLUMNS}) select id, {FIELD_COLUMNS} from {given_rows(USER_TYPES)}
+    insert into users (id, {FIELD_COLUMNS}, origin)
+    select id, {FIELD_COLUMNS}, origin from {given_rows(USER_TYPES | {"origin": "text"})}
     on conflict (external_id) do nothing returning id
 """
 CHANGE = f"""
@@ -197,6 +200,8 @@ class RecipientStore:
         claimed = {user_id: claimed_details(rows[user_id], wanted[key]) for user_id, key in changed.items()}
         await unmark_inherited(connection, claimed)
         await self._change(connection, changed, rows, wanted)
+        live = [user_id for user_id, key in changed.items() if is_first_live_send(rows[user_id], wanted[key])]
+        await mark_live(connection, live)
         times = {user_id: newer_times(rows[user_id], wanted[key]) for user_id, key in changed.items()}
         await note_set_times(
             connection, times | {user_id: wanted[key].times for key, user_id in added.items()}
@@ -228,7 +233,8 @@ class RecipientStore:
         # In the same order as imports, so that the two cannot deadlock.
         ordered = sorted(new, key=new.__getitem__)
         people = [as_new(wanted[new[user_id]]) for user_id in ordered]
-        added = await connection.fetch(ADD, ordered, *_columns(map(field_values, people)))
+        origins = [Origin.TEST_SEND if wanted[new[one]].sandbox else Origin.SEND for one in ordered]
+        added = await connection.fetch(ADD, ordered, *_columns(map(field_values, people)), origins)
         stored = {row["id"] for row in added}
         statements = {user_id: wanted[key].statements for user_id, key in new.items() if user_id in stored}
         await self.confirmer.store_statements(connection, statements)

@@ -94,7 +94,7 @@ class RecipientClaimsBuilder:
             # A new user is stored, so that the bell works before the first message.
             to = Recipient(external_id=given.external_id, email=given.email, phone=given.phone)
             found = await self._users.recipients.token_holder(
-                WantedRecipient(to=to, actor=caller.owner, id_is_enough=True)
+                WantedRecipient(to=to, actor=caller.owner, id_is_enough=True, sandbox=caller.sandbox)
             )
         if found.user_id is None:
             faults = [(f"$.recipient{one.field.removeprefix('$')}", one.message) for one in found.errors]

@@ -199,7 +199,7 @@ class RecipientFinder:
                 return user_id
         if not _may_be_external_id(name):
             return None
-        wanted = WantedRecipient(to=Recipient(external_id=name), actor=caller.owner)
+        wanted = WantedRecipient(to=Recipient(external_id=name), actor=caller.owner, sandbox=caller.sandbox)
         found = await self._users.recipients.find(wanted, dry_run=dry_run)
         if found.user_id:
             self.gate.require("own ids in place of ours", since=FORMAT_OF_1_0)
@@ -272,7 +272,9 @@ class RecipientFinder:
         """The users in a list. A bare name is an `id`, otherwise an `external_id`, and creates no user."""
         names = {index: name for index, one in enumerate(wanted) if (name := _as_bare_user_id(one.to))}
         for index, name in names.items():
-            wanted[index] = WantedRecipient(to=Recipient(external_id=name), actor=wanted[index].actor)
+            wanted[index] = WantedRecipient(
+                to=Recipient(external_id=name), actor=wanted[index].actor, sandbox=wanted[index].sandbox
+            )
         found = await self._users.recipients.find_all(wanted, dry_run=dry_run)
         contacts = await self._users.contacts([normalize_id(one) for one in names.values()]) if names else ()
         erased = await self._erased_ids(name for index, name in names.items() if found[index].user_id)
@@ -324,7 +326,7 @@ def _build_recipient_queries(
             actor=caller.owner,
             id_is_enough=id_is_enough,
             written_at=request.written_at,
-            sandbox=caller.sandbox and isinstance(to, Recipient) and bool(to.confirmed),
+            sandbox=caller.sandbox,
         )
         for to in entries
     ]
