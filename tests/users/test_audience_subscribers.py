@@ -29,7 +29,9 @@ async def test_getting_a_broadcast_leaves_a_guest_one_off(users):
     assert await is_one_off(users, guest)
 
 
-async def test_guests_of_earlier_releases_are_one_off_without_list_and_attributes(users, add_user, module_database):
+async def test_guests_of_earlier_releases_are_one_off_without_list_and_attributes(
+    users, add_user, module_database
+):
     guests = [await add_user(), await add_user(attributes={"plan": "pro"}), await add_user()]
     await users.put("/audiences/earlier", json={"name": "Earlier"})
     await users.post("/audiences/earlier/members", json={"add": guests[-1:]})
@@ -39,7 +41,9 @@ async def test_guests_of_earlier_releases_are_one_off_without_list_and_attribute
     assert [await is_one_off(users, one) for one in guests] == [True, False, False]
 
 
-@pytest.mark.parametrize("comparison", [{"is": "no"}, {"is": 1}, {"is": None}, {"in": [True]}, {"exists": True}])
+@pytest.mark.parametrize(
+    "comparison", [{"is": "no"}, {"is": 1}, {"is": None}, {"in": [True]}, {"exists": True}]
+)
 async def test_one_off_is_only_compared_with_a_boolean(users, comparison):
     response = await users.post("/audiences/preview", json={"filter": {"field": "one_off", **comparison}})
     assert response.status_code == 422

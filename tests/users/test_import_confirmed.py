@@ -12,7 +12,6 @@ from tidings.users.imports.responses import NDJSON
 from users.conftest import fresh_phone
 from users.test_import_adjustments import tried_and_imported
 from users.test_import_consent import fresh_address, imported, refused, stored
-from users.test_import_workbooks import XLSX, as_xlsx
 from users.test_recipients import ids_of, person
 
 
@@ -32,7 +31,7 @@ async def list_members(users: httpx.AsyncClient, audience: str) -> list[dict[str
     return list((await users.get(f"/audiences/{audience}/members")).json()["users"])
 
 
-@pytest.mark.parametrize("order", permutations(["accounts", "newsletter", "send"]), ids="-".join)
+@pytest.mark.parametrize("order", list(permutations(["accounts", "newsletter", "send"])), ids="-".join)
 async def test_imports_and_the_first_send_give_the_same_result_in_any_order(users, order):
     run = uuid4().hex
     readers = await add_list(users)
@@ -67,7 +66,11 @@ async def test_imports_and_the_first_send_give_the_same_result_in_any_order(user
     assert len(everyone) == 5
     assert {one["name"]: (one["external_id"], one["locale"], one["attributes"]) for one in everyone} == {
         "Ada Lovelace": (f"ada-{run}", "en", {"tags": ["customer", "vip", "beta"], "city": "London"}),
-        "Bo Berg": (f"bo-{run}", "de", {"first_name": "Bo", "last_name": "Berg", "tags": "vip", "city": "Bonn"}),
+        "Bo Berg": (
+            f"bo-{run}",
+            "de",
+            {"first_name": "Bo", "last_name": "Berg", "tags": "vip", "city": "Bonn"},
+        ),
         "Cy Young": (None, None, {"first_name": "Cy", "last_name": "Young", "tags": "beta"}),
         "Stranger": (f"typo-{run}", None, {}),
         None: (None, None, {}),
@@ -108,7 +111,9 @@ async def test_confirmed_column_in_usual_spellings(users, column, cells, expecte
 async def test_unclear_confirmation_rejects_the_line_but_keeps_its_opt_out(users):
     address = fresh_address()
     await ids_of(users, address)
-    result = await imported(users, f"external_id,email,confirmed,unsubscribed\n{uuid4().hex},{address},maybe,yes")
+    result = await imported(
+        users, f"external_id,email,confirmed,unsubscribed\n{uuid4().hex},{address},maybe,yes"
+    )
     assert [one["field"] for one in result["errors"]] == ["$.confirmed"]
     assert await refused(users, address) == [None]
 
@@ -150,7 +155,11 @@ async def test_caller_says_what_a_confirmed_column_means(users, column, query, c
     name = uuid4().hex
     result = await imported(users, f"external_id,email,{column}\n{name},{fresh_address()},yes", **query)
     account = await person(users, name)
-    assert (account.get("confirmed"), account["attributes"], result["warnings"]) == (confirmed, attributes, [])
+    assert (account.get("confirmed"), account["attributes"], result["warnings"]) == (
+        confirmed,
+        attributes,
+        [],
+    )
 
 
 @pytest.mark.parametrize(
@@ -163,7 +172,9 @@ async def test_caller_says_what_a_confirmed_column_means(users, column, query, c
     ],
 )
 async def test_doubtful_confirmations_reject_the_file(users, header, query, words):
-    response = await users.post("/users/import", content=header, headers={"Content-Type": "text/csv"}, params=query)
+    response = await users.post(
+        "/users/import", content=header, headers={"Content-Type": "text/csv"}, params=query
+    )
     assert response.status_code == 422
     assert words in response.text
 
@@ -218,7 +229,9 @@ async def test_merged_external_id_only_fills_gaps_of_the_remaining_account(users
 
 async def test_line_without_id_only_fills_gaps_of_an_account(users):
     before = await identify(users, uuid4().hex, email=fresh_address(), phone=fresh_phone(), name="Ada")
-    result = await tried_and_imported(users, f"email,phone,name,locale\n{before['email']},{fresh_phone()},Bo,fr")
+    result = await tried_and_imported(
+        users, f"email,phone,name,locale\n{before['email']},{fresh_phone()},Bo,fr"
+    )
     after = await person(users, before["id"])
     assert (after["phone"], after["name"], after["locale"]) == (before["phone"], "Ada", "fr")
     assert result["adjustments"] == {"kept_details": 1}

@@ -1,7 +1,7 @@
 """Getting a message does not make a subscriber."""
 
 from typing import Any
-from uuid import UUID, uuid4
+from uuid import uuid4
 
 import pytest
 
@@ -41,7 +41,9 @@ async def test_broadcast_warns_of_one_off_recipients_or_skips_them(caster, domai
     assert (plan["recipients"], plan["one_off"]) == (recipients, 2)
     assert broadcast.get("skip_one_off") is (skip or None)
     for body in (plan, broadcast):
-        assert ["2 one-off" in one for one in warnings_in(body, "one_off_recipients")] == ([] if skip else [True])
+        assert ["2 one-off" in one for one in warnings_in(body, "one_off_recipients")] == (
+            [] if skip else [True]
+        )
     await caster.wait_for(broadcast["id"], complete=True, people=recipients)
 
 
@@ -56,7 +58,9 @@ async def test_recipient_of_a_test_key_gets_no_live_broadcast_until_a_live_call(
     assert (plan["recipients"], plan.get("one_off")) == (0, None)
     await caster.wait_for(await caster.send(domain), complete=True, people=0)
     body = {"audience": domain.id, "notification": {"channel": "email", "content": NEWS}}
-    assert (await caster.http.post("/v1/broadcasts/dry-run", json=body, headers=test_key)).json()["recipients"] == 1
+    assert (await caster.http.post("/v1/broadcasts/dry-run", json=body, headers=test_key)).json()[
+        "recipients"
+    ] == 1
 
     (guest,) = (await users.get("/users", params={"email": address})).json()["users"]
     match call:
@@ -70,7 +74,9 @@ async def test_recipient_of_a_test_key_gets_no_live_broadcast_until_a_live_call(
             await users.put(f"/audiences/list-{domain.id}", json={"name": "Readers"})
             await users.post(f"/audiences/list-{domain.id}/members", json={"add": [guest["id"]]})
         case "confirm":
-            await users.post("/users/identify", json={"external_id": domain.id, "email": address, "confirmed": True})
+            await users.post(
+                "/users/identify", json={"external_id": domain.id, "email": address, "confirmed": True}
+            )
     await send(caster, address, test_key)
     plan = (await caster.post(domain, dry_run=True)).json()
     assert (plan["recipients"], plan.get("one_off")) == (1, 1 if call == "send" else None)
@@ -89,7 +95,9 @@ async def test_account_from_a_test_send_gets_no_live_broadcast_until_a_live_call
         case "identify":
             await domain.world.users.http.post("/users/identify", json=account)
         case "put":
-            await domain.world.users.http.put(f"/users/external/{domain.id}", json={"email": account["email"]})
+            await domain.world.users.http.put(
+                f"/users/external/{domain.id}", json={"email": account["email"]}
+            )
     assert (await caster.post(domain, dry_run=True)).json()["recipients"] == 1
 
 
