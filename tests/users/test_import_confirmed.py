@@ -15,7 +15,7 @@ from users.test_import_consent import fresh_address, imported, refused, stored
 from users.test_recipients import ids_of, person
 
 
-async def identify(users: httpx.AsyncClient, name: str, **fields: object) -> dict[str, Any]:
+async def identify(users: httpx.AsyncClient, name: str, /, **fields: object) -> dict[str, Any]:
     response = await users.post("/users/identify", json={"external_id": name, "confirmed": True, **fields})
     assert response.status_code == 200, response.text
     return dict(response.json())

@@ -99,8 +99,13 @@ def _details_of(user: Row) -> dict[str, Any]:
     return fields | {f"attributes.{name}": value for name, value in attributes if _has_attribute(user, name)}
 
 
+def _reading_of(user: Row, name: str) -> Mapping[str, Any]:
+    """The meaning of an imported cell. An import stores null for a plain text."""
+    return user["readings"].get(name) or {}
+
+
 def _has_attribute(user: Row, name: str) -> bool:
-    return user["attributes"].get(name) not in _EMPTY and "nothing" not in user["readings"].get(name, ())
+    return user["attributes"].get(name) not in _EMPTY and "nothing" not in _reading_of(user, name)
 
 
 def _combine_attributes(remaining: Row, merged: Row) -> dict[str, Any]:
@@ -108,7 +113,7 @@ def _combine_attributes(remaining: Row, merged: Row) -> dict[str, Any]:
     attributes = dict(remaining["attributes"])
     readings = dict(remaining["readings"])
     for name, value in merged["attributes"].items():
-        reading = merged["readings"].get(name, {})
+        reading = _reading_of(merged, name)
         if "name" in reading and str(value).lower() not in (remaining["name"] or "").lower():
             continue  # an imported first or last name gives way together with the whole name
         if not _has_attribute(remaining, name):
@@ -125,7 +130,7 @@ def _combine_attributes(remaining: Row, merged: Row) -> dict[str, Any]:
 def _unite_tags(remaining: Row, merged: Row, name: str) -> list[Any] | None:
     """The tags that either user has in an attribute; None if it does not contain tags."""
     users = (remaining, merged)
-    is_tags = name.lower() == "tags" or any("tags" in user["readings"].get(name, ()) for user in users)
+    is_tags = name.lower() == "tags" or any("tags" in _reading_of(user, name) for user in users)
     if not is_tags or not all(isinstance(user["attributes"].get(name), str | list) for user in users):
         return None
     own = _tags_of(remaining, name)
@@ -136,7 +141,7 @@ def _unite_tags(remaining: Row, merged: Row, name: str) -> list[Any] | None:
 def _tags_of(user: Row, name: str) -> list[Any]:
     if not _has_attribute(user, name):
         return []
-    value = user["readings"].get(name, {}).get("tags", user["attributes"][name])
+    value = _reading_of(user, name).get("tags", user["attributes"][name])
     return value if isinstance(value, list) else [value]
 
 
