@@ -9,6 +9,7 @@ import pytest
 
 from support.migrated import create_migrated_database
 from support.servers import PATIENCE, SERVICE_SECRET, client_of
+from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.postgres.database import Database
 from tidings.users.app import open_app
 from tidings.users.merges.store import Merger
@@ -32,7 +33,7 @@ def fresh_phone() -> str:
 
 def user_writer(database: Database, forget: Forget, opt_outs: OptOuts) -> UserWriter:
     """Stores users without the service."""
-    confirmer = Confirmer(forget, opt_outs, Merger(forget, opt_outs, MAX_DEVICES))
+    confirmer = Confirmer(forget, opt_outs, Merger(forget, opt_outs, MAX_DEVICES), UpgradeGate(None))
     return UserWriter(database, forget, opt_outs, UserStore(database, opt_outs), confirmer, Takeovers())
 
 

@@ -151,7 +151,7 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     destinations: list[SealedDestination] = []
     mutes: list[StoredMute] = []
     taken_over_at: datetime | None = None
-    is_other_address: bool = False
+    is_other_address: bool | UnsetType = UNSET
     """The address is not the account's own, so the message's links must not open the account."""
     last_notifications: list[UUID] | UnsetType = UNSET
 
