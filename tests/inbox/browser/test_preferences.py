@@ -148,3 +148,28 @@ async def test_preferences_during_an_outage(site: Site) -> None:
     await email.click()
     await expect(page.get_by_text("Could not save the change")).to_be_visible()
     await expect(email).to_be_checked()
+
+
+async def test_switches_show_what_arrives(site: Site) -> None:
+    """A complaint locks the switches for email. The person can end an opt-out from the sender."""
+    site.preferences = True
+    api = site.installation.api
+    address = f"{site.person}@example.com"
+    await api.put(f"/v1/users/external/{site.person}", json={"email": address})
+    await api.post("/v1/suppressions", json={"email": address, "reason": "complaint"})
+    sender_off = {"categories": {"sender:default": {"push": False}}}
+    await api.patch(f"/v1/users/{site.person}/preferences?by=recipient", json=sender_off)
+    page = await site.open()
+    await opened(page)
+    await page.get_by_role("button", name="Preferences").click()
+    channels = page.get_by_role("group", name="How we can contact you")
+    comments = page.get_by_role("group", name="Comments")
+    await expect(channels).to_contain_text("Email: Blocked for your address")
+    for group in (channels, comments):
+        await expect(group.get_by_label("Email")).not_to_be_checked()
+        await expect(group.get_by_label("Email")).to_be_disabled()
+        await expect(group.get_by_label("Push")).not_to_be_checked()
+    await comments.get_by_label("Push").click()
+    await expect(comments.get_by_label("Push")).to_be_checked()
+    await expect(page.get_by_role("group", name="General").get_by_label("Push")).not_to_be_checked()
+    await assert_accessible(page)
