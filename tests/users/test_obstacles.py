@@ -170,6 +170,13 @@ async def test_confirmation_shares_the_opt_outs(users, add_user, address):
     assert await obstacles_of(users, await add_user(email=address)) == {"marketing": OFF}
 
 
+async def test_moving_to_an_address_with_an_opt_out_warns_once(users, ada, address, add_user):
+    await choose(users, ada, email=False)
+    path = f"/users/{await add_user()}"
+    responses = [await users.patch(path, json={"email": one}) for one in (new_address(), address, address)]
+    assert [warned_fields(one) for one in responses] == [[], ["$"], []]
+
+
 async def test_link_for_an_address_alone_leaves_the_account(users, ada, address, add_user):
     bob = await add_user()
     link = unsubscribe_path(SERVICE_SECRET, UUID(bob), "marketing", address=address, address_only=True)

@@ -93,7 +93,7 @@ async def identify_user(
     fields = msgspec.structs.asdict(shown_to(caller, written.user, patch))
     if written.unmerged_guests and caller.may(Scope.USERS_READ):
         fields["unmerged_guests"] = written.unmerged_guests
-    return Response(IdentifiedUser(**fields), headers=_confirmation_warnings(caller, written, patch))
+    return Response(IdentifiedUser(**fields), headers=_write_warnings(caller, written, patch))
 
 
 @routes.post(
@@ -114,7 +114,7 @@ async def add_user(
         checked_user(data, phone_numbers), actor=caller.owner, sandbox=caller.sandbox
     )
     # Relative (RFC 9110, section 10.2.2), so that it is also right behind the gateway's /v1.
-    headers = {"Location": f"users/{written.user.id}"} | _confirmation_warnings(caller, written, data)
+    headers = {"Location": f"users/{written.user.id}"} | _write_warnings(caller, written, data)
     return Response(shown_to(caller, written.user, data), headers=headers)
 
 
@@ -146,7 +146,7 @@ async def put_user(
     new = checked_user(msgspec.structs.replace(data, external_id=external_id), phone_numbers)
     caller = request.user
     written = await writer.put_user(new, actor=caller.owner, sandbox=caller.sandbox)
-    headers = {"Location": f"../{written.user.id}"} | _confirmation_warnings(caller, written, new)
+    headers = {"Location": f"../{written.user.id}"} | _write_warnings(caller, written, new)
     status = 201 if written.is_new else 200
     return Response(shown_to(caller, written.user, new), status_code=status, headers=headers)
 
@@ -236,7 +236,7 @@ async def change_user(
     written = await writer.change_user(
         await store.named(user_id), changes, actor=caller.owner, sandbox=caller.sandbox
     )
-    headers = _confirmation_warnings(caller, written, data)
+    headers = _write_warnings(caller, written, data)
     return Response(shown_to(caller, written.user, data), headers=headers)
 
 
@@ -260,10 +260,8 @@ async def export_user(
     return msgspec.structs.replace(export, paired=[await export_of(one) for one in export.user.paired_with])
 
 
-def _confirmation_warnings(
-    caller: Principal, written: WrittenUser, sent: NewUser | UserPatch
-) -> dict[str, str]:
-    """The header that says why a confirmation had less effect than the caller may expect."""
+def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | UserPatch) -> dict[str, str]:
+    """The header that says where a write had another effect than the caller may expect."""
     warnings = []
     has_address = any(getattr(sent, name) for name in SINGLE_FIELDS)
     if sent.confirmed and not (has_address and written.user.external_id):
@@ -275,6 +273,9 @@ def _confirmation_warnings(
                 f"The guest {guest.id} was not merged ({guest.reason}). Merge it if it is the same person"
             )
             warnings.append(RequestWarning(code="guest_not_merged", field="$.confirmed", message=message))
+    if written.gained_opt_outs and caller.may(Scope.USERS_READ):
+        message = "The address has opt-outs, which stay with the user until the recipient subscribes again"
+        warnings.append(RequestWarning(code="address_opted_out", field="$", message=message))
     return warning_headers(warnings)
 
 

@@ -11,12 +11,13 @@ from msgspec import UNSET
 from msgspec.structs import asdict, replace
 
 from tidings.contracts.channels import SINGLE_FIELDS
-from tidings.contracts.users import Identification, NewUser, UnmergedGuest, User, UserPatch
+from tidings.contracts.decoding import convert
+from tidings.contracts.users import Identification, NewUser, Preferences, UnmergedGuest, User, UserPatch
 from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict, FieldFault, invalid_fields
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
-from tidings.users.addresses import FIELD_COLUMNS, FIELDS, TEXT_FIELDS, field_values
+from tidings.users.addresses import FIELD_COLUMNS, FIELDS, TEXT_FIELDS, confirmed_in, field_values
 from tidings.users.older_calls.inherited import (
     details_of,
     drop_mistaken_details,
@@ -26,6 +27,7 @@ from tidings.users.older_calls.inherited import (
 )
 from tidings.users.older_calls.placeholders import settle_placeholders
 from tidings.users.older_calls.takeovers import TAKEOVER_SECONDS, Takeovers
+from tidings.users.opt_outs.rules import Choice, chosen
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.origins import Origin
 from tidings.users.people.confirmations import (
@@ -59,11 +61,15 @@ _MERGED_INTO = "select merged_into from users where external_id = $1"
 
 @dataclass(frozen=True, slots=True)
 class WrittenUser:
-    """A user after a write. `is_new` says whether the user, or the external id, was unknown before."""
+    """A user after a write. `is_new` says whether the user, or the external id, was unknown before.
+
+    `gained_opt_outs`: a new or newly confirmed address turns off switches of a known user.
+    """
 
     user: User
     unmerged_guests: list[UnmergedGuest]
     is_new: bool
+    gained_opt_outs: bool
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -96,7 +102,7 @@ class UserWriter:
                     statements = [one for one in statements if not one.is_about(dict(row))]
                 given = _patched_fields(patch) | {"external_id": row["external_id"]}
                 await self._apply_patch(connection, row, given, statements, actor=actor)
-            return await self._merge_and_read(connection, row["id"], statements, is_new=is_new)
+            return await self._merge_and_read(connection, row, statements, is_new=is_new)
 
     async def add_user(self, new: NewUser, *, actor: str, sandbox: bool = False) -> WrittenUser:
         """Store a new user. A user who is taken over keeps the other fields.
@@ -110,11 +116,11 @@ class UserWriter:
                 given = {name: getattr(new, name) for name in FIELDS if getattr(new, name) is not None}
                 guest = await lock_user(connection, taken_over)
                 await self._apply_patch(connection, guest, given, [], actor=actor, also=["external_id"])
-                return await self._merge_and_read(connection, taken_over, [], is_new=True)
+                return await self._merge_and_read(connection, guest, [], is_new=True)
             row = await self._insert_user(connection, new, statements, actor)
             if row is None:
                 raise _taken(new.external_id)
-            return await self._merge_and_read(connection, row["id"], statements, is_new=True)
+            return await self._merge_and_read(connection, row, statements, is_new=True)
 
     async def put_user(self, new: NewUser, *, actor: str, sandbox: bool = False) -> WrittenUser:
         """Store a user, or replace the fields of the user with this external id.
@@ -135,7 +141,7 @@ class UserWriter:
             if taken_over is not None:
                 await mark_kept_by_put(connection, taken_over)
             is_new = is_added or taken_over is not None
-            return await self._merge_and_read(connection, row["id"], statements, is_new=is_new)
+            return await self._merge_and_read(connection, row, statements, is_new=is_new)
 
     async def change_user(
         self, user_id: UUID, patch: UserPatch, *, actor: str, sandbox: bool = False
@@ -156,7 +162,7 @@ class UserWriter:
             if patch.external_id and await connection.fetchval(KNOWN_AS, patch.external_id) == row["id"]:
                 del given["external_id"]  # it may be the id of a merged account
             await self._apply_patch(connection, row, given, statements, actor=actor)
-            return await self._merge_and_read(connection, row["id"], statements, is_new=False)
+            return await self._merge_and_read(connection, row, statements, is_new=False)
 
     @asynccontextmanager
     async def _locking_guests(self, new: NewUser, user_ids: Sequence[UUID] = ()) -> AsyncIterator[Connection]:
@@ -255,10 +261,21 @@ class UserWriter:
         await self.forget(connection, [user_id])
 
     async def _merge_and_read(
-        self, connection: Connection, user_id: UUID, statements: Sequence[AddressStatement], *, is_new: bool
+        self, connection: Connection, before: Record, statements: Sequence[AddressStatement], *, is_new: bool
     ) -> WrittenUser:
-        matches = await self.confirmer.merge_guests(connection, {user_id: statements})
-        return WrittenUser(await self.users.read_user(connection, user_id), unmerged_among(matches), is_new)
+        matches = await self.confirmer.merge_guests(connection, {before["id"]: statements})
+        user = await self.users.read_user(connection, before["id"])
+        return WrittenUser(
+            user, unmerged_among(matches), is_new, not is_new and _gains_opt_outs(before, user)
+        )
+
+
+def _gains_opt_outs(before: Record, user: User) -> bool:
+    has_moved = any(before[name] != getattr(user, name) for name in SINGLE_FIELDS)
+    if not has_moved and confirmed_in(dict(before)) == (user.confirmed or {}):
+        return False
+    held = convert(before["preferences"], Preferences)
+    return chosen(held, [Choice(channel=one.channel, category=one.category) for one in user.opt_outs]) != held
 
 
 def _patched_fields(patch: UserPatch) -> dict[str, Any]:
