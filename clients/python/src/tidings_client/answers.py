@@ -55,6 +55,15 @@ class Accepted(msgspec.Struct, frozen=True, kw_only=True):
     left_out_count: int = 0
 
 
+class SentCount(int):
+    """The number of emails that a Django backend has sent, which `erase` accepts as `after`."""
+
+    id: UUID | None = None
+    """The notification of the first recipient, if Tidings has accepted one."""
+    is_waiting = False
+    """Whether the emails are still in the application's own database."""
+
+
 class Step(msgspec.Struct, frozen=True, kw_only=True):
     """One step in a notification's life. `address` is the email address or phone number that it used."""
 
@@ -188,10 +197,60 @@ class User(msgspec.Struct, frozen=True, kw_only=True):
     external_id: str | None = None
     name: str | None = None
     email: str | None = None
+    phone: str | None = None
     locale: str | None = None
     time_zone: str | None = None
     attributes: dict[str, Any] = {}
     paired_with: list[UUID] = []
+    confirmed: dict[str, bool] = {}
+    merged_ids: list[UUID] = []
+
+
+class UnmergedGuest(msgspec.Struct, frozen=True, kw_only=True):
+    """A guest at a confirmed address who may be another person. If not, pass the `id` to `merge`."""
+
+    id: UUID
+    reason: str
+
+
+class IdentifiedUser(User, frozen=True, kw_only=True):
+    """An account after `identify`."""
+
+    unmerged_guests: list[UnmergedGuest] = []
+
+
+class MergeResult(msgspec.Struct, frozen=True, kw_only=True):
+    """The remaining user and their lists. `discarded` names the merged user's details that gave way."""
+
+    user: User
+    merged_id: UUID
+    discarded: list[str] = []
+    audiences: list[str] = []
+
+
+class ErasureResult(msgspec.Struct, frozen=True, kw_only=True):
+    """The users whom an erasure covers. `erase_by` is only set while it waits for a notification."""
+
+    erased: list[UUID]
+    erase_by: datetime | None = None
+
+
+class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
+    """The reason why a subscriber gets nothing, such as a spam complaint."""
+
+    reason: str
+    message: str
+
+
+class Subscription(msgspec.Struct, frozen=True, kw_only=True):
+    """A person's subscription to a list. With an `obstacle`, its notifications do not arrive."""
+
+    user_id: UUID | None = None
+    audience: str
+    category: str
+    channel: str
+    subscribed: bool
+    obstacle: Obstacle | None = None
 
 
 class Users(msgspec.Struct, frozen=True, kw_only=True):
@@ -233,6 +292,7 @@ class Audience(msgspec.Struct, frozen=True, kw_only=True):
     id: str
     name: str
     filter: dict[str, Any] | None = None
+    category: str | None = None
 
 
 class ChangedMembers(msgspec.Struct, frozen=True, kw_only=True):

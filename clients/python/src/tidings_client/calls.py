@@ -1,13 +1,17 @@
 """Calls as data: what goes to the gateway, and what its answer means."""
 
+import logging
 import re
-from typing import TypeVar
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import TypeVar, cast
 from uuid import UUID, uuid4
 
 import msgspec
 
+from tidings_client.answers import RequestWarning
 from tidings_client.configuration import Target
-from tidings_client.errors import Problem, Refused, Unavailable
+from tidings_client.errors import Problem, Refused, Unavailable, invalid
 from tidings_client.values import as_json
 
 T = TypeVar("T")
@@ -17,6 +21,15 @@ STILL_RUNNING = "idempotency_in_progress"
 """The one 409 that goes away by itself: an earlier attempt is still being worked on."""
 RELATED = list[UUID]
 """The kind of a result that is in the `Link` header: the ids of users."""
+
+_log = logging.getLogger("tidings_client")
+
+
+class Upload(msgspec.Struct, frozen=True):
+    """A file that is the body of a request."""
+
+    content: bytes
+    content_type: str
 
 
 class Call(msgspec.Struct, frozen=True):
@@ -37,19 +50,44 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 def make_call(
-    target: Target, method: str, path: str, body: object = None, *, once: bool | UUID = False
+    target: Target,
+    method: str,
+    path: str,
+    body: object = None,
+    *,
+    once: bool | UUID = False,
+    own_headers: Mapping[str, str] | None = None,
 ) -> Call:
-    """A call with a JSON `body`. `once`: with that key or a new one, so that the gateway does it only once.
+    """A call with JSON or an `Upload`. `once`: with that key or a new one, so that it takes effect once.
 
     Raises:
-        Refused: `invalid_request`: the body holds what JSON has no place for.
+        Refused: `invalid_request`: the body holds what JSON has no place for, or a header is invalid.
     """
     headers = {"Authorization": f"Bearer {target.api_key}", "User-Agent": "tidings-client"}
     if once:
         headers["Idempotency-Key"] = str(uuid4() if once is True else once)
-    if body is None:
-        return Call(method, target.url + path, headers, None)
-    return Call(method, target.url + path, {**headers, "Content-Type": "application/json"}, as_json(body))
+    content = None
+    if isinstance(body, Upload):
+        headers["Content-Type"] = body.content_type
+        content = body.content
+    elif body is not None:
+        headers["Content-Type"] = "application/json"
+        content = as_json(body)
+    for name, value in (own_headers or {}).items():
+        if not isinstance(value, str) or not re.fullmatch(r"[ -~]+", name + value):
+            raise invalid(f"The header `{name}` must be a text of printable ASCII characters")
+        headers[name.title()] = value
+    return Call(method, target.url + path, headers, content)
+
+
+def log_warnings(answer: Answer) -> None:
+    """Log the header `Tidings-Warning`. An unreadable one is ignored, because the call has succeeded."""
+    header = answer.headers.get("tidings-warning")
+    if header is None:
+        return
+    with suppress(msgspec.DecodeError):
+        for warning in msgspec.json.decode(header, type=list[RequestWarning]):
+            _log.warning("Tidings warns of %s at %s: %s", warning.code, warning.field, warning.message)
 
 
 def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:
@@ -64,6 +102,8 @@ def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:
         return msgspec.convert(ids, kind)
     if answer.status < 300:  # noqa: PLR2004 - done
         try:
+            if kind is object and "ndjson" in answer.headers.get("content-type", ""):
+                return cast("T", msgspec.json.Decoder().decode_lines(answer.body))
             return msgspec.json.decode(answer.body or b"null", type=kind)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             message = f"Something else than a gateway of Tidings answers at this URL: {error}"

@@ -16,13 +16,14 @@ Channel = Literal["email", "push", "inbox", "sms", "chat"]
 class Recipient(TypedDict, total=False):
     """A user, identified by your own id, an email address or a phone number. New users are stored."""
 
-    external_id: str | int
+    external_id: str | int | UUID
     email: str
     phone: str
     name: str
     locale: str
     time_zone: str
     attributes: Mapping[str, Any]
+    confirmed: bool
 
 
 class AllFollowers(TypedDict):
@@ -51,6 +52,24 @@ class UserDetails(TypedDict, total=False):
     locale: str
     time_zone: str
     attributes: Mapping[str, Any]
+    confirmed: bool
+
+
+class UserChanges(TypedDict, total=False):
+    """Changes to an account. None or an empty text clears a detail, and `attributes` are merged.
+
+    `confirmed` says that the owner has confirmed the addresses in this call. Their guests are then merged
+    into the account, unless `merge` is False.
+    """
+
+    name: str | None
+    email: str | None
+    phone: str | None
+    locale: str | None
+    time_zone: str | None
+    attributes: Mapping[str, Any]
+    confirmed: bool
+    merge: bool
 
 
 class Attachment(TypedDict, total=False):
@@ -185,6 +204,7 @@ class BroadcastOptions(TypedDict, total=False):
     once_per: Literal["address", "person"]
     stop_if_refused_over: float
     confirm_required: bool
+    skip_one_off: bool
 
 
 TIDINGS_ID = re.compile(r"[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}", re.IGNORECASE)
@@ -216,6 +236,7 @@ _OF_BROADCAST = (
     "once_per",
     "stop_if_refused_over",
     "confirm_required",
+    "skip_one_off",
 )
 
 

@@ -1,5 +1,6 @@
 """The client for threads, made from `aio.py` by `clients/python/make_sync.py`: change that."""
 
+import logging
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, partial
 from itertools import chain, repeat
@@ -8,6 +9,8 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, Unpack
 from urllib.parse import quote, urlencode
 from uuid import UUID, uuid4
+
+from msgspec import UNSET, UnsetType
 
 from tidings_client.answers import (
     Accepted,
@@ -22,21 +25,26 @@ from tidings_client.answers import (
     Destination,
     Destinations,
     Device,
+    ErasureResult,
     FollowedTopics,
     Followers,
+    IdentifiedUser,
+    MergeResult,
     Mutes,
     Notification,
     Notifications,
     Preferences,
     Sender,
     Senders,
+    Subscription,
     User,
     Users,
 )
 from tidings_client.batches import BatchRequest
-from tidings_client.calls import RELATED, make_call, read_answer
+from tidings_client.calls import RELATED, log_warnings, make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
 from tidings_client.errors import Problem, Refused, Unavailable
+from tidings_client.operations import build_request
 from tidings_client.options import (
     BroadcastOptions,
     Channel,
@@ -47,6 +55,7 @@ from tidings_client.options import (
     PreferenceChanges,
     Several,
     To,
+    UserChanges,
     UserDetails,
     UserName,
     as_broadcast,
@@ -55,6 +64,7 @@ from tidings_client.options import (
     needs_channel,
 )
 from tidings_client.repeating import Attempts, Outage
+from tidings_client.users import LastNotification, as_erasure, as_identification, as_subscription, as_user_id
 from tidings_client.values import as_filters, as_id, with_numbers
 
 if TYPE_CHECKING:
@@ -64,6 +74,8 @@ T = TypeVar("T")
 
 LOOKS = (0.1, 0.1, 0.2, 0.4, 0.8)
 """Seconds between looks at a notification; later ones are two seconds apart."""
+
+_log = logging.getLogger("tidings_client")
 
 
 class Tidings:
@@ -264,8 +276,76 @@ class Tidings:
         """Stop a broadcast permanently."""
         return self._call(Broadcast, "DELETE", f"/v1/broadcasts/{_in_path(broadcast_id)}")
 
+    def identify(self, external_id: UserName, **changes: Unpack[UserChanges]) -> IdentifiedUser:
+        """Create or change the account with your own id. Details that you leave out do not change.
+
+        Once the owner has confirmed an address, give it with `confirmed=True`. The account then gets the
+        history, the lists and the opt-outs of the guest at that address.
+        """
+        body = as_identification(external_id, changes)
+        user = self._call(IdentifiedUser, "POST", "/v1/users/identify", body)
+        for guest in user.unmerged_guests:
+            _log.warning(
+                "Tidings has not merged the guest %s into the user %s (%s). For one person, call `merge`",
+                guest.id,
+                user.id,
+                guest.reason,
+            )
+        return user
+
+    def subscribe(
+        self, audience: str, to: UserName, *, category: str | None = None, channel: Channel | None = None
+    ) -> Subscription:
+        """Add a person to a list, by address or id, and turn its category on, even after an opt-out.
+
+        This counts as the person's own choice. Any remaining `obstacle` is returned and logged.
+        """
+        path = f"/v1/audiences/{_in_path(audience)}/subscribe"
+        subscription = self._call(Subscription, "POST", path, as_subscription(to, category, channel))
+        if obstacle := subscription.obstacle:
+            _log.warning(
+                "The user %s has subscribed to %s, but gets nothing (%s): %s",
+                subscription.user_id,
+                audience,
+                obstacle.reason,
+                obstacle.message,
+            )
+        return subscription
+
+    def unsubscribe(
+        self, audience: str, to: UserName, *, category: str | None = None, channel: Channel | None = None
+    ) -> Subscription:
+        """Remove a person from a list, by address or id, and store an opt-out for its category."""
+        path = f"/v1/audiences/{_in_path(audience)}/unsubscribe"
+        return self._call(Subscription, "POST", path, as_subscription(to, category, channel))
+
+    def merge(self, user: UserName, *, from_user: UserName, dry_run: bool = False) -> MergeResult:
+        """Merge `from_user` into `user`, whose details win. This cannot be undone: `dry_run` previews it."""
+        body = {"from": as_user_id(from_user)}
+        path = f"{self._path_of(as_user_id(user))}/merge"
+        return self._call(MergeResult, "POST", f"{path}/dry-run" if dry_run else path, body)
+
+    def export_user(self, user: UserName) -> dict[str, Any]:
+        """All data about a person, ready for JSON. It has their notifications if your key can read those."""
+        return self._call(dict[str, Any], "GET", f"{self._path_of(as_user_id(user))}/export")
+
+    def erase(
+        self,
+        external_id: UserName | UnsetType = UNSET,
+        *,
+        addresses: str | Iterable[str | None] | None = None,
+        after: LastNotification | None = None,
+    ) -> ErasureResult:
+        """Erase the account with your own id, and the guests at the person's `addresses`. Either is enough.
+
+        To say goodbye first, give the result of `send`, or of Django's `send_mail`, as `after`. Tidings then
+        waits for that notification for up to an hour.
+        """
+        body = as_erasure(external_id, addresses, after)
+        return self._call(ErasureResult, "POST", "/v1/users/erase", body, once=True)
+
     def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
-        """Store or replace a user under the id that your own system has for them."""
+        """Store or replace a user under your own id. To keep other details, use `identify`."""
         return self._call(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
 
     def find_user(self, external_id: UserName) -> User | None:
@@ -277,7 +357,7 @@ class Tidings:
         """Erase a user's personal data, and with `include_paired` that of the users in `paired_with`.
 
         Returns the ids of users who remain and may be the same person, even with `include_paired`
-        (docs/reference/older-user-calls.md#pairs).
+        (docs/reference/older-user-calls.md). To erase a whole person in one call, use `erase`.
         """
         query = _query(include_paired="true" if include_paired else None)
         return self._call(RELATED, "DELETE", self._path_of(user_id, by_id=True) + query)
@@ -341,15 +421,25 @@ class Tidings:
         audience_id: str,
         name: str,
         filter: Mapping[str, Any] | None = None,  # noqa: A002 - its name in the API
+        *,
+        category: str | None = None,
     ) -> Audience:
-        """Store or replace a group of users: everyone who matches the `filter` or, without one, a list."""
+        """Store or replace a group of users: everyone who matches the `filter` or, without one, a list.
+
+        The `category` of a list is the one that `subscribe` turns on.
+        """
         fields = {"name": name, **({} if filter is None else {"filter": with_numbers(filter)})}
+        if category is not None:
+            fields["category"] = category
         return self._call(Audience, "PUT", f"/v1/audiences/{_in_path(audience_id)}", fields)
 
     def change_members(
         self, audience_id: str, *, add: Iterable[UserName] = (), remove: Iterable[UserName] = ()
     ) -> ChangedMembers:
-        """Add users to a list and remove others, up to 1,000 together, by `id` or `external_id`."""
+        """Add users to a list and remove others, up to 1,000 together, by `id` or `external_id`.
+
+        Opt-outs do not change. For a person's own choice, use `subscribe` and `unsubscribe`.
+        """
         fields = {"add": _ids(add), "remove": _ids(remove)}
         path = f"/v1/audiences/{_in_path(audience_id)}/members"
         return self._call(ChangedMembers, "POST", path, fields)
@@ -365,6 +455,25 @@ class Tidings:
         fields = {"url": url, "events": events, "secret": secret}
         path = f"/v1/callback-endpoints/named/{_in_path(name)}"
         return self._call(CallbackEndpoint, "PUT", path, fields, once=True)
+
+    def call(
+        self,
+        operation: str,
+        *,
+        path: Mapping[str, object] | None = None,
+        query: Mapping[str, object] | None = None,
+        body: object = None,
+        headers: Mapping[str, str] | None = None,
+    ) -> Any:  # noqa: ANN401 - any JSON
+        """Call any operation of the API, such as `"GET /v1/users/{user_id}/choices"`, and return its JSON.
+
+        A write gets an `Idempotency-Key`, unless it has its own key or is too large. An import takes the
+        bytes or the text of a file as its `body`, and returns a list with the lines of the response.
+        """
+        request = build_request(operation, path or {}, query or {}, body)
+        return self._call(
+            object, request.method, request.url, request.body, once=request.takes_key, headers=headers
+        )
 
     def close(self) -> None:
         """Close the kept connections. The client can still be used, and opens new ones."""
@@ -401,9 +510,16 @@ class Tidings:
         return post(body | {"channel": "email"})
 
     def _call(
-        self, kind: type[T], method: str, path: str, body: object = None, *, once: bool | UUID = False
+        self,
+        kind: type[T],
+        method: str,
+        path: str,
+        body: object = None,
+        *,
+        once: bool | UUID = False,
+        headers: Mapping[str, str] | None = None,
     ) -> T:
-        call = make_call(self._target, method, path, body, once=once)
+        call = make_call(self._target, method, path, body, once=once, own_headers=headers)
         attempts = Attempts(self._outage)
         while True:
             try:
@@ -413,6 +529,7 @@ class Tidings:
                 pause = attempts.pause_after(trouble)
             else:
                 self._outage.over()
+                log_warnings(answer)
                 return found
             self._connections.sleep(pause)
 

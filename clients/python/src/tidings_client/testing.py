@@ -14,11 +14,12 @@ import msgspec
 
 from tidings_client.aio import AsyncTidings
 from tidings_client.batches import of_whole_batch
-from tidings_client.calls import RELATED, make_call
+from tidings_client.calls import RELATED, Upload, make_call
 from tidings_client.configuration import Target
 from tidings_client.errors import Fault, Problem, Refused, Unavailable
+from tidings_client.fake_users import FakeUsers
 from tidings_client.known_fields import unknown_fields
-from tidings_client.options import Channel, Priority, with_defaults
+from tidings_client.options import Channel, Priority, UserChanges, with_defaults
 from tidings_client.sync import Tidings
 
 T = TypeVar("T")
@@ -30,7 +31,7 @@ _STORING = {"users", "topics", "categories", "audiences", "callback-endpoints", 
 
 
 class RecordedCall(msgspec.Struct, frozen=True):
-    """A call to the API. `path` has no query, and `body` is the decoded JSON."""
+    """A call to the API. `path` has no query, and `body` is the decoded JSON, or the bytes of a file."""
 
     method: str
     path: str
@@ -72,7 +73,7 @@ class FakeTidings:
         self._by_request_id: dict[str, dict[str, Any]] = {}
         self._requests: dict[str | None, dict[str, Any]] = {}
         self._keys: list[tuple[str, str, datetime, dict[str, Any]]] = []
-        self._users: dict[str, dict[str, Any]] = {}
+        self._users = FakeUsers()
         self._lock = Lock()
 
     def refuse(self, code: str = "invalid_request", status: int = 422) -> None:
@@ -94,7 +95,8 @@ class FakeTidings:
     def answer(self, kind: type[T], method: str, url: str, body: object) -> T:
         """Record a client's call, and return its result."""
         path, _, query = url.partition("?")
-        request = msgspec.json.decode(make_call(_NOWHERE, method, url, body).body or b"null")
+        content = make_call(_NOWHERE, method, url, body).body
+        request = content if isinstance(body, Upload) else msgspec.json.decode(content or b"null")
         call = RecordedCall(method, unquote(path), request)
         with self._lock:
             self.calls.append(call)
@@ -109,7 +111,8 @@ class FakeTidings:
 
     def _usual(self, kind: type, call: RecordedCall, path: str, query: Mapping[str, str]) -> object:
         response: object
-        match [call.method, *map(unquote, path.split("/")[2:])]:
+        route = [call.method, *map(unquote, path.split("/")[2:])]
+        match route:
             case ["POST", "notifications"]:
                 response = self._accept(call.body)
             case ["POST", "notifications", "batch"]:
@@ -121,21 +124,34 @@ class FakeTidings:
                 response["status"] = "cancelled"
             case ["GET", "senders"]:
                 response = {"senders": []}
-            case ["GET", "users"]:
-                response = {"users": list(filter(None, [self._users.get(query["external_id"])]))}
-            case ["PUT", "users", "external", name]:
-                known = self._users.get(name, {"id": uuid4()})
-                response = self._users[name] = {**call.body, "id": known["id"], "external_id": name}
-            case ["DELETE", "users", name]:
-                self._users = {
-                    own: one for own, one in self._users.items() if name not in {own, str(one["id"])}
-                }
-                response = None
-            case [method, first, *rest] if method != "GET" and first in _STORING:
-                response = _plausible(kind, call.body, rest[-1] if rest else "")
             case _:
-                message = f'Set a response: `fake.respond("{call.method}", "{call.path}", …)`'
-                raise Refused(Problem(code="not_faked", detail=message))
+                response = self._answer_about_users(kind, call, route, query)
+        return response
+
+    def _answer_about_users(
+        self, kind: type, call: RecordedCall, route: list[str], query: Mapping[str, str]
+    ) -> object:
+        response: object = None
+        match route:
+            case ["GET", "users"] if "external_id" in query:
+                response = self._users.find(query["external_id"])
+            case ["PUT", "users", "external", name]:
+                response = self._users.put(name, call.body)
+            case ["POST", "users", "identify"]:
+                _check_identification(call.body)
+                response = self._users.identify(call.body)
+            case ["POST", "audiences", name, "subscribe" | "unsubscribe" as verb]:
+                response = self._users.subscribe(name, call.body, subscribed=verb == "subscribe")
+            case ["POST", "users", name, "merge", *rest]:
+                response = self._users.merge(name, call.body["from"], dry_run=bool(rest))
+            case ["GET", "users", name, "export"]:
+                response = self._users.export(name)
+            case ["POST", "users", "erase"]:
+                response = self._users.erase(call.body)
+            case ["DELETE", "users", name]:
+                self._users.delete(name)
+            case _:
+                response = _answer_other_call(kind, call, route)
         return response
 
     def _accept_batch(
@@ -303,6 +319,19 @@ def _compared(request: dict[str, Any]) -> dict[str, Any]:
 def _invalid(field: str, message: str) -> Refused:
     errors = [Fault(field, message)]
     return Refused(Problem(code="invalid_request", status=422, detail=f"{field}: {message}", errors=errors))
+
+
+def _check_identification(request: dict[str, Any]) -> None:
+    for name in request.keys() - {"external_id", *UserChanges.__annotations__}:
+        raise _invalid(f"$.{name}", "Unknown field")
+
+
+def _answer_other_call(kind: type, call: RecordedCall, route: list[str]) -> object:
+    match route:
+        case [method, first, *rest] if method != "GET" and first in _STORING:
+            return _plausible(kind, call.body, rest[-1] if rest else "")
+    message = f'Set a response: `fake.respond("{call.method}", "{call.path}", …)`'
+    raise Refused(Problem(code="not_faked", detail=message))
 
 
 def _plausible(kind: type, body: dict[str, Any] | None, name: str) -> object:

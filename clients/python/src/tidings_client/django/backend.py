@@ -5,10 +5,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
 from typing import Any, cast
+from uuid import UUID
 
 from django.core.mail import EmailMessage
 from django.core.mail.backends.base import BaseEmailBackend
 
+from tidings_client.answers import SentCount
 from tidings_client.django import parts
 from tidings_client.django.messages import SEPARATE, earlier_form, email_of, options_of
 from tidings_client.errors import TidingsError
@@ -61,23 +63,27 @@ class EmailBackend(TidingsBackend):
         Raises:
             TidingsError: a message was not sent, unless the backend should `fail_silently`.
         """
-        sent = 0
+        count = 0
+        accepted: list[UUID | None] = []
         for message in email_messages:
             with self._one_message():
-                sent += self._send(message)
+                count += self._send(message, accepted)
+        sent = SentCount(count)
+        sent.id = next(iter(accepted), None)
         return sent
 
-    def _send(self, message: EmailMessage) -> bool:
+    def _send(self, message: EmailMessage, accepted: list[UUID | None]) -> bool:
+        """Send a message, and add an id for each of its parts to `accepted`."""
         email = email_of(message, self.options)
         waiting, is_sent = parts.parts_of(email), False
         key = str(options_of(message, self.options).get("request_id") or email["request_id"])
         if key != email["request_id"] and parts.is_used(key, self.client()):
-            waiting, is_sent = self._repeat_earlier_form(message, email, key), True
+            waiting, is_sent = self._repeat_earlier_form(message, email, key, accepted), True
         refusals: list[TidingsError] = []
         while waiting:
             part = waiting.pop(0)
             try:
-                parts.send(part, self.client())
+                accepted.append(parts.send(part, self.client()))
                 is_sent = True
             except TidingsError as error:
                 if smaller := parts.split(part, error):
@@ -86,7 +92,7 @@ class EmailBackend(TidingsBackend):
                     refusals.append(error)
                     _log.warning("An email is not sent to %s: %s", parts.masked_recipients(part), error.code)
                 elif not is_sent and part["request_id"] == key and _has_reused_first_key(part, error):
-                    waiting, is_sent = self._repeat_earlier_form(message, email, key), True
+                    waiting, is_sent = self._repeat_earlier_form(message, email, key, accepted), True
                 else:
                     raise
         # As with a mail server, a message counts as sent if one recipient gets it.
@@ -95,7 +101,7 @@ class EmailBackend(TidingsBackend):
         return is_sent
 
     def _repeat_earlier_form(
-        self, message: EmailMessage, email: NewNotification, key: str
+        self, message: EmailMessage, email: NewNotification, key: str, accepted: list[UUID | None]
     ) -> list[NewNotification]:
         """Check that a used key belongs to this message, and return the parts that are still to be sent.
 
@@ -103,7 +109,7 @@ class EmailBackend(TidingsBackend):
             Refused: another message has used the key.
         """
         earlier, others = earlier_form(message, email)
-        parts.send(earlier | {"request_id": key}, self.client())
+        accepted.append(parts.send(earlier | {"request_id": key}, self.client()))
         return parts.parts_of(parts.part_for(email, others)) if others else []
 
 

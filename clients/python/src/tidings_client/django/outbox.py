@@ -12,13 +12,14 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import msgspec
 from django.core import mail
 from django.db import transaction
 from django.utils import timezone
 
+from tidings_client.answers import SentCount
 from tidings_client.django import parts
 from tidings_client.django.backend import TidingsBackend
 from tidings_client.django.messages import as_row, can_arrive, email_of, options_of
@@ -53,8 +54,16 @@ class OutboxEmailBackend(TidingsBackend):
                 rows += self._rows(message, email)
                 count += can_arrive(email)
         _model().objects.bulk_create(rows)
-        transaction.on_commit(partial(send_waiting, rows, self.client(PATIENCE_AFTER_COMMIT)))
-        return count
+        sent = SentCount(count)
+        sent.is_waiting = bool(rows)
+        transaction.on_commit(partial(self._send_committed, rows, sent))
+        return sent
+
+    def _send_committed(self, rows: "list[WaitingEmail]", sent: SentCount) -> None:
+        accepted: list[UUID | None] = []
+        send_waiting(rows, self.client(PATIENCE_AFTER_COMMIT), accepted)
+        sent.id = next(iter(accepted), None)
+        sent.is_waiting = not accepted and not all(row.problem for row in rows)
 
     def _rows(self, message: mail.EmailMessage, email: NewNotification) -> "list[WaitingEmail]":
         if (alias := getattr(self, "alias", None)) not in {None, "default"}:
@@ -63,12 +72,15 @@ class OutboxEmailBackend(TidingsBackend):
         return [_new_row(part, has_key=has_key) for part in parts.parts_of(email)]
 
 
-def send_waiting(emails: "Iterable[WaitingEmail]", client: Tidings | None = None) -> bool:
+def send_waiting(
+    emails: "Iterable[WaitingEmail]", client: Tidings | None = None, accepted: list[UUID | None] | None = None
+) -> bool:
     """Send rows, and delete those that Tidings accepts. False if a mailer cannot send any at the moment.
 
     Without a `client`, each row is sent with the gateway and the API key of its mailer. Several processes may
-    send the same row, because it has an idempotency key.
+    send the same row, because it has an idempotency key. `accepted` gets an id for each row that is sent.
     """
+    accepted = [] if accepted is None else accepted
     stopped: set[str] = set()
     for email in emails:
         part = _part_in(email)
@@ -76,7 +88,7 @@ def send_waiting(emails: "Iterable[WaitingEmail]", client: Tidings | None = None
         if alias in stopped:
             continue
         tidings = client or _client_of(alias)
-        if tidings is None or not _send(email, part, tidings):
+        if tidings is None or not _send(email, part, tidings, accepted):
             stopped.add(alias)
             if client or stopped >= {"default", *getattr(mail, "mailers", ())}:
                 break
@@ -93,17 +105,20 @@ def _client_of(alias: str) -> Tidings | None:
     return None
 
 
-def _send(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> bool:
+def _send(
+    email: "WaitingEmail", part: NewNotification, tidings: Tidings, accepted: list[UUID | None]
+) -> bool:
     """Send a row, and return whether it is worth trying the next ones."""
     try:
-        _send_once(email, part, tidings)
+        accepted.append(_send_once(email, part, tidings))
     except TidingsError as error:
         if smaller := parts.split(part, error):
-            return send_waiting(_replace(email, smaller, has_key=_has_key(email, part)), tidings)
+            return send_waiting(_replace(email, smaller, has_key=_has_key(email, part)), tidings, accepted)
         to = parts.masked_recipients(part)
         if _is_about_the_email(error):
             _log.error("Tidings rejects the email %s to %s permanently: %s", email.id, to, error.code)
-            _model().objects.filter(id=email.id).update(problem=str(error))
+            email.problem = str(error)
+            _model().objects.filter(id=email.id).update(problem=email.problem)
         elif error.code == "sender_not_allowed" or error.problem.limit == "recipient":
             _log.warning(
                 "The email %s to %s waits in the outbox, and others pass it: %s", email.id, to, error.code
@@ -119,16 +134,17 @@ def _send(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> boo
     return True
 
 
-def _send_once(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> None:
+def _send_once(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> UUID | None:
     # A process may have died between the gateway's response and the deletion of the row, however long ago.
     if timezone.now() - email.created_at > KEY_IS_KEPT and _was_accepted(email, part, tidings):
-        return
+        return None
     try:
-        parts.send(part, tidings)
+        return parts.send(part, tidings)
     except Refused as refused:
         # Only this row has the key. It was accepted before, with another sender or by a build before 1.0.
         if refused.code != parts.REUSED or _has_key(email, part):
             raise
+    return None
 
 
 def _was_accepted(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> bool:

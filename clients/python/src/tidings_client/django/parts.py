@@ -74,8 +74,10 @@ def notifications_of(part: NewNotification) -> list[NewNotification]:
     ]
 
 
-def send(part: NewNotification, tidings: Tidings) -> None:
+def send(part: NewNotification, tidings: Tidings) -> UUID | None:
     """Send a part to all its recipients or to none. A repeated part is sent only once.
+
+    Returns the id of the first recipient's notification.
 
     Raises:
         TidingsError: the gateway rejects it, or is not responding.
@@ -92,10 +94,11 @@ def send(part: NewNotification, tidings: Tidings) -> None:
                 masked_recipients(part),
             )
         warning_log.add(one for one in accepted.warnings if one.code != OTHER_RECIPIENT)
-    else:
-        defaults = {name: value for name, value in common.items() if name not in notifications[0]}
-        batch = tidings.send_many(notifications, all_or_nothing=True, **cast("NewNotification", defaults))
-        warning_log.add(one for item in batch.items for one in item.warnings)
+        return accepted.id
+    defaults = {name: value for name, value in common.items() if name not in notifications[0]}
+    batch = tidings.send_many(notifications, all_or_nothing=True, **cast("NewNotification", defaults))
+    warning_log.add(one for item in batch.items for one in item.warnings)
+    return next((item.id for item in batch.items), None)
 
 
 def is_about_recipient(error: TidingsError) -> bool:

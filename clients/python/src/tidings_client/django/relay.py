@@ -8,6 +8,7 @@ from django.conf import settings
 from django.core.mail import EmailMessage
 from django.db import connection
 
+from tidings_client.answers import SentCount
 from tidings_client.django.backend import TidingsBackend
 from tidings_client.django.messages import as_row, can_arrive, email_of, options_of
 from tidings_client.django.parts import notifications_of, parts_of
@@ -41,7 +42,9 @@ class RelayEmailBackend(TidingsBackend):
             rows = ", ".join(["(%s)"] * len(requests))
             with connection.cursor() as cursor:
                 cursor.execute(f"insert into {table} (request) values {rows}", requests)  # noqa: S608 - a setting
-        return count
+        sent = SentCount(count)
+        sent.is_waiting = bool(requests)
+        return sent
 
 
 def _requests(email: NewNotification, key: str | None) -> list[str]:
