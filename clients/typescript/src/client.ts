@@ -9,6 +9,7 @@ import {
   asNotification,
   type BatchItem,
   type Recipients,
+  type To,
   type UserName,
   type What,
   type WhatToBroadcast,
@@ -26,6 +27,14 @@ import {
   takesKey,
 } from "./operations.js";
 import { now, sleep } from "./retries.js";
+import {
+  asErasure,
+  asIdentification,
+  asSubscription,
+  type Erasure,
+  type SubscriptionOptions,
+  type UserChanges,
+} from "./users.js";
 import { asList, asUser, kindOf } from "./values.js";
 
 export type Accepted = Result<"POST /v1/notifications">;
@@ -34,6 +43,7 @@ export type Notification = Result<"GET /v1/notifications/{notification_id}">;
 export type Broadcast = Result<"GET /v1/broadcasts/{broadcast_id}">;
 export type User = Result<"GET /v1/users/{user_id}">;
 export type Preferences = Result<"GET /v1/users/{user_id}/preferences">;
+export type Subscription = Result<"POST /v1/audiences/{audience_id}/subscribe">;
 
 type Users = UserName | Iterable<UserName>;
 type Mute = Omit<Schemas["Mute"], "topic">;
@@ -57,6 +67,12 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
   pauseBroadcast: "id",
   resumeBroadcast: "id",
   stopBroadcast: "id",
+  identify: "externalId, {changes}",
+  subscribe: "audience, to, {options}",
+  unsubscribe: "audience, to, {options}",
+  merge: "user, {options}",
+  exportUser: "user",
+  erase: "{person}",
   putUser: "externalId, details",
   updateUser: "user, changes",
   findUser: "externalId",
@@ -181,13 +197,79 @@ export class Tidings {
     return this.#ask("DELETE /v1/broadcasts/{broadcast_id}", { path: { broadcast_id: id } });
   }
 
-  /** Store or replace a user under your own id. */
+  /**
+   * Create or change the account with your own id. Details that you leave out do not change.
+   * Once the owner has confirmed an address, give it with `confirmed: true`. The account then gets the history, the
+   * lists and the opt-outs of the guest at that address.
+   */
+  async identify(externalId: UserName, changes: UserChanges = {}): Promise<Result<"POST /v1/users/identify">> {
+    const user = await this.#ask("POST /v1/users/identify", { body: asIdentification(externalId, changes) });
+    for (const { id, reason } of user.unmerged_guests ?? []) {
+      console.warn(
+        `Tidings has not merged the guest ${id} into the user ${user.id} (${reason}). For one person, call \`merge\``,
+      );
+    }
+    return user;
+  }
+
+  /**
+   * Add a person to a list, by address or id, and turn its category on, even after an opt-out.
+   * This counts as the person's own choice. Any remaining `obstacle` is returned and logged.
+   */
+  async subscribe(audience: string, to: To | UserName, options: SubscriptionOptions = {}): Promise<Subscription> {
+    const parts = { path: { audience_id: audience }, body: asSubscription(to, options) };
+    const subscription = await this.#ask("POST /v1/audiences/{audience_id}/subscribe", parts);
+    if (subscription.obstacle) {
+      const { reason, message } = subscription.obstacle;
+      console.warn(
+        `The user ${subscription.user_id} has subscribed to ${audience}, but gets nothing (${reason}): ${message}`,
+      );
+    }
+    return subscription;
+  }
+
+  /** Remove a person from a list, by address or id, and store an opt-out for its category. */
+  async unsubscribe(audience: string, to: To | UserName, options: SubscriptionOptions = {}): Promise<Subscription> {
+    const parts = { path: { audience_id: audience }, body: asSubscription(to, options) };
+    return await this.#ask("POST /v1/audiences/{audience_id}/unsubscribe", parts);
+  }
+
+  /** Merge the user in `from` into `user`, whose details win. This cannot be undone: `dry_run` previews it. */
+  async merge(
+    user: UserName,
+    { from, dry_run, ...rest }: { from: UserName; dry_run?: boolean } & Abortable,
+  ): Promise<Result<"POST /v1/users/{user_id}/merge">> {
+    // The gateway rejects other options, so a misspelt `dry_run` merges nothing.
+    const parts = { body: { ...rest, from: asUser(from, "from") }, path: await this.#pathOf(user) };
+    return await this.#ask(
+      dry_run ? "POST /v1/users/{user_id}/merge/dry-run" : "POST /v1/users/{user_id}/merge",
+      parts,
+    );
+  }
+
+  /** All data about a person. It has their notifications if your key can read those. */
+  async exportUser(user: UserName): Promise<Result<"GET /v1/users/{user_id}/export">> {
+    return await this.#ask("GET /v1/users/{user_id}/export", { path: await this.#pathOf(user) });
+  }
+
+  /**
+   * Erase the account with your own id, and the guests at the person's `addresses`. Either is enough.
+   * To say goodbye first, give the result of `send` as `after`.
+   */
+  async erase(person: Erasure): Promise<Result<"POST /v1/users/erase">> {
+    return await this.#ask("POST /v1/users/erase", { body: asErasure(person) }, ONCE);
+  }
+
+  /** Store or replace a user under your own id. To keep the details that you leave out, use `identify`. */
   async putUser(externalId: UserName, details: Body<"PUT /v1/users/external/{external_id}">): Promise<User> {
     const path = { external_id: asUser(externalId, "externalId") };
     return await this.#ask("PUT /v1/users/external/{external_id}", { path, body: details });
   }
 
-  /** Change only the details that you name. `null` clears a field, and `attributes` are merged. */
+  /**
+   * Change only the details that you name. `null` clears a field, and `attributes` are merged.
+   * `identify` does the same, and also creates an unknown account.
+   */
   async updateUser(user: UserName, changes: Body<"PATCH /v1/users/{user_id}">): Promise<User> {
     return await this.#ask("PATCH /v1/users/{user_id}", { path: await this.#pathOf(user), body: changes });
   }
@@ -201,7 +283,7 @@ export class Tidings {
   /**
    * Erase all personal data of a user. `include_paired` also erases a user who is stored by the address alone.
    * Returns the ids of users who remain and may be the same person, even with that option
-   * (docs/reference/older-user-calls.md#pairs).
+   * (docs/reference/older-user-calls.md). To erase a whole person in one call, use `erase`.
    */
   async eraseUser(user: UserName, options: { include_paired?: boolean } & Abortable = {}): Promise<string[]> {
     guardErasure(options);

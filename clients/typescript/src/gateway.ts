@@ -82,6 +82,7 @@ export class HttpGateway implements Gateway {
     } finally {
       clearTimeout(timer);
     }
+    logWarnings(response);
     return read(target, call, response, text);
   }
 }
@@ -89,6 +90,14 @@ export class HttpGateway implements Gateway {
 /** Extra time for a large request, such as a batch with attachments, on a slow connection. */
 function uploadSeconds({ body = "" }: Call): number {
   return (typeof body === "string" ? body.length : body.size) / 250_000;
+}
+
+/** Log the header `Tidings-Warning`. An unreadable one is ignored, because the call has succeeded. */
+function logWarnings({ headers }: Response): void {
+  const warnings = parse(headers.get("tidings-warning") ?? "[]");
+  for (const { code, field, message } of Array.isArray(warnings) ? warnings.map(Object) : []) {
+    console.warn(`Tidings warns of ${code} at ${field}: ${message}`);
+  }
 }
 
 function isOtherContent(response: Response): boolean {

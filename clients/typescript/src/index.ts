@@ -8,6 +8,7 @@ export {
   type Broadcast,
   type Notification,
   type Preferences,
+  type Subscription,
   Tidings,
   tidings,
   type User,
@@ -26,6 +27,7 @@ export type {
 } from "./notifications.js";
 export type { Body, Input, Operation, Query, Result, Schemas } from "./operations.js";
 export type { components, operations, paths } from "./schema.js";
+export type { Erasure, SubscriptionOptions, UserChanges } from "./users.js";
 
 /** A request to the API, such as the `request` of a row in the outbox. */
 export type NewNotification = Body<"POST /v1/notifications">;

@@ -1,5 +1,6 @@
 /** A test double for your unit tests: `fakeTidings()` replaces the gateway for all clients. */
 import { Refused, type TidingsError, Unavailable } from "./errors.js";
+import { FakeUsers } from "./fake-users.js";
 import { type Call, type Gateway, replaced } from "./gateway.js";
 import type { Operation, Schemas } from "./operations.js";
 import { checkBody, checkContent, checkRecipient, checkTime } from "./shapes.js";
@@ -53,7 +54,7 @@ class FakeTidings {
   readonly #requests = new Map<string, { request: string; response: Json }>();
   readonly #stored = new Map<string, Json>();
   readonly #keys: UsedKey[] = [];
-  readonly #users = new Map<unknown, Json>();
+  readonly #users = new FakeUsers();
   readonly #mutes = new Map<unknown, Set<string>>();
   #failure: TidingsError | undefined;
 
@@ -120,21 +121,28 @@ class FakeTidings {
     if (is("POST /v1/broadcasts/{broadcast_id}/pause")) return this.#find(name, "broadcast", "paused");
     if (is("POST /v1/broadcasts/{broadcast_id}/resume")) return this.#find(name, "broadcast", "running");
     if (is("DELETE /v1/broadcasts/{broadcast_id}")) return this.#find(name, "broadcast", "stopped");
-    if (is("PUT /v1/users/external/{external_id}")) {
-      return this.#store({ ...body, id: this.#ownUser(name)?.id ?? id, external_id: name });
+    if (is("POST /v1/users/identify")) return this.#users.identify(body);
+    if (is("POST /v1/audiences/{audience_id}/subscribe")) return this.#users.subscribe(name, body, true);
+    if (is("POST /v1/audiences/{audience_id}/unsubscribe")) return this.#users.subscribe(name, body, false);
+    if (is("POST /v1/users/{user_id}/merge")) return this.#users.merge(name, `${body.from}`);
+    if (is("POST /v1/users/{user_id}/merge/dry-run")) {
+      return this.#users.merge(name, `${body.from}`, { isDryRun: true });
     }
-    if (is("PATCH /v1/users/{user_id}")) {
-      const user = this.#user(name) ?? { id, external_id: name };
-      const attributes = withoutNull({ ...user.attributes as Json, ...body.attributes as Json });
-      return this.#store({ ...user, ...body, attributes });
+    if (is("GET /v1/users/{user_id}/export")) return this.#users.export(name);
+    if (is("POST /v1/users/erase")) {
+      if (body.external_id == null) return { erased: [] };
+      this.#mutesOf(`${body.external_id}`).clear();
+      return { erased: this.#users.erase(this.#users.findOwn(body.external_id)) };
     }
+    if (is("PUT /v1/users/external/{external_id}")) return this.#users.put(name, body);
+    if (is("PATCH /v1/users/{user_id}")) return this.#users.patch(name, body);
     if (is("GET /v1/users")) {
-      const user = this.#ownUser(new URLSearchParams(query).get("external_id"));
+      const user = this.#users.findOwn(new URLSearchParams(query).get("external_id"));
       return { users: user ? [user] : [] };
     }
     if (is("DELETE /v1/users/{user_id}")) {
       this.#mutesOf(name).clear();
-      return void this.#users.delete(this.#user(name)?.id);
+      return void this.#users.erase(this.#users.find(name));
     }
     if (is("POST /v1/users/{user_id}/tokens")) return { ...body, id, created_at, last_seen: created_at };
     if (is("DELETE /v1/users/{user_id}/tokens/{token_id}")) return undefined;
@@ -270,21 +278,8 @@ class FakeTidings {
     throw new Refused({ code: `unknown_${kind}`, status: 404, detail });
   }
 
-  #store(user: Json): Json {
-    this.#users.set(user.id, user);
-    return user;
-  }
-
-  #ownUser(externalId: string | null): Json | undefined {
-    return [...this.#users.values()].find((one) => one.external_id === externalId);
-  }
-
-  #user(name: string): Json | undefined {
-    return this.#users.get(name) ?? this.#ownUser(name);
-  }
-
   #mutesOf(name: string): Set<string> {
-    const key = this.#user(name)?.external_id ?? name;
+    const key = this.#users.find(name)?.external_id ?? name;
     return this.#mutes.get(key) ?? this.#mutes.set(key, new Set()).get(key)!;
   }
 }
