@@ -101,7 +101,7 @@ COMMANDS = [
     ),
     LazyCommand("dead-letters", "dead_letters.commands", "Find, fix and replay notifications that failed."),
     LazyCommand("schedules", "schedules", "Manage recurring notifications."),
-    LazyCommand("users", "imports", "Import users from a file."),
+    LazyCommand("users", "imports", "Import users from a file, and confirm their addresses."),
     LazyCommand("audiences", "audiences", "Manage groups of users, by conditions or as lists."),
     LazyCommand("topics", "topics", "Manage the followers of topics, and users' mutes."),
     LazyCommand("digests", "digests", "Manage digests, and how often users get them."),

@@ -9,6 +9,7 @@ from typing import IO, Unpack
 
 import click
 
+from tidings.cli.confirmations import confirm
 from tidings.cli.errors import CannotContinue
 from tidings.cli.options import EnumChoice, json_option
 from tidings.cli.output import counted, exit_unless, out, print_result, table
@@ -41,9 +42,9 @@ _OPTIONS = {
 }
 
 
-@click.group()
+@click.group(commands=[confirm])
 def users() -> None:
-    """Import users from a file."""
+    """Import users from a file, and confirm their addresses."""
 
 
 @users.command("import")

@@ -40,6 +40,9 @@ from tidings.contracts.users import (
     SuppressionReason,
     UserPatch,
 )
+from tidings.contracts.users.erasures import NewErasure
+from tidings.contracts.users.people import Identification
+from tidings.contracts.users.subscriptions import SubscriptionChange
 from tidings.gateway.front.proxy.services import service_of
 from tidings.inbox.items import back_end_api
 
@@ -145,6 +148,10 @@ CALLS: dict[str, Call] = {
     "DELETE /v1/dead-letters/replays/{}": lambda t: t.dead_letters.cancel(ID),
     "GET /v1/users": lambda t: anext(t.users.find()),
     "POST /v1/users": lambda t: t.users.add(NewUser()),
+    "POST /v1/users/identify": lambda t: t.users.identify(Identification(external_id="17")),
+    "POST /v1/users/confirm": lambda t: t.users.confirm(),
+    "POST /v1/users/erase": lambda t: t.users.erase_person(NewErasure(external_id="17")),
+    "POST /v1/users/{}/merge": lambda t: t.users.merge(ID, 17),
     "POST /v1/users/search": lambda t: t.users.search("love"),
     "PUT /v1/users/external/{}": lambda t: t.users.put("17", NewUser()),
     "POST /v1/users/import": lambda t: t.users.import_many([NewUser(external_id="17")]),
@@ -182,6 +189,10 @@ CALLS: dict[str, Call] = {
     "GET /v1/audiences/{}/members": lambda t: anext(t.audiences.members("pro")),
     "POST /v1/audiences/{}/members": lambda t: t.audiences.change_members("pro", add=[ID, "ada"]),
     "GET /v1/audiences/{}/members/{}": lambda t: t.audiences.check_member("pro", ID),
+    "POST /v1/audiences/{}/subscribe": lambda t: t.audiences.subscribe("pro", SubscriptionChange(to="17")),
+    "POST /v1/audiences/{}/unsubscribe": lambda t: t.audiences.unsubscribe(
+        "pro", SubscriptionChange(to="17")
+    ),
     "POST /v1/audiences/preview": lambda t: t.audiences.preview({"all": []}),
     "GET /v1/topics/{}/followers": lambda t: anext(t.topics.followers("project:4/issue:17")),
     "POST /v1/topics/{}/followers": lambda t: t.topics.change_followers("project:4/issue:17", add=[ID]),

@@ -19,6 +19,7 @@ from tidings.contracts.audiences import (
     NewAudience,
 )
 from tidings.contracts.users import User, Users
+from tidings.contracts.users.subscriptions import Subscription, SubscriptionChange
 
 PATH = "/v1/audiences"
 
@@ -56,6 +57,16 @@ class AudiencesClient(HttpClient):
         changes = MemberChanges(add=[name_of(one) for one in add], remove=[name_of(one) for one in remove])
         path = f"{_path(audience_id)}/members"
         return await self._http.repeatable(ChangedMembers, "POST", path, body=changes)
+
+    async def subscribe(self, audience_id: str, change: SubscriptionChange) -> Subscription:
+        """Add a recipient to a list and turn its category on, as the recipient's own choice."""
+        path = f"{_path(audience_id)}/subscribe"
+        return await self._http.repeatable(Subscription, "POST", path, body=change)
+
+    async def unsubscribe(self, audience_id: str, change: SubscriptionChange) -> Subscription:
+        """Remove a recipient from a list, and store an opt-out for its category."""
+        path = f"{_path(audience_id)}/unsubscribe"
+        return await self._http.repeatable(Subscription, "POST", path, body=change)
 
     async def check_member(self, audience_id: str, user_id: UserName) -> Membership:
         """Whether a user is in an audience, and which conditions of its filter they meet."""

@@ -34,7 +34,9 @@ from tidings.contracts.users import (
     UserSearch,
 )
 from tidings.contracts.users.choices import Choices
+from tidings.contracts.users.erasures import ErasureResult, NewErasure
 from tidings.contracts.users.merges import MergeResult, NewMerge
+from tidings.contracts.users.people import ConfirmationResult, Identification, IdentifiedUser, NewConfirmation
 
 UserName = UUID | str | int
 """A user's `id` or `external_id`."""
@@ -47,14 +49,32 @@ PATH = "/v1/users"
 class PeopleClient(HttpClient):
     """The users whom you can notify. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
 
+    async def identify(self, account: Identification) -> IdentifiedUser:
+        """Create or change an account. With `confirmed`, the guests at its addresses are merged into it."""
+        return await self._http.repeatable(IdentifiedUser, "POST", f"{PATH}/identify", body=account)
+
+    async def confirm(self, *, cursor: UUID | None = None) -> ConfirmationResult:
+        """Confirm the addresses of a page of accounts, and merge guests. Continue with `next_cursor`."""
+        body = NewConfirmation(cursor=cursor)
+        return await self._http.repeatable(ConfirmationResult, "POST", f"{PATH}/confirm", body=body)
+
+    async def confirm_dry_run(self, *, cursor: UUID | None = None) -> ConfirmationResult:
+        """The result that `confirm` would have. Nothing changes."""
+        body = NewConfirmation(cursor=cursor)
+        return await self._http.repeatable(ConfirmationResult, "POST", f"{PATH}/confirm/dry-run", body=body)
+
+    async def erase_person(self, erasure: NewErasure) -> ErasureResult:
+        """Erase an account and the guests at a person's addresses, now or `after` a last notification."""
+        return await self._http.repeatable(ErasureResult, "POST", f"{PATH}/erase", body=erasure)
+
     async def add(self, user: NewUser) -> User:
-        """Store a user. The call is not retried: if there is no response, check first, or use `put`."""
+        """Store a user. The call is not retried: if there is no response, check first, or use `identify`."""
         return (await self._http.call("POST", PATH, body=user)).read(User)
 
     async def put(self, external_id: UserName, user: NewUser) -> User:
         """Store or replace a user under the id from your own system.
 
-        Fields that `user` leaves out are cleared. Preferences and devices stay.
+        Fields that `user` leaves out are cleared, unlike with `identify`. Preferences and devices stay.
         """
         return await self._http.repeatable(User, "PUT", _external(external_id), body=user)
 
@@ -157,7 +177,7 @@ class PeopleClient(HttpClient):
         """Erase all personal data of a user. The id stays, so past notifications can still be read.
 
         With `include_paired`, the users in `paired_with` are erased too. Returns the ids of users who remain
-        and may be the same person.
+        and may be the same person. `erase_person` covers a whole person in one call.
         """
         params = query(include_paired=include_paired or None)
         return _linked(await self._http.call("DELETE", path_of(user_id), params=params, attempts=REPEATS))
