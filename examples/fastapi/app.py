@@ -65,10 +65,8 @@ async def signup(person: Person, request: Request) -> dict[str, str]:
     """Sign the customer in, and send the welcome."""
     customer = uuid4().hex
     variables = {"name": person.name, "link": "https://example.com/start"}
-    # The address is not confirmed. In one request with the id, it would open the inbox of its owner.
-    await tidings.send(person.email, "welcome", variables)
-    await tidings.send({"external_id": customer}, "welcome", variables, channel="inbox")
-    await tidings.put_user(customer, name=person.name, email=person.email)
+    await tidings.identify(customer, name=person.name, email=person.email)
+    await tidings.send({"external_id": customer}, "welcome", variables, also=["inbox"])
     request.session["customer"] = customer
     return {"welcome": person.name}
 

@@ -37,9 +37,8 @@ def signup() -> tuple[dict[str, str], int]:
     person = request.form
     customer = uuid4().hex
     variables = {"name": person["name"], "link": "https://example.com/start"}
-    # The address is not confirmed. In one request with the id, it would open the inbox of its owner.
-    tidings.send(person["email"], "welcome", variables)
-    tidings.send({"external_id": customer}, "welcome", variables, channel="inbox")
+    tidings.identify(customer, name=person["name"], email=person["email"])
+    tidings.send({"external_id": customer}, "welcome", variables, also=["inbox"])
     session["customer"] = customer
     return {"welcome": person["name"]}, 201
 

@@ -36,7 +36,7 @@ def signup(request: HttpRequest) -> JsonResponse:
     user = get_user_model().objects.create_user(email, email, request.POST["password"], first_name=name)
     login(request, user)
     variables = {"name": name, "link": "https://example.com/start"}
-    # The address is not confirmed. In one request with the id, it would open the inbox of its owner.
-    for to, channel in (email, "email"), ({"external_id": user.get_username()}, "inbox"):
-        transaction.on_commit(partial(tidings.send, to, "welcome", variables, channel=channel))
+    to = {"external_id": user.get_username()}
+    transaction.on_commit(partial(tidings.identify, user.get_username(), name=name, email=email))
+    transaction.on_commit(partial(tidings.send, to, "welcome", variables, also=["inbox"]))
     return JsonResponse({"welcome": name}, status=201)

@@ -12,8 +12,8 @@ export async function signUp(_: string, form: FormData): Promise<string> {
   const subject = `Welcome, ${name}`;
   const html = await render(<Welcome name={name} />);
   try {
-    // The address is not confirmed. In one request with the id, it would open the inbox of its owner.
-    await tidings.send(email, { subject, html, metadata: { customer } });
+    await tidings.identify(customer, { name, email });
+    await tidings.send({ external_id: customer }, { subject, html, metadata: { customer } });
   } catch (error) {
     if (error instanceof Refused) return error.message;
     throw error;
