@@ -23,7 +23,7 @@ from client.remote import Remote, RemoteServer, Reply, problem
 from clients.conftest import ACCEPTED, KEY
 from clients.django_site import HAS_MAILERS, in_django, set_up_site, waiting_emails
 from tidings.contracts.notifications import NewNotification
-from tidings_client import Refused
+from tidings_client import Refused, tidings
 from tidings_client.django import EmailBackend, OutboxEmailBackend, RelayEmailBackend
 from tidings_client.django.senders import selection
 from tidings_client.testing import fake_tidings
@@ -658,3 +658,40 @@ async def test_separate_emails_show_the_copy_of_one_recipient(remote: Remote) ->
     message = mail.EmailMessage("Hello", "Hi", to=["a@example.com"], cc=["c@example.com"])
     await send(EmailBackend, message, separate_emails=True)
     assert remote.asked[0].body["defaults"]["email"]["shown_cc"] == [{"address": "c@example.com"}]
+
+
+@both_backends
+@pytest.mark.usefixtures("remote")
+@pytest.mark.parametrize("copies", [[], ["archive@example.com"]])
+async def test_erasure_waits_for_a_goodbye(backend: type, copies: list[str]) -> None:
+    """As `after`, the result of sending names the notification of the first recipient."""
+    with fake_tidings() as fake:
+        sent = await send(backend, mail.EmailMessage("Goodbye", "Bye", to=["ada@example.com"], bcc=copies))
+        tidings.erase(7, after=sent)
+    assert (sent, fake.sent[0]["to"]) == (1, "ada@example.com")
+    assert fake.calls[-1].body == {"external_id": "7", "after": fake.sent[0]["id"]}
+
+
+@pytest.mark.usefixtures("remote")
+async def test_erasure_cannot_pass_a_goodbye_in_the_outbox() -> None:
+    """Before the commit it is refused, because the email would store the address again."""
+
+    @transaction.atomic
+    def delete_account() -> None:
+        goodbye = mail.EmailMessage("Goodbye", "Bye", to=["ada@example.com"])
+        erase = partial(tidings.erase, 7, after=OutboxEmailBackend().send_messages([goodbye]))
+        with pytest.raises(Refused, match="still in your outbox"):
+            erase()
+        transaction.on_commit(erase)
+
+    with fake_tidings() as fake:
+        await in_django(delete_account)
+    assert fake.calls[-1].body == {"external_id": "7", "after": fake.sent[0]["id"]}
+
+
+def test_erasure_after_an_email_of_another_backend(caplog: pytest.LogCaptureFixture) -> None:
+    """With the plain count that Django's backend for tests returns, the erasure does not wait, and warns."""
+    with fake_tidings() as fake:
+        tidings.erase(7, after=1)
+    assert fake.calls[0].body == {"external_id": "7"}
+    assert "cannot wait" in caplog.text

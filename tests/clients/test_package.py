@@ -12,10 +12,11 @@ from standardwebhooks.webhooks import Webhook
 
 from docs.markdown import ROOT
 from tidings.contracts import batches, callbacks, cancels, followers, notifications, topics, users
+from tidings.contracts.users import erasures, merges, people, subscriptions
 from tidings_client import Refused, answers, verify_callback
 from tidings_client.configuration import Target, find_target
 from tidings_client.known_fields import KNOWN_FIELDS
-from tidings_client.options import EmailOptions, Options, PreferenceChanges
+from tidings_client.options import EmailOptions, Options, PreferenceChanges, UserChanges, UserDetails
 
 FOLDER = ROOT / "clients" / "python"
 SECRET = "whsec_" + b64encode(b"a secret of thirty-two bytes, so").decode()
@@ -37,6 +38,8 @@ def test_options_match_the_api() -> None:
     assert ours | in_other_words == set(notifications.NewNotification.__struct_fields__)
     assert set(EmailOptions.__annotations__) == set(notifications.EmailOptions.__struct_fields__)
     assert set(PreferenceChanges.__annotations__) == set(users.PreferencesPatch.__struct_fields__)
+    assert {"external_id", *UserChanges.__annotations__} == set(people.Identification.__struct_fields__)
+    assert {"external_id", *UserDetails.__annotations__} == set(users.NewUser.__struct_fields__)
 
 
 def test_double_knows_the_fields_of_the_api() -> None:
@@ -79,6 +82,10 @@ def test_double_knows_the_fields_of_the_api() -> None:
         (answers.Other, notifications.AcceptedBeside),
         (answers.Preferences, users.Preferences),
         (answers.User, users.User),
+        (answers.IdentifiedUser, people.IdentifiedUser),
+        (answers.MergeResult, merges.MergeResult),
+        (answers.ErasureResult, erasures.ErasureResult),
+        (answers.Subscription, subscriptions.Subscription),
         (answers.Device, users.PushToken),
     ],
 )

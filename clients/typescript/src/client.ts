@@ -205,6 +205,7 @@ export class Tidings {
   async identify(externalId: UserName, changes: UserChanges = {}): Promise<Result<"POST /v1/users/identify">> {
     const user = await this.#ask("POST /v1/users/identify", { body: asIdentification(externalId, changes) });
     for (const { id, reason } of user.unmerged_guests ?? []) {
+      if (reason === "merge_off") continue; // the caller has asked for this
       console.warn(
         `Tidings has not merged the guest ${id} into the user ${user.id} (${reason}). For one person, call \`merge\``,
       );

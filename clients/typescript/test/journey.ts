@@ -19,6 +19,11 @@ const tidings = new Tidings({
 
 const user = await tidings.putUser(name, { name: "Ada", email });
 assert.equal((await tidings.findUser(name))?.id, user.id);
+const twin = await tidings.identify(`${name}|twin`, { time_zone: "Asia/Tokyo" });
+assert.equal((await tidings.merge(name, { from: twin.id, dry_run: true })).merged_id, twin.id);
+assert.equal((await tidings.merge(name, { from: twin.id })).user.time_zone, "Asia/Tokyo");
+const leaver = await tidings.identify(`${name}|leaver`);
+assert.deepEqual(await tidings.erase({ external_id: `${name}|leaver` }), { erased: [leaver.id] });
 
 const attachments = [{ filename: "a.bin", content: new Uint8Array([0, 255]) }];
 const sent = await tidings.send(user.id, { subject: "Hello", text: "Hello", email: { attachments } });

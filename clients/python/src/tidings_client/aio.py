@@ -287,6 +287,8 @@ class AsyncTidings:
         body = as_identification(external_id, changes)
         user = await self._call(IdentifiedUser, "POST", "/v1/users/identify", body)
         for guest in user.unmerged_guests:
+            if guest.reason == "merge_off":  # the caller has asked for this
+                continue
             _log.warning(
                 "Tidings has not merged the guest %s into the user %s (%s). For one person, call `merge`",
                 guest.id,

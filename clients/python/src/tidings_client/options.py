@@ -24,6 +24,7 @@ class Recipient(TypedDict, total=False):
     time_zone: str
     attributes: Mapping[str, Any]
     confirmed: bool
+    merge: bool
 
 
 class AllFollowers(TypedDict):
@@ -53,6 +54,7 @@ class UserDetails(TypedDict, total=False):
     time_zone: str
     attributes: Mapping[str, Any]
     confirmed: bool
+    merge: bool
 
 
 class UserChanges(TypedDict, total=False):

@@ -285,6 +285,8 @@ class Tidings:
         body = as_identification(external_id, changes)
         user = self._call(IdentifiedUser, "POST", "/v1/users/identify", body)
         for guest in user.unmerged_guests:
+            if guest.reason == "merge_off":  # the caller has asked for this
+                continue
             _log.warning(
                 "Tidings has not merged the guest %s into the user %s (%s). For one person, call `merge`",
                 guest.id,

@@ -1,0 +1,122 @@
+"""A shop with django-allauth and the manual's code for it. As a program, it plays a customer's whole life.
+
+Its arguments are the simulator's URL, and a unique name for its list and the domain of its addresses.
+"""
+
+import re
+import sys
+import time
+from collections.abc import Callable
+from uuid import uuid4
+
+import httpx
+from django.contrib.auth import get_user_model
+from django.core.mail import send_mail
+from django.test import Client, override_settings
+
+from clients.django_site import set_up_site
+from docs.markdown import ROOT, blocks
+from support.timeouts import TIMEOUT
+from tidings_client import tidings
+
+PASSWORD = "a long password"
+
+
+def load_code_of_manual() -> dict:
+    """Connect the manual's signal receivers, which last as long as the result."""
+    (code,) = (one.text for one in blocks(ROOT / "docs" / "python.md") if "allauth.account" in one.text)
+    names = {}
+    exec(code, names)  # noqa: S102 - our own manual
+    return names
+
+
+def wait_for(find: Callable):
+    """The first result that is true. Django's ORM cannot run in the event loop that `eventually` needs."""
+    until = time.monotonic() + TIMEOUT
+    while not (found := find()):
+        assert time.monotonic() < until, "it never happened"
+        time.sleep(0.05)
+    return found
+
+
+class Shop:
+    """The shop's pages and its newsletter, and the mailboxes of its customers."""
+
+    def __init__(self, simulator: httpx.Client, audience: str) -> None:
+        self.simulator = simulator
+        self.audience = audience
+        self.browser = Client()
+
+    def submit(self, page: str, **fields: str) -> None:
+        assert self.browser.post(page, fields).status_code == 302
+
+    def read_email(self, address: str, subject: str) -> str:
+        def find() -> list[str]:
+            emails = self.simulator.get("/api/inbox", params={"to": address}).json()["messages"]
+            return [one["text"] for one in emails if subject in one["subject"]]
+
+        return wait_for(find)[0]
+
+    def change_address(self, address: str) -> None:
+        """Enter an address, and follow the link in the email to it."""
+        self.submit("/accounts/email/", action_add="", email=address)
+        self.submit(re.search(r"/accounts/confirm-email/\S+", self.read_email(address, "Confirm"))[0])
+
+    def send_newsletter(self, subject: str) -> None:
+        sent = tidings.send_broadcast(
+            self.audience,
+            subject=subject,
+            text="News",
+            category="marketing",
+            request_id=str(uuid4()),
+            skip_one_off=True,
+        )
+        wait_for(lambda: tidings.read_broadcast(sent.id).status == "finished")
+
+
+def play_life(shop: Shop) -> None:
+    manual = load_code_of_manual()
+    first, second, stranger = (f"{name}@{shop.audience}.example.com" for name in ("ada", "lovelace", "adam"))
+    # Other tests share the installation, and may have an account with the id 1.
+    get_user_model().objects.create(pk=int(shop.audience[-12:], 16), username="owner")
+
+    receipt = send_mail("Receipt", f"An order of {first}", None, [first])
+    tidings.subscribe(shop.audience, first)
+    shop.send_newsletter("News for a guest")
+
+    shop.submit("/accounts/signup/", username="ada", email=stranger, password1=PASSWORD, password2=PASSWORD)
+    user = get_user_model().objects.get(username="ada")
+    mistyped = tidings.export_user(user.pk)
+    assert (mistyped["user"]["email"], mistyped["audiences"], mistyped["notifications"]) == (stranger, [], [])
+
+    shop.change_address(first)
+    shop.send_newsletter("News for an account")
+    shop.change_address(second)
+    shop.read_email(first, "Email Changed")
+    shop.send_newsletter("News at the new address")
+
+    tidings.unsubscribe(shop.audience, user.pk)
+    shop.send_newsletter("News after the opt-out")
+    assert tidings.subscribe(shop.audience, second).obstacle is None
+    shop.send_newsletter("News after the opt-in")
+
+    export = tidings.export_user(user.pk)
+    assert (export["user"]["email"], export["audiences"]) == (second, [shop.audience])
+    assert str(receipt.id) in [one["id"] for one in export["notifications"]]
+    assert (
+        sorted(one["recipient"]["address"] for one in export["notifications"]) == [first] * 5 + [second] * 3
+    )
+
+    delay = {"provider": "smtp", "smtp_code": 451, "times": 1, "match": second}
+    shop.simulator.put("/api/faults/goodbye", json=delay).raise_for_status()
+    user.refresh_from_db()
+    manual["delete_account"](user)
+
+
+if __name__ == "__main__":
+    set_up_site()
+    with (
+        override_settings(ACCOUNT_CHANGE_EMAIL=True, ACCOUNT_EMAIL_NOTIFICATIONS=True),
+        httpx.Client(base_url=sys.argv[1], timeout=TIMEOUT) as http,
+    ):
+        play_life(Shop(http, sys.argv[2]))
