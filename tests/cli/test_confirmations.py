@@ -28,7 +28,7 @@ async def test_confirm_reads_all_pages(options: tuple[str, ...], path: str, tota
         command = ("users", "confirm", *options, "--url", remote.url, "--api-key", "tdg_live_of_tests")
         assert (await run_command(*command))[0] == 2
         code, printed = await run_command(*command, "--all")
-    assert [(one.path, one.body["cursor"]) for one in remote.asked] == [(path, None), (path, cursor)]
+    assert [(one.path, one.body.get("cursor")) for one in remote.asked] == [(path, None), (path, cursor)]
     assert code == 0
     assert printed.startswith("200 accounts")
     assert printed.splitlines()[1].startswith(totals)

@@ -284,7 +284,7 @@ export class Tidings {
   /**
    * Erase all personal data of a user. `include_paired` also erases a user who is stored by the address alone.
    * Returns the ids of users who remain and may be the same person, even with that option
-   * (docs/reference/older-user-calls.md). To erase a whole person in one call, use `erase`.
+   * (docs/reference/older-user-calls.md#pairs). To erase a whole person in one call, use `erase`.
    */
   async eraseUser(user: UserName, options: { include_paired?: boolean } & Abortable = {}): Promise<string[]> {
     guardErasure(options);

@@ -56,7 +56,8 @@ assert.deepEqual([user.name, user.email, audiences, notifications.length], ["Ada
 assert.ok(notifications.some((one) => one.id === receipt.id));
 
 const delay = JSON.stringify({ provider: "smtp", smtp_code: 451, times: 1, match: second });
-assert.ok((await fetch(`${simulator}/api/faults/goodbye`, { method: "PUT", body: delay })).ok);
+const headers = { "content-type": "application/json" };
+assert.ok((await fetch(`${simulator}/api/faults/goodbye`, { method: "PUT", headers, body: delay })).ok);
 const goodbye = await sendEmail({ external_id: customer }, "Goodbye");
 const { erased } = await tidings.erase({ external_id: customer, addresses: second, after: goodbye });
 assert.ok(erased.includes(user.id));

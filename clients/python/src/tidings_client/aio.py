@@ -361,7 +361,7 @@ class AsyncTidings:
         """Erase a user's personal data, and with `include_paired` that of the users in `paired_with`.
 
         Returns the ids of users who remain and may be the same person, even with `include_paired`
-        (docs/reference/older-user-calls.md). To erase a whole person in one call, use `erase`.
+        (docs/reference/older-user-calls.md#pairs). To erase a whole person in one call, use `erase`.
         """
         query = _query(include_paired="true" if include_paired else None)
         return await self._call(RELATED, "DELETE", await self._path_of(user_id, by_id=True) + query)
