@@ -125,7 +125,7 @@ class Pipeline(Generic[Content, Target]):
             )
             await self.channel.after_attempt(prepared.outbound_messages, outcomes)
             result = self._summarise_attempt(prepared, outcomes)
-            counted_contact = prepared.contact
+            counted_contact: Contact | None = prepared.contact
             must_release_caps = all(map(is_unsent, outcomes.values()))
         else:
             # A worker may have died after it had counted the message.
