@@ -76,7 +76,7 @@ class ContentRenderer(Generic[Content, Target]):
                 message,
                 address,
                 named=named,
-                address_only=contact.is_other_address is True is True,
+                address_only=contact.is_other_address is True,
             )
         if not template.provided and not message.is_digest:
             return AddedVariables(links, {})
