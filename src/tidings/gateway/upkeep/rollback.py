@@ -11,7 +11,8 @@ RECENT: Final = timedelta(days=3)
 
 _OBSTACLES: Final = {
     "merged users": (
-        "select count(*) from merges where user_id not in (select user_id from erasures)",
+        """select count(*) from merges m
+        where not exists (select from erasures where user_id = m.user_id::uuid)""",
         "Their waiting notifications and schedules fail, and exports and erasures miss their history",
     ),
     "unfinished broadcasts with `skip_one_off`": (
