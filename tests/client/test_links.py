@@ -96,3 +96,16 @@ def test_links_in_a_copy_are_inert(channel: Channel) -> None:
     for purpose, one in ((UNSUBSCRIBE, inert), (PREFERENCES, preferences)):
         with pytest.raises(LinkOfTest):
             read_link([SECRET], purpose, token_of(one))
+
+
+@pytest.mark.parametrize(
+    ("channel", "address"), [(Channel.EMAIL, "ada@example.com"), (Channel.SMS, "+447900900123")]
+)
+@pytest.mark.parametrize("address_only", [True, False])
+def test_link_for_an_address_only(channel, address, address_only):
+    """Links in emails and in text messages say whether they act only for their address."""
+    path = unsubscribe_path(
+        SECRET, UUID(int=1), "news", channel=channel, address=address, address_only=address_only
+    )
+    link = read_link([SECRET], UNSUBSCRIBE, token_of(path))
+    assert (link.address, link.address_only) == (address, address_only)
