@@ -7,9 +7,11 @@ import pytest
 from support.servers import SERVICE_SECRET
 from tidings.contracts.users.destinations import MAX_DESTINATIONS
 from tidings.contracts.users.fields import MAX_ATTRIBUTES_BYTES
+from tidings.kit.ids import now
 from tidings.kit.security.auth import ServiceTokens
 from users.conftest import MAX_DEVICES, fresh_phone
-from users.test_recipients import fresh, person
+from users.test_older_requests import send
+from users.test_recipients import fresh, ids_of, people_at, person
 from users.test_replies import receive, texts_from
 
 
@@ -306,3 +308,43 @@ async def test_test_key_can_only_preview_a_merge(users, add_user):
     assert (await users.post(path, **request)).json()["code"] == "live_key_required"
     preview = (await users.post(f"{path}/dry-run", **request)).json()
     assert (preview["user"]["email"], preview["discarded"]) == (None, [])
+
+
+@pytest.mark.parametrize("accounts", [0, 1, 2])
+async def test_address_that_gave_way_leads_to_the_person_until_the_erasure(users, add_user, accounts):
+    """The remaining user keeps its own address, and the export lists the other."""
+    address = fresh()
+    into = await add_user(external_id=uuid4().hex if accounts else None)
+    other = await add_user(email=address, external_id=uuid4().hex if accounts == 2 else None)
+    user = (await merge(users, into, other))["user"]
+    assert await ids_of(users, address) == [into]
+    await users.post("/users/import", content=f"email\n{address}\n", headers={"Content-Type": "text/csv"})
+    assert await people_at(users, address) == []
+    export = await export_of(users, into)
+    assert (export["user"]["email"], export["former_addresses"]) == (user["email"], [address])
+    await users.delete(f"/users/{into}")
+    assert await ids_of(users, address) not in ([into], [other])
+
+
+@pytest.mark.parametrize("confirmed", [True, False])
+async def test_addresses_stay_confirmed_or_unconfirmed(users, add_user, confirmed):
+    """The phone number fills a gap, and the email address gives way. Unconfirmed ones lead to guests."""
+    addresses = {"email": fresh(), "phone": fresh_phone()}
+    into = await add_user(external_id=uuid4().hex)
+    other = await add_user(external_id=uuid4().hex, confirmed=confirmed, **addresses)
+    assert (await merge(users, into, other))["user"]["confirmed"] == {"phone": confirmed}
+    assert [one == into for one in await ids_of(users, *addresses.values())] == [confirmed] * 2
+
+
+async def test_requests_from_before_a_merge_do_not_undo_it(users, add_user):
+    """Only a request for the remaining account still changes details, also those that filled a gap."""
+    into, other = [uuid4().hex for _ in range(2)]
+    old = {"email": fresh(), "locale": "de"}
+    await add_user(external_id=into)
+    await add_user(external_id=other, **old)
+    written_at = now()
+    address = (await merge(users, into, other))["user"]["email"]
+    assert await send(users, other, (written_at, old)) == [old["email"]]
+    await send(users, into, (written_at, {"locale": "fr"}))
+    user = await person(users, into)
+    assert (user["email"], user["locale"]) == (address, "fr")

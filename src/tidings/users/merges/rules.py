@@ -9,6 +9,7 @@ import msgspec
 
 from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users.fields import MAX_ATTRIBUTES_BYTES
+from tidings.kit.ids import now
 from tidings.users.addresses import TEXT_FIELDS
 from tidings.users.origins import Origin
 
@@ -28,6 +29,8 @@ COMBINED_COLUMNS: Final = (
     "matched_address_sha256",
     "kept_by_put",
 )
+_MERGED_AT: Final = "merged_at"
+"""The key in `set_at` for the time when another account was last merged into the user."""
 _ORIGINS: Final = (Origin.TEST_SEND, Origin.SEND, None, Origin.STORED)
 _EMPTY: Final[tuple[object, ...]] = (None, "", [], {})
 
@@ -49,6 +52,8 @@ def combine_users(remaining: Row, merged: Row) -> dict[str, Any]:
     combined["set_at"] = (remaining["set_at"] or {"": remaining["updated_at"].isoformat()}) | kept_times
     if merged["external_id"] is None:
         combined |= _inherit_details(combined, gained)
+    else:
+        combined["set_at"][_MERGED_AT] = now().isoformat()
     return combined
 
 
@@ -72,6 +77,14 @@ def discarded_details(combined: Row, merged: Row) -> list[str]:
         if rules and rules != combined["preferences"][name]:
             details.append(f"preferences.{name}")
     return [name for name in details if name not in preserved]
+
+
+def predates_merge(stored: Row, external_id: str | None, written_at: datetime) -> bool:
+    """Whether a request names a merged account, and is older than the merge in which its details gave way."""
+    merged_at = (stored["set_at"] or {}).get(_MERGED_AT)
+    if merged_at is None or external_id == stored["external_id"]:
+        return False
+    return written_at < datetime.fromisoformat(merged_at)
 
 
 def own_addresses(user: Row) -> dict[str, str | None]:

@@ -18,6 +18,7 @@ from tidings.kit.ids import now
 from tidings.users.addresses import FIELDS, TEXT_FIELDS, confirmed_in
 from tidings.users.destinations.rules import CheckedDestination, checked_destination
 from tidings.users.devices.rules import Device, checked_device
+from tidings.users.merges.rules import predates_merge
 from tidings.users.older_calls.inherited import details_of
 from tidings.users.origins import Origin
 from tidings.users.people.confirmations import AddressStatement, statements_of
@@ -163,7 +164,11 @@ def newer_times(stored: Mapping[str, Any], named: NamedUser) -> dict[str, dateti
     if not (named.times and _may_change(stored, named)):
         return {}
     protected = _protected_fields(stored, named)
-    times = {name: moment for name, moment in named.times.items() if name not in protected}
+    times = {
+        name: moment
+        for name, moment in named.times.items()
+        if name not in protected and not predates_merge(stored, named.person.external_id, moment)
+    }
     return {name: moment for name, moment in times.items() if moment >= (last_set(stored, name) or moment)}
 
 
@@ -217,7 +222,13 @@ def _may_change(stored: Mapping[str, Any], named: NamedUser) -> bool:
 
 
 def _protected_fields(stored: Mapping[str, Any], named: NamedUser) -> set[str]:
-    """The fields with a confirmed address, which only another confirmed address replaces."""
+    """The fields with a confirmed address, which only another confirmed address replaces.
+
+    A guest keeps its address if the request names it by a former one, which a merge has left.
+    """
+    if named.person.external_id is None:
+        naming = next(iter(named.person.addresses), None)
+        return {naming.name} if naming and stored[naming.name] else set()
     return {
         name for name, is_confirmed in confirmed_in(stored).items() if is_confirmed
     } - named.confirmed_fields
