@@ -166,6 +166,7 @@ nav:
           - Importing: reference/importing.md
           - Audiences: reference/audiences.md
           - Broadcasts: reference/broadcasts.md
+          - Merging users: reference/merging.md
           - Erasure: reference/erasure.md
       - Channels:
           - Email providers: reference/email.md
