@@ -133,8 +133,8 @@ async def test_rollback_counts_what_release_1_0_would_misread(settings, users, p
         "TIDINGS_USERS_DATABASE_URL": users.database_url,
     }
     _, shown = await run_command("migrate", "gateway", "users", "--prepare-rollback", env=environment)
+    assert "- merged users: 2." in shown, "an account, and the guest who subscribed"
     for kind in (
-        "merged users",
         "unfinished broadcasts with `skip_one_off`",
         "merged accounts",
         "erasures that wait for a notification",
