@@ -51,3 +51,23 @@ async def test_file_without_header(stack: Stack, tmp_path: Path) -> None:
     assert (code, "Line 2, warning" in shown, "1 phone number left out" in shown) == (0, True, True)
     file.write_text("Guests\nemail\nada@example.com\nADA@example.com\n")
     assert "1 line above the header, 1 line merged" in (await run())[1]
+
+
+async def test_confirmed_addresses(stack: Stack, tmp_path: Path) -> None:
+    """The option covers the whole file, and the advice about a column names the command's option."""
+    file = tmp_path / "accounts.csv"
+
+    async def run(content: str, *words: str) -> str:
+        file.write_text(content)
+        return (await run_command("users", "import", str(file), *words, "--home", str(stack.home)))[1]
+
+    for options, words in {
+        (): "replaces the name",
+        ("--confirmed",): "keeps its own name",
+        ("--unconfirmed",): "1 added",
+    }.items():
+        address = f"{uuid4().hex}@example.com"
+        await run(f"external_id,email,name\n{uuid4().hex},{address},Ada", *options)
+        assert words in await run(f"email,name\n{address},Bo")
+    shown = await run(f"external_id,Verified\n{uuid4().hex},yes", "--other-columns", "ignore")
+    assert "add --column 'Verified=confirmed'. Otherwise add --column 'Verified=attribute'" in shown
