@@ -576,7 +576,7 @@ async def test_row_of_an_earlier_release(remote: Remote) -> None:
 
 
 async def test_table_of_the_relay(remote: Remote) -> None:
-    """Each recipient of a committed email gets a row with a request that the API can read."""
+    """Each recipient of a committed email gets a row that the API can read. No erasure can pass it."""
     to = ["ada@example.com", "bob@example.com"]
     message = mail.EmailMessage(
         "100%", "Cut \ud83d", "sales@example.com", to[:1], bcc=to[1:], attachments=[("a.txt", "a")]
@@ -587,8 +587,11 @@ async def test_table_of_the_relay(remote: Remote) -> None:
             cursor.execute("create table tidings_outbox (request text)")
             for rolls_back in (True, False):
                 with transaction.atomic():
-                    assert RelayEmailBackend().send_messages([message]) == 1
+                    sent = RelayEmailBackend().send_messages([message])
+                    assert sent == 1
                     transaction.set_rollback(rolls_back)
+            with pytest.raises(Refused, match="still in your outbox"):
+                tidings.erase(7, after=sent)
             return cursor.execute("select request from tidings_outbox").fetchall()
 
     requests = [msgspec.json.decode(text, type=NewNotification) for (text,) in await in_django(send)]

@@ -107,7 +107,7 @@ async def test_generic_call_and_warning(client: AsyncTidings, caplog: pytest.Log
     """`call` imports a file and reads a user, and a switch without effect is logged."""
     name = f"team/{uuid4().hex}"
     file = f"external_id,email,unsubscribed\n{name},{uuid4().hex}@example.com,yes\n"
-    assert (await client.call("POST /v1/users/import", body=file))[-1]["created"] == 1
+    assert (await client.call("POST /v1/users/import", body=file))[-1]["summary"]["created"] == 1
     assert (await client.call("GET /v1/users/{user_id}", path={"user_id": name}))["external_id"] == name
     await client.set_preferences(name, categories={"marketing": {"email": True}})
     assert "switch_without_effect" in caplog.text
