@@ -248,3 +248,12 @@ async def test_import_counts_addresses_of_erased_users(users):
     result = await tried_and_imported(users, content)
     assert (result["created"], result["adjustments"]) == (3, {"erased_addresses": 2})
     assert "adjustments" not in await imported(users, content)
+
+
+async def test_import_that_corrects_an_address_drops_the_details_that_put_kept(users):
+    name = uuid4().hex
+    mistyped = fresh_address()
+    await imported(users, f"email,name\n{mistyped},Ada")
+    assert (await users.put(f"/users/external/{name}", json={"email": mistyped})).json()["name"] == "Ada"
+    await imported(users, f"external_id,email\n{name},{fresh_address()}")
+    assert (await person(users, name))["name"] is None

@@ -27,7 +27,7 @@ from tidings.users.imports.gaps import (
     without_former_addresses,
 )
 from tidings.users.locks import lock_users
-from tidings.users.older_calls.inherited import details_of, unmark_inherited
+from tidings.users.older_calls.inherited import details_of, drop_mistaken_details, unmark_inherited
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.origins import Origin
 from tidings.users.people.confirmations import AddressStatement, Confirmer, Statements
@@ -138,6 +138,7 @@ class LineWriter:
             ids = {keys[row["external_id"]]: row["id"] for row in rows}
             given = {one: details_of(accounts[key].person) for key, one in ids.items() if one not in proposed}
             await unmark_inherited(connection, given)
+            await drop_mistaken_details(connection, list(moving))
             with_merged_id = {key: one for key, one in accounts.items() if key not in ids}
             ids |= await self._update_known(connection, with_merged_id)
             await self.confirmer.store_statements(connection, statements_by_user(statements, ids))
