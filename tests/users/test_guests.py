@@ -68,6 +68,26 @@ async def test_put_with_a_corrected_address_clears_inherited_details(users, gues
     assert [field for field in guest if user[field]] == ["email"]
 
 
+@pytest.mark.parametrize("correct", [by_patch, by_to, by_import])
+async def test_any_correction_of_a_put_clears_inherited_details(users, guest, name, correct):
+    """The details that the correction sets itself stay, even with the guest's values."""
+    await by_put(users, name, email=guest["email"], attributes={"own": 1})
+    await correct(users, name, email=fresh(), locale="de")
+    user = await person(users, name)
+    assert [field for field in guest if user[field]] == ["email", "locale", "attributes"]
+    assert user["attributes"] == {"own": 1}
+
+
+@pytest.mark.parametrize("store", [by_put, by_post, by_to, by_import])
+async def test_real_change_of_address_keeps_inherited_details(users, guest, name, store):
+    """After a takeover by PUT, the first address must have been confirmed."""
+    await store(users, name, email=guest["email"])
+    if store is by_put:
+        await by_patch(users, name, email=guest["email"], confirmed=True)
+    await by_patch(users, name, email=fresh())
+    assert (await person(users, name))["attributes"] == guest["attributes"]
+
+
 async def test_other_changes_of_addresses_keep_inherited_details(users, guest, name):
     """Another spelling of the address, and a new phone number, correct no mistake."""
     await by_put(users, name, email=guest["email"], phone=fresh_phone())
