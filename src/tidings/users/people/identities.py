@@ -13,6 +13,7 @@ from tidings.kit.ids import new_id, now, uuid_of
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.session_limits import lock_timeout_sql
 from tidings.users.addresses import (
+    FIELDS,
     FORMER_ADDRESS_DAYS,
     NAMING_TYPES,
     address_columns,
@@ -64,10 +65,13 @@ _MEANT = f"""
         )
     ) limit 1) as users
 """  # noqa: S608 - the same
-_FIND = _MEANT.format("""
-    users.*, named.user_id is not null as is_found_by_id,
+# Every send with `to` reads these columns, so they are only those that decide whether the user changes.
+_FIND = _MEANT.format(f"""
+    users.id, {", ".join(f"users.{name}" for name in FIELDS)},
+    created_at, updated_at, set_at, confirmations, inherited_details, origin,
+    named.user_id is not null as is_found_by_id,
     (select true from placeholders where user_id = users.id) as is_placeholder
-""")
+""")  # noqa: S608 - the same
 _FIND_IDS = _MEANT.format("""
     users.id, case when named.user_id is null then users.external_id else given.external_id end as external_id
 """)
@@ -122,7 +126,7 @@ Devices = Sequence[DeviceName | None]
 async def find_rows(
     connection: Connection, people: Sequence[NewUser], devices: Devices
 ) -> dict[int, dict[str, Any]]:
-    """The row of each user who is meant, by the place in the list. The first of these counts.
+    """The details of each user who is meant, by the place in the list. The first of these counts.
 
     1. The user with the external id, or the one into whom that user was merged (`is_found_by_id`).
     2. For each address: the account that confirmed it first, otherwise the first user who was stored with it,
