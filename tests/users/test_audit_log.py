@@ -39,6 +39,17 @@ async def an_own_id(client: httpx.AsyncClient) -> dict[str, str]:
     return {"external_id": "erased"}
 
 
+async def two_users(client: httpx.AsyncClient) -> dict[str, str]:
+    await made(client, "/users", {"external_id": "merged"})
+    return await a_user(client)
+
+
+async def an_unstated_address(client: httpx.AsyncClient) -> dict[str, str]:
+    await client.post("/users/confirm", json={})
+    await made(client, "/users", {"external_id": "unstated", "email": "unstated@example.com"})
+    return {}
+
+
 async def a_device(client: httpx.AsyncClient) -> dict[str, str]:
     user = await a_user(client)
     path = f"/users/{user['user_id']}/tokens"
@@ -67,6 +78,12 @@ async def a_list(client: httpx.AsyncClient) -> dict[str, str]:
     assert (await client.put(f"/audiences/{name}", json=LIST)).status_code == 201
     await client.put("/users/external/listed", json={"email": ADDRESS})
     return {"audience_id": name}
+
+
+async def a_member(client: httpx.AsyncClient) -> dict[str, str]:
+    audience = await a_list(client)
+    await client.post(f"/audiences/{audience['audience_id']}/members", json={"add": ["listed"]})
+    return audience
 
 
 async def a_follower(client: httpx.AsyncClient) -> dict[str, str]:
@@ -98,6 +115,8 @@ CATEGORY = {"name": "News", "description": "Now and then"}
 HOOK = {"provider": "webhook", "address": "https://example.com/secret-hook"}
 LIST = {"name": "Customers"}
 SENDER = {"address": "hello@shop.example", "name": "Shop"}
+# A required category has no switch, whose change would have an entry of its own.
+SUBSCRIPTION = {"to": "listed", "category": "transactional"}
 PEOPLE = '{"email": "grace@example.com"}\n{"name": "Ada"}\n'
 
 WRITES = [
@@ -117,6 +136,24 @@ WRITES = [
     ),
     Write(method="delete", route="/users/{user_id}", action="user.erased", prepare=a_user),
     Write(method="delete", route="/users/external/{external_id}", action="user.erased", prepare=an_own_id),
+    Write(
+        route="/users/identify", action="user.created", body={"external_id": "identified", "email": ADDRESS}
+    ),
+    Write(route="/users/confirm", action="user.changed", body={}, prepare=an_unstated_address),
+    Write(route="/users/{user_id}/merge", action="user.merged", body={"from": "merged"}, prepare=two_users),
+    Write(route="/users/erase", action="user.erased", body={"external_id": "erased"}, prepare=an_own_id),
+    Write(
+        route="/audiences/{audience_id}/subscribe",
+        action="audience_members.changed",
+        body=SUBSCRIPTION,
+        prepare=a_list,
+    ),
+    Write(
+        route="/audiences/{audience_id}/unsubscribe",
+        action="audience_members.changed",
+        body=SUBSCRIPTION,
+        prepare=a_member,
+    ),
     Write(
         route="/users/import",
         action="users.imported",

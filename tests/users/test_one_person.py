@@ -330,7 +330,7 @@ async def test_erasure_during_a_takeover(users, users_settings, name):
     async with other.transaction():
         await other.execute("update users.users set external_id = $2 where id = $1", alone, f"{name}-2")
         erasing = asyncio.create_task(users.delete(f"/users/{name}", params={"include_paired": True}))
-        await until_waiting(other, "order by id for")
+        await until_waiting(other, "for no key update")
     await other.close()
     assert (await erasing).status_code == 204
     assert not (await person(users, alone))["erased_at"]
