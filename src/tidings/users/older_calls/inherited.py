@@ -17,7 +17,7 @@ from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users import NewUser
 from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import NAMING_TYPES, TEXT_FIELDS
-from tidings.users.people.set_times import details_in
+from tidings.users.set_times import details_in
 
 _MARK = """
     update users set inherited_details = $2, matched_address_sha256 = $3, kept_by_put = false where id = $1

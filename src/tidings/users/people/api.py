@@ -75,7 +75,7 @@ routes = Routes(
     summary="Create or change an account",
     operation_class=example_of(
         request=Identification(external_id="customer-4711", email="ada@example.com", confirmed=True),
-        response_body=IdentifiedUser(**msgspec.structs.asdict(examples.ADA) | {"confirmed": {"email": True}}),
+        response_body=msgspec.structs.replace(examples.ADA, confirmed={"email": True}),
     ),
     errors={422: INVALID},
 )

@@ -176,7 +176,8 @@ async def match_guests(connection: Connection, statements: Statements) -> list[G
     matches: dict[UUID, GuestMatch] = {}
     for row in rows:
         account_id, statement = confirming[row["place"] - 1]
-        reason = statement.no_merge or ("bounced" if row["id"] in bounced else row["reason"])
+        obstacle: UnmergedReason | None = "bounced" if row["id"] in bounced else row["reason"]
+        reason = statement.no_merge or obstacle
         earlier = matches.get(row["id"])
         if earlier is None or (earlier.reason and not reason):
             matches[row["id"]] = GuestMatch(account_id, row["id"], statement.actor, reason)

@@ -25,7 +25,7 @@ from tidings.users.addresses import (
 )
 from tidings.users.older_calls.inherited import mark_inherited
 from tidings.users.pending_erasures import is_being_erased
-from tidings.users.people.set_times import note_set_times
+from tidings.users.set_times import note_set_times
 
 _GIVEN_NAMES = [f"given.{name}" for name in NAMING_TYPES]
 # The inner limit keeps look-ups fast if thousands of users share an address.

@@ -39,8 +39,8 @@ from tidings.users.people.confirmations import (
 )
 from tidings.users.people.identities import attach_ids, find_ids, taken_ids
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, merged, outgrows_limit
-from tidings.users.people.set_times import details_in, note_set_times
 from tidings.users.people.store import KNOWN_AS, Forget, UserStore, lock_user
+from tidings.users.set_times import details_in, note_set_times
 
 CONFIRMING_SECONDS = 5.0
 """The limit for a transaction that may merge guests."""

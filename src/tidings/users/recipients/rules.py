@@ -22,8 +22,8 @@ from tidings.users.merges.rules import predates_merge
 from tidings.users.older_calls.inherited import details_of
 from tidings.users.origins import Origin
 from tidings.users.people.confirmations import AddressStatement, statements_of
-from tidings.users.people.set_times import details_in, last_set
 from tidings.users.phone_numbers import PhoneNumbers
+from tidings.users.set_times import details_in, last_set
 from tidings.users.validation import fit_user
 
 _WITH_NAME = re.compile(r"([^<>]*)<([^<>]*)>")

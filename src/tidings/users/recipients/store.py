@@ -25,7 +25,6 @@ from tidings.users.origins import Origin, mark_live
 from tidings.users.people.confirmations import AddressStatement, Confirmer, Statements, match_guests
 from tidings.users.people.identities import LOCK, attach_ids, find_rows, lock_names
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, outgrows_limit
-from tidings.users.people.set_times import note_set_times
 from tidings.users.people.store import Forget
 from tidings.users.recipients.rules import (
     Found,
@@ -40,6 +39,7 @@ from tidings.users.recipients.rules import (
     newer_times,
     takes_over,
 )
+from tidings.users.set_times import note_set_times
 
 ADD = f"""
     insert into users (id, {FIELD_COLUMNS}, origin)
