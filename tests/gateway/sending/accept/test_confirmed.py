@@ -9,7 +9,7 @@ CONTENT = {"email": {"subject": "Welcome", "text": "Hello"}}
 
 async def send(gateway, to, headers=None):
     body = {"request_id": uuid4().hex, "to": to, "content": CONTENT}
-    return await gateway.http.post("/v1/notifications", json=body, headers=headers)
+    return await gateway.post("/v1/notifications", json=body, headers=headers)
 
 
 @pytest.mark.parametrize(
@@ -21,21 +21,21 @@ async def test_merge_needs_a_live_key_that_may_write_users(gateway, mode, scopes
     name = uuid4().hex
     address = f"{name}@example.com"
     earlier = (await send(gateway, address)).json()["id"]
-    (await gateway.http.post("/v1/users/identify", json={"external_id": name})).raise_for_status()
+    (await gateway.post("/v1/users/identify", json={"external_id": name})).raise_for_status()
     wanted = {"name": name, "mode": mode, "scopes": ["notifications:write", *scopes]}
-    key = (await gateway.http.post("/v1/api-keys", json=wanted)).json()["key"]
+    key = (await gateway.post("/v1/api-keys", json=wanted)).json()["key"]
 
     to = {"external_id": name, "email": address, "confirmed": True}
     assert (await send(gateway, to, {"Authorization": f"Bearer {key}"})).status_code == status
 
-    history = await gateway.http.get("/v1/notifications", params={"user_id": name})
+    history = await gateway.get("/v1/notifications", params={"user_id": name})
     assert (earlier in history.text) is is_merged
 
 
 @pytest.mark.parametrize("name", ["identify", "erase", "confirm"])
 async def test_gateway_reaches_users_named_like_operations(gateway, name):
     """The gateway has routes of its own below `/v1/users`."""
-    (await gateway.http.post("/v1/users/identify", json={"external_id": name})).raise_for_status()
+    (await gateway.post("/v1/users/identify", json={"external_id": name})).raise_for_status()
     for path in ("", "/export", "/preferences"):
-        assert (await gateway.http.get(f"/v1/users/{name}{path}")).status_code == 200
-    assert (await gateway.http.delete(f"/v1/users/{name}")).status_code == 204
+        assert (await gateway.get(f"/v1/users/{name}{path}")).status_code == 200
+    assert (await gateway.delete(f"/v1/users/{name}")).status_code == 204
