@@ -142,6 +142,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     AudienceMembers(database, audiences, people),
                     AudienceSlices(database, audiences, categories, contacts),
                     suppressions,
+                    opt_outs,
                     devices,
                     AuditLog(database),
                     ImportStore(database, forget, opt_outs, suppressions, confirmer),

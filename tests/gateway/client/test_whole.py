@@ -28,6 +28,7 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.schedules import NewSchedule, RecurringNotification
 from tidings.contracts.senders import NewSender
 from tidings.contracts.subjects import SubjectSearch
+from tidings.contracts.subscriptions import SubscriptionChange
 from tidings.contracts.templates import NewTemplate, RenderRequest, TemplateContent
 from tidings.contracts.users import (
     NewCategory,
@@ -42,7 +43,6 @@ from tidings.contracts.users import (
 )
 from tidings.contracts.users.erasures import NewErasure
 from tidings.contracts.users.people import Identification
-from tidings.contracts.users.subscriptions import SubscriptionChange
 from tidings.gateway.front.proxy.services import service_of
 from tidings.inbox.items import back_end_api
 

@@ -18,8 +18,8 @@ from tidings.contracts.audiences import (
     Membership,
     NewAudience,
 )
+from tidings.contracts.subscriptions import Subscription, SubscriptionChange
 from tidings.contracts.users import User, Users
-from tidings.contracts.users.subscriptions import Subscription, SubscriptionChange
 
 PATH = "/v1/audiences"
 

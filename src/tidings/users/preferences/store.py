@@ -14,7 +14,6 @@ from tidings.contracts.users import (
     Category,
     Contact,
     NewPreferences,
-    OptOut,
     Preferences,
     PreferencesPatch,
     sender_key,
@@ -68,10 +67,6 @@ class PreferencesStore:
             raise erased_user(user_id)
         return contact
 
-    async def opt_outs_at(self, addresses: Sequence[str]) -> dict[str, list[OptOut]]:
-        """The opt-outs that stay with these addresses."""
-        return await self._opt_outs.at_addresses(self._database, addresses)
-
     async def of_address(self, address: str, preferences: Preferences) -> Preferences:
         """These preferences with the opt-outs of an address."""
         return chosen(preferences, await self._refused_at(address))
@@ -86,7 +81,7 @@ class PreferencesStore:
                 await record(connection, actor, "preferences.changed", subject, detail)
 
     async def _refused_at(self, address: str) -> list[Choice]:
-        found = (await self.opt_outs_at([address])).get(address, ())
+        found = (await self._opt_outs.at_addresses(self._database, [address])).get(address, ())
         return [Choice(channel=one.channel, category=one.category) for one in found]
 
     async def read(self, user_id: UUID) -> Preferences:

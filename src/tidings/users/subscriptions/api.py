@@ -6,7 +6,7 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
 
 from tidings.contracts.codes import Channel
-from tidings.contracts.users.subscriptions import Subscription, SubscriptionChange
+from tidings.contracts.subscriptions import Subscription, SubscriptionChange
 from tidings.contracts.warnings import warning_headers
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes

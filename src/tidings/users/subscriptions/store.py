@@ -9,9 +9,9 @@ from asyncpg import Record
 from tidings.contracts.channels import CHANNELS, channels_with, kind_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.recipients import To, WantedRecipient
+from tidings.contracts.subscriptions import Subscription, SubscriptionChange
 from tidings.contracts.users import Category, Preferences
 from tidings.contracts.users.consent import find_obstacle
-from tidings.contracts.users.subscriptions import Subscription, SubscriptionChange
 from tidings.kit.audit.store import record
 from tidings.kit.errors import FieldFault, invalid_field
 from tidings.kit.postgres.database import Connection, Database

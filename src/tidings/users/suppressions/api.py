@@ -28,9 +28,10 @@ from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import AuthenticatedRequest, requires
+from tidings.users.opt_outs.store import OptOuts
 from tidings.users.phone_numbers import PhoneNumbers, escaped
-from tidings.users.preferences.store import PreferencesStore
 from tidings.users.suppressions.rules import checked_suppression, with_normal_address
 from tidings.users.suppressions.store import SuppressionFilter, SuppressionStore
 from tidings.users.validation import refuse, unstorable
@@ -90,7 +91,8 @@ routes = Routes(
 async def check_suppressions(
     data: JSONBody[SuppressionCheck],
     suppression_store: Store,
-    preferences_store: NamedDependency[PreferencesStore],
+    opt_outs: NamedDependency[OptOuts],
+    database: NamedDependency[Database],
     phone_numbers: Phones,
 ) -> SuppressionFindings:
     """Returns the suppressed addresses and phone numbers, as you wrote them. Case does not matter."""
@@ -101,7 +103,7 @@ async def check_suppressions(
             written[phone] = phone_numbers.normal(phone)
     return SuppressionFindings(
         suppressed=await suppression_store.among(written),
-        opt_outs=await preferences_store.opt_outs_at(data.emails),
+        opt_outs=await opt_outs.at_addresses(database, data.emails),
     )
 
 
