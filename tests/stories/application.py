@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 from stories import timetable
 from stories.model.digests import DIGESTED_CATEGORIES, PER_TOPIC
-from stories.model.people import CHANNELS, Place
+from stories.model.people import CHANNELS, Place, mailbox_of
 from stories.model.promise import OFF_BY_DEFAULT, REQUIRED, Arrival
 
 CATEGORIES = ("news", "offers", OFF_BY_DEFAULT, *REQUIRED, *DIGESTED_CATEGORIES)
@@ -44,6 +44,11 @@ class Application:
     hiccups: set[str] = field(default_factory=set)
     """The `match` of each fault that the story must meet."""
 
+    @property
+    def domain(self) -> str:
+        """The domain of the story's addresses, by which an audience finds its users."""
+        return f"s{self.number}.example.com"
+
     async def call(self, method: str, path: str, body=None, *, allow: tuple[int, ...] = (), key=None):
         status, response = await self.stage.api(method, path, body, key=key)
         if status >= 300 and status not in allow:
@@ -63,7 +68,7 @@ class Application:
         if known := next((address for address, other in self.places.items() if other == place), None):
             return known
         address = {
-            "email": f"{self.own(place.name)}@example.com",
+            "email": f"{self.own(place.name)}@{self.domain}",
             "sms": f"+447900{self.number:04}{len(self.places):02}",
             "push": self.stage.push_token(self.own(place.name)),
             "chat": self.stage.chat_url(f"{self.own(place.name)}.room"),
@@ -78,8 +83,8 @@ class Application:
 
     def recipient(self, person: str, places: set[Place], by: str) -> str | dict:
         """The `to` that names a person. Other spellings of an address mean the same user."""
-        if by == "address":
-            return f"{person.title()} <{self.details(places)['email'].upper()}>"
+        if by == "address" or mailbox_of(person):
+            return f"{person.removesuffix('@').title()} <{self.details(places)['email'].upper()}>"
         if by == "user id":
             return self.user_id(person)
         return {"external_id": self.own(person)} | self.details(places)
@@ -87,6 +92,22 @@ class Application:
     def user_id(self, person: str) -> str:
         """The id in Tidings, or else our own, because an outbox row may have stored the user."""
         return self.user_ids.get(person, self.own(person))
+
+    def forget_ids(self, people: Iterable[str]) -> None:
+        for person in people:
+            self.user_ids.pop(person, None)
+
+    async def find_users(self, mailbox: Place) -> list[tuple[str, str]]:
+        """The name and id of each user who has this address."""
+        users = (await self.call("GET", f"/v1/users?email={self.address(mailbox)}"))["users"]
+        guest = self.own(f"{mailbox.name}@")
+        return [((user.get("external_id") or guest).partition("-")[2], user["id"]) for user in users]
+
+    async def put_audience(self, name: str) -> str:
+        """Store a list, or a filter for `everyone` in this story. Returns its id."""
+        everyone = {"field": "domain", "is": self.domain} if name == "everyone" else None
+        await self.call("PUT", f"/v1/audiences/{self.own(name)}", given(name=name, filter=everyone))
+        return self.own(name)
 
     def user_path(self, person: str) -> str:
         return f"/v1/users/{self.user_id(person)}"
@@ -143,7 +164,11 @@ class Application:
             await self._publish("digest", "news", DIGEST_TEXT, version, digest_channels)
 
     async def _publish(self, name: str, category: str, text: str, version: int, channels) -> None:
-        text = "For {{ person.external_id }}: " + text.replace("VERSION", str(version)) + "."
+        text = (
+            "For {{ person.external_id or person.email|lower }}: "
+            + text.replace("VERSION", str(version))
+            + "."
+        )
         parts = {"email": {"subject": text, "text": text + " {{ unsubscribe_url }}"}, "sms": {"text": text}}
         content = {channel: parts.get(channel, {"title": text}) for channel in channels}
         template = {"category": category, "content": {"en": content}}

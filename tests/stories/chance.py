@@ -11,7 +11,7 @@ from random import Random
 
 from stories.application import CATEGORIES
 from stories.model.digests import DIGESTED_CATEGORIES
-from stories.model.people import CHANNELS
+from stories.model.people import CHANNELS, mailbox_of
 from stories.model.promise import OFF_BY_DEFAULT, REQUIRED
 from stories.steps.actions import (
     Cancel,
@@ -40,6 +40,7 @@ from stories.steps.facts import (
     Turn,
     Unsubscribe,
 )
+from stories.steps.people import Export, Forget, Identify, Leave, Merge, Subscribe
 from stories.steps.sending import Broadcast, Outbox, Schedule, Send, SendTwice
 from stories.steps.step import Step, Until
 from stories.story import Story
@@ -80,8 +81,11 @@ class _Author:
         self.has_cap = self.chance(0.2)
         options = ("topic", "topic", "address", "also", "fallback", "expires", "copy", "key", "several")
         self.favourites = self.random.sample(options, 3)
+        self.only_older_calls = self.chance(0.25)
+        self.has_guests = not self.only_older_calls and self.chance(0.8 if self.channel == "email" else 0.3)
         self.act = "morning"
         self.numbers = count(1)
+        self.bare_addresses: list[str] = []
         self.names: list[str] = []
 
     def chance(self, share: float) -> bool:
@@ -112,9 +116,15 @@ class _Author:
         for _ in range(self.one_of([1, 1, 2])):
             yield from self.scene()
             yield from self.wait()
+        if not self.only_older_calls:
+            yield Export(self.person())
 
     def introduce(self, person: str) -> Iterator[Step]:
         yield Store(person, zone=self.mostly(0, [9, -5]))
+        if not self.only_older_calls and self.chance(0.6):
+            yield Identify(person, person, confirmed=True)
+        if self.has_guests and self.chance(0.4):
+            yield Subscribe(self.one_of([person, f"{self.mailbox()}@"]), self.optional_category())
         if self.chance(0.12):
             yield Move(person, ("family",))
         if self.channel in ("push", "chat") and self.chance(0.3):
@@ -180,6 +190,8 @@ class _Author:
             case "later":
                 return replace(send, at=self.later_act(), local=self.chance(0.2), expires=None)
             case "outbox":
+                if "inbox" in send.channels:  # A guest's inbox can only be read once its id is known.
+                    send = replace(send, to=tuple("ada" if mailbox_of(one) else one for one in send.to))
                 by = "id and address" if "address" in send.by else "id"
                 return Outbox(
                     replace(
@@ -194,7 +206,8 @@ class _Author:
             case "schedule":
                 first, last = sorted([self.later_act(), self.later_act()], key=ACTS.get)
                 return Schedule(
-                    replace(send, to=("ada",), at=first, actor=None, expires=None, key=None), last
+                    replace(send, to=(self.recipient("ada"),), at=first, actor=None, expires=None, key=None),
+                    last,
                 )
             case "broadcast":
                 once_per_address = self.channel == "email" and self.chance(0.3)
@@ -202,6 +215,7 @@ class _Author:
                     self.mostly(None, [self.later_act()]),
                     self.mostly(None, ["hour", "hour", "day"]),
                 )
+                audience = self.one_of([None, "subscribers", "everyone"]) if self.has_guests else None
                 return Broadcast(
                     send.name,
                     self.people,
@@ -211,6 +225,8 @@ class _Author:
                     at,
                     warm_up,
                     once_per_address,
+                    audience,
+                    skip_one_off=audience is not None and self.chance(0.5),
                 )
         return send
 
@@ -218,7 +234,10 @@ class _Author:
         channel = self.channel if self.chance(0.9) else self.one_of(CHANNELS)
         other = self.one_of([one for one in (*CHANNELS, "email", "email") if one != channel])
         send = Send(
-            name, (self.person(),), channel, self.category if self.chance(0.85) else self.one_of(CATEGORIES)
+            name,
+            (self.recipient(self.person()),),
+            channel,
+            self.category if self.chance(0.85) else self.one_of(CATEGORIES),
         )
         send = replace(
             send,
@@ -251,11 +270,74 @@ class _Author:
     def person(self) -> str:
         return self.mostly("ada", self.people)
 
+    def mailbox(self) -> str:
+        return self.mostly("home", ["ada", "ada", "ada2", "bo", "family"])
+
+    def recipient(self, person: str) -> str:
+        if not self.has_guests or self.chance(0.55):
+            return person
+        self.bare_addresses.append(self.mailbox())
+        return f"{self.bare_addresses[-1]}@"
+
+    def optional_category(self) -> str:
+        return "news" if self.category in REQUIRED else self.mostly(self.category, ["news", "offers"])
+
     def change(self) -> Iterator[Step]:
         who, channel = self.person(), self.mostly(self.channel, CHANNELS)
         facts = [self.move, self.turn, self.turn, self.suppress, self.mute, self.mute]
         actions = [self.cancel, self.remove, self.erase, self.again, self.other]
-        yield from self.one_of([*facts, *actions, *actions])(who, channel)
+        people = [self.sign_up, self.mistype, self.change_address, self.subscribe, self.forget, self.merge]
+        if self.only_older_calls or self.chance(0.45):
+            yield from self.one_of([*facts, *actions, *actions])(who, channel)
+        else:
+            yield from self.one_of([*people, self.merge, *[self.sign_up] * 2 * self.has_guests])(who)
+
+    def sign_up(self, who: str) -> Iterator[Step]:
+        mailbox = self.one_of(self.bare_addresses or [self.mailbox()])
+        if self.chance(0.5):
+            yield Identify(who, mailbox)
+            yield from self.change() if self.chance(0.4) else ()
+        yield Identify(who, mailbox, confirmed=True)
+
+    def mistype(self, who: str) -> Iterator[Step]:
+        """A stranger types the address of another person, makes a choice, and may correct the address."""
+        stranger = self.one_of(["eve", self.people[-1]])
+        yield Identify(stranger, self.one_of([who, self.mailbox()]))
+        category = self.optional_category()
+        switch = Turn(stranger, self.chance(0.5), self.channel, self.one_of([None, category]))
+        yield self.one_of([switch, switch, Subscribe(stranger, category), Leave(stranger, category)])
+        if self.chance(0.7):
+            yield self.mostly(Identify(stranger, stranger, self.chance(0.7)), [Forget(stranger)])
+        if self.chance(0.5):
+            yield Send(f"m{next(self.numbers)}", (stranger,), category=category)
+
+    def change_address(self, who: str) -> Iterator[Step]:
+        yield Identify(who, f"{who}2", self.chance(0.8), "sms" if self.channel == "sms" else "email")
+        notice = Send(f"m{next(self.numbers)}", (f"{who}@",), category=self.mostly("receipts", ["news"]))
+        yield self.one_of([notice, replace(notice, to=(who,), by="id and address", mailbox=who)])
+
+    def subscribe(self, who: str) -> Iterator[Step]:
+        category = self.optional_category()
+        steps = [Leave(self.recipient(who), category), Subscribe(self.recipient(who), category)]
+        if self.chance(0.3):
+            yield self.one_of([Turn(who, False), Unsubscribe(self.recipient(who))])
+        yield from self.there_and_back(*self.random.sample(steps, 2))
+
+    def forget(self, who: str) -> Iterator[Step]:
+        addresses = self.mostly((self.mailbox(),), [(), (who,)])
+        goodbye = Send(f"m{next(self.numbers)}", (who,), category="receipts")
+        by_address = Forget(None, (self.mailbox(),))
+        yield self.one_of([Forget(who, addresses), Forget(who, addresses, goodbye), by_address])
+        if self.chance(0.6):
+            yield self.one_of([Store(who), Identify(who, who, self.chance(0.7))])
+
+    def merge(self, who: str) -> Iterator[Step]:
+        """Merge in either direction. A second merge can form a chain."""
+        others = [person for person in ("ada", "bo", "cy") if person != who]
+        for other in others[: self.one_of([1, 1, 2])]:
+            if other not in self.people:
+                yield self.one_of([Store(other), Identify(other, other, self.chance(0.7))])
+            yield self.one_of([Merge(other, who), Merge(who, self.recipient(other))])
 
     def there_and_back(self, there: Step, back: Step) -> Iterator[Step]:
         yield there

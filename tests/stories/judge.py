@@ -12,6 +12,7 @@ from itertools import islice, product
 
 from stories.model.delivery import settle
 from stories.model.doubts import outcomes
+from stories.model.people import Place
 from stories.model.promise import Arrival, Message, State
 from stories.model.world import World
 
@@ -79,12 +80,29 @@ class Judge:
 
         self._keep(f"recorded for {person}", recorded, expected)
 
+    def check_response(self, response: list[str]) -> None:
+        self._keep("in the response", Counter(response), lambda world: Counter(world.response))
+
+    def check_users(self, mailbox: Place, people: list[str]) -> None:
+        """Exactly the promised accounts and guests have an address."""
+
+        def expected(world: World) -> Counter:
+            return Counter(user.person for user in world.stored_users if mailbox in user.places)
+
+        self._keep(f"stored with the address {mailbox.name}", Counter(people), expected)
+
     def check_progress(self, name: str, progress: dict) -> None:
         """A broadcast counts each user who has got it once, even after a replay or a repeat."""
 
         def expected(world: World) -> Counter:
             return Counter(
-                sent=len({one.user.number for one in world.having(State.SENT) if one.name == name})
+                sent=len(
+                    {
+                        one.created_for
+                        for one in world.having(State.SENT)
+                        if one.name == name and not one.is_extra
+                    }
+                )
             )
 
         self._keep(f"counted for {name}", Counter(sent=progress["sent"] + progress["delivered"]), expected)

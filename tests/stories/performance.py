@@ -6,13 +6,13 @@ from collections.abc import Awaitable, Callable
 
 from stories.application import Application, UnexpectedResponse
 from stories.judge import BrokenPromise, Judge, TooManyDoubts
-from stories.model.people import Place
+from stories.model.people import Place, mailbox_of
 from stories.model.promise import Arrival
 from stories.steps.facts import Publish
 from stories.story import Story
 from stories.timetable import ACTS
 
-TEXT = re.compile(r"For s(?P<story>\d+)-(?P<person>\w+): (?P<text>[\w ]+)\.")
+TEXT = re.compile(r"For s(?P<story>\d+)-(?P<person>\w+@?)[\w.]*: (?P<text>[\w ]+)\.")
 """What the templates of `application.py` write."""
 
 
@@ -27,6 +27,7 @@ class Performance:
         self._has_changed = False
         self._arrivals: list[Arrival] = []
         self._inbox_ids: set[str] = set()
+        self._known_guests: set[int] = set()
         app.channels = {channel for request in story.requests for channel in request.channels}
         if any(isinstance(step, Publish) for step in story.steps):
             app.catalogue, app.categories = app.own("own"), story.categories
@@ -63,10 +64,13 @@ class Performance:
         """Take the act's next steps, up to the first that gives Tidings work to do."""
         while self.remaining[act]:
             step = self.remaining[act].pop(0)
-            if step.is_possible(self.judge.world):
+            if all(map(step.is_possible, self.judge.worlds)):
                 self._moment, self._has_changed = f"In {act!r}, after {step!r}", True
-                await step.perform(self.app, self.judge.world)
+                await self._find_new_guests()
+                response = await step.perform(self.app, self.judge.world)
                 self.judge.change(step.apply)
+                if response is not None:
+                    self.judge.check_response(response)
                 if step.starts_work:
                     return
 
@@ -89,6 +93,8 @@ class Performance:
         self._moment = "At the end"
         await self._read_inboxes(always=True)
         self.judge.check_arrivals(self._arrivals)
+        for mailbox in [place for place in self.app.places.values() if place.channel == "email"]:
+            await self._check_users(mailbox)
         for person in self._stored_people():
             self.judge.check_records(person, await self.app.notifications(person), self.app.address)
         for name in self.judge.world.broadcasts:
@@ -99,14 +105,28 @@ class Performance:
             assert not unmet, f"The story has not met its faults for {unmet}"
 
     def _stored_people(self) -> list[str]:
-        return [user.person for user in self.judge.world.users if not user.erased]
+        return [user.person for user in self.judge.world.stored_users]
+
+    async def _find_new_guests(self) -> None:
+        for user in self.judge.world.stored_users:
+            if user.is_guest and user.number not in self._known_guests:
+                self._known_guests.add(user.number)
+                await self._check_users(mailbox_of(user.person))
+
+    async def _check_users(self, mailbox: Place) -> None:
+        users = await self.app.find_users(mailbox)
+        self.judge.check_users(mailbox, [person for person, _ in users])
+        self.app.user_ids |= {person: user_id for person, user_id in users if mailbox_of(person)}
 
     async def _read_inboxes(self, *, always: bool = False) -> None:
         """Each inbox costs a request, so inboxes are only read while a message may be on its way."""
         is_busy = any(world.may_send_on("inbox") for world in self.judge.worlds)
         if "inbox" not in self.app.channels or not (always or is_busy):
             return
-        for person in {user.person for user in self.judge.world.users}:
+        await self._find_new_guests()
+        users = self.judge.world.users
+        merged = {user.person for user in users if user.merged_into and not user.erased}
+        for person in {user.person for user in users} - merged | set(self._stored_people()):
             page = await self.app.call("GET", f"{self.app.user_path(person)}/inbox?limit=100", allow=(404,))
             for item in page["items"] if page else []:
                 if item["id"] not in self._inbox_ids:

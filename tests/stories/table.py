@@ -5,6 +5,7 @@ from pathlib import Path
 
 from stories.steps.actions import Cancel, CancelFor, Correct, Erase, Remove, Replay, Steer
 from stories.steps.facts import Move, Mute, Publish, QuietHours, Store, Suppress, Trouble, Turn
+from stories.steps.people import Identify, Merge
 from stories.steps.sending import Broadcast, Outbox, Schedule, Send
 from stories.steps.step import Step, Until
 from stories.story import Story
@@ -55,6 +56,7 @@ WAYS = {
 
 CHANGES = {
     "New address": [Move("ada", ("new",))],
+    "Merge": [Identify("cy", "new", confirmed=True), Merge("cy", "ada")],
     "Opt-out": [Turn("ada", on=False)],
     "End of an opt-out": [Turn("ada", on=False), Turn("ada", on=True)],
     "Suppression": [Suppress("ada")],

@@ -20,7 +20,7 @@ def promised_for_ada(story: Story) -> list[tuple[str, str]]:
             step.apply(world)
             if step.starts_work:
                 settle(world)
-    emails = [one for one in world.arrivals if one.place.channel == "email" and one.person == "ada"]
+    emails = [one for one in world.arrivals if one.place.channel == "email" and one.person != "bo"]
     return [(email.place.name, email.text) for email in emails if "m" in email.text.split()]
 
 

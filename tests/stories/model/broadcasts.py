@@ -22,6 +22,8 @@ class Mailing:
     once_per_address: bool
     remaining: list[User]
     """The recipients who have no message yet."""
+    audience: str | None
+    skip_one_off: bool
     revision: int = 1
     has_started: bool = False
     paused: bool = False
@@ -33,7 +35,7 @@ class Mailing:
         return [message for message in world.messages if message.name == self.name and not message.is_extra]
 
     def may_send_on(self, channel: str) -> bool:
-        return channel == self.channel and bool(self.remaining)
+        return channel == self.channel and (bool(self.remaining) or not self.has_started)
 
     def is_finished(self, world: World) -> bool:
         waits = any(message.is_open for message in self.messages(world))
@@ -58,21 +60,24 @@ class Mailing:
         for message in self.messages(world):
             if message.is_open:
                 message.state = State.REPLACED
-                self.remaining.append(message.user)
+                self.remaining.append(world.users[message.created_for])
         world.cancel([message for message in world.messages if message.name == self.name])
 
     def cancel_replacement(self, messages: list[Message]) -> None:
         """Cancel one user's messages. If a pause has ended the last one, nothing replaces it."""
         for message in [one for one in messages if not one.is_extra][-1:]:
-            if message.state is State.REPLACED and message.user in self.remaining:
+            if message.state is State.REPLACED and self._waits(message.user):
                 message.state = State.CANCELLED
-                self.remaining.remove(message.user)
+                self.remaining = [user for user in self.remaining if user.remaining is not message.user]
+
+    def _waits(self, user: User) -> bool:
+        return any(one.remaining is user for one in self.remaining)
 
     def retry(self, world: World) -> None:
         """Send to the failed recipients again, unless their present address has bounced."""
         for message in {message.user.number: message for message in self.messages(world)}.values():
             failed = message.state is State.FAILED and not message.bounced & message.places
-            if failed and message.user not in self.remaining:
+            if failed and not self._waits(message.user):
                 self.remaining.append(message.user)
                 message.has_dead_letter = False
 
@@ -81,7 +86,7 @@ class Mailing:
         if self.paused or self.stopped or self._period_is_used(world):
             return False
         own = [other for other in world.of(message.user) if other.name == self.name]
-        gets_it = message.user in self.remaining or any(one.is_open or one.state is State.SENT for one in own)
+        gets_it = self._waits(message.user) or any(one.is_open or one.state is State.SENT for one in own)
         return message.state is State.SENT or not (gets_it or self._has_got_it(world, message.user))
 
     def proceed(self, world: World) -> None:
@@ -90,13 +95,15 @@ class Mailing:
             return
         if not self.has_started:
             self.has_started = True
-            self.remaining = [user for user in self.remaining if user.places_on(self.channel)]
+            self.remaining = [user for user in self._read_audience(world) if user.places_on(self.channel)]
         if self.is_finished(world):
             self.remaining, self.passed_over = self.passed_over, []
             self.remaining = [user for user in self.remaining if not self._has_got_it(world, user)]
         self.remaining = [user for user in self.remaining if not user.erased]
         while self.remaining and not self._period_is_used(world):
-            order_matters = self.warm_up or self.once_per_address
+            order_matters = (
+                self.warm_up or self.once_per_address or any(one.merged_into for one in self.remaining)
+            )
             user = world.doubts.choose(self.remaining) if order_matters else self.remaining[0]
             self.remaining.remove(user)
             if self._has_got_it(world, user):
@@ -104,21 +111,41 @@ class Mailing:
             else:
                 self._send(world, user)
 
+    def _read_audience(self, world: World) -> list[User]:
+        users = [user for user in world.stored_users if not (self.skip_one_off and user.is_one_off)]
+        match self.audience:
+            case "subscribers":
+                return [user for user in users if user.is_subscriber]
+            case "everyone":
+                return [user for user in users if user.places_on("email")]
+        return [user for user in users if self._waits(user)]
+
     def _send(self, world: World, user: User) -> None:
         content = {"version": self.version, "revision": self.revision, "topic": self.topic}
-        world.add(
+        message = world.add(
             Message(
-                self.name, user, self.channel, self.category, accepted=world.now, due=world.now, **content
+                self.name,
+                user.remaining,
+                self.channel,
+                self.category,
+                accepted=world.now,
+                due=world.now,
+                **content,
             )
         )
+        message.created_for = user.number
+        message.greets = user.person
 
     def _has_got_it(self, world: World, user: User) -> bool:
-        """Whether the message of another user counts for this user's address."""
-        return self.once_per_address and any(
-            message.user is not user
+        """Whether the message of another user counts for this user's address, or for a merged user."""
+        return any(
+            message.created_for != user.number
             and message.state not in (State.STOPPED, State.REPLACED)
             and (message.reached or not message.user.erased)
-            and (message.reached or message.places) & user.places
+            and (
+                message.user is user.remaining
+                or (self.once_per_address and (message.reached or message.places) & user.remaining.places)
+            )
             for message in self.messages(world)
         )
 

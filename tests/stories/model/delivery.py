@@ -2,7 +2,7 @@
 
 from itertools import permutations
 
-from stories.model import digests
+from stories.model import digests, identity
 from stories.model.people import Place, Suppression, User
 from stories.model.promise import Arrival, Message, State, copy_is_sent, open_places, verdict
 from stories.model.world import World
@@ -11,29 +11,38 @@ from stories.timetable import MAX_ATTEMPTS, RETRY_DELAY
 
 def settle(world: World) -> None:
     """Do everything that is due at the world's time."""
+    for user in identity.find_due_erasures(world):
+        if world.doubts.maybe():  # If a jump of the clock makes other work due too, either can be first.
+            identity.erase(world, user)
     for source in list(world.later.values()):
         source.proceed(world)
     states = None
     while states != (states := [(message.state, message.due) for message in world.messages]):
-        for fallback in world.having(State.STANDBY, State.HELD):
-            if fallback.first:
-                _decide_fallback(world, fallback)
-        digests.close_due(world)
-        for broadcast in world.broadcasts.values():
-            broadcast.proceed(world)
-        for message in _due_in_order(world):
-            if world.is_down(message) and not _is_probed(world, message):
-                continue
-            if not message.events or digests.still_stands(world, message):
-                _attempt(world, message)
+        _do_due_work(world)
     for message in world.messages:
         message.is_parked = world.is_due(message)
+
+
+def _do_due_work(world: World) -> None:
+    for fallback in world.having(State.STANDBY, State.HELD):
+        if fallback.first:
+            _decide_fallback(world, fallback)
+    digests.close_due(world)
+    for broadcast in world.broadcasts.values():
+        broadcast.proceed(world)
+    for message in _due_in_order(world):
+        if world.is_down(message) and not _is_probed(world, message):
+            continue
+        if not message.events or digests.still_stands(world, message):
+            _attempt(world, message)
+    for user in identity.find_due_erasures(world):
+        identity.erase(world, user)
 
 
 def _due_in_order(world: World) -> list[Message]:
     """Messages that are due together have no order. That matters under a cap, and before a bounce."""
     due, first = [message for message in world.messages if world.is_due(message)], []
-    for user in (user for user in world.users if user.cap):
+    for user in (user for user in world.stored_users if user.cap):
         sendable = [
             one for one in due if one.user is user and verdict(one, world.consent, world.now) is State.SENT
         ]
@@ -106,9 +115,11 @@ def _is_under_cap(message: Message) -> bool:
 
 
 def _recent(world: World, user: User) -> list[Message]:
-    """The messages that providers have got in the period of the user's cap."""
+    """The messages that providers have got in the period of the user's cap. A merge adds none."""
     attempted = (
-        one for one in world.of(user) if one.attempted and world.now - one.attempted < user.cap.hours
+        one
+        for one in world.of(user)
+        if one.counts_for == user.number and world.now - one.attempted < user.cap.hours
     )
     return [message for message in attempted if user.cap.channel in (None, message.channel)]
 
@@ -136,6 +147,7 @@ def _hand_to_provider(world: World, message: Message) -> None:
     if world.is_down(message):
         return
     message.attempts, message.attempted = message.attempts + 1, world.now
+    message.counts_for = message.user.number
     responses = {place: world.troubles.get(place) for place in open_places(message, world.consent, world.now)}
     for place, trouble in responses.items():
         if trouble is None and place not in message.reached:
@@ -153,4 +165,8 @@ def _hand_to_provider(world: World, message: Message) -> None:
 
 
 def _arrive(world: World, message: Message, place: Place) -> None:
-    world.arrivals.append(Arrival(place, message.user.person, message.text))
+    arrival = Arrival(place, message.greets or message.user.person, message.text)
+    world.arrivals.append(arrival)
+    if place in message.places:
+        message.arrival = arrival
+        message.link_is_for_user = place in message.user.places or not message.user.has_confirmed_email

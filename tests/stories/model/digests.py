@@ -30,11 +30,25 @@ def hold(event: Message, since: float) -> None:
     event.state, event.due = State.HELD, since if event.follows_digest else digest_time(event, since)
 
 
+def timing_of(event: Message) -> tuple[str | None, int]:
+    """The user's choice and time zone, which decide when an event is due."""
+    return event.user.every.get(event.category), event.user.zone
+
+
+def reschedule(world: World, events: list[Message]) -> None:
+    """Give held events their new time, after their timing has changed."""
+    # Quiet hours may have kept a digest open that is due by both choices.
+    stays_due = any(event.due <= world.now for event in events) and world.doubts.maybe()
+    for event in events:
+        has_duration = event.user.every.get(event.category) is None
+        hold(event, event.accepted if has_duration or stays_due else world.now)
+
+
 def close_due(world: World) -> None:
     open_digests = defaultdict(list)
     for event in world.having(State.HELD):
         topic = event.topic if event.category == PER_TOPIC else None
-        open_digests[event.user.number, event.category, event.channel, topic, event.follows_digest].append(
+        open_digests[event.created_for, event.category, event.channel, topic, event.follows_digest].append(
             event
         )
     for events in (same for held in open_digests.values() for same in _by_address(held)):

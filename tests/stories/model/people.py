@@ -1,6 +1,8 @@
 """People, and the facts about them that decide what they get (docs/users.md)."""
 
 import math
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -14,6 +16,11 @@ class Place(NamedTuple):
 
     channel: str
     name: str
+
+
+def mailbox_of(name: str) -> Place | None:
+    """A name such as `ada@` is an address alone, or the guest who was stored with it."""
+    return Place("email", name.removesuffix("@")) if name.endswith("@") else None
 
 
 class Switch(NamedTuple):
@@ -74,13 +81,44 @@ class User:
     cap: FrequencyCap | None = None
     every: dict[str, str | None] = field(default_factory=dict)
     """How often the user wants the digest of each category."""
+    confirmed: dict[Place, int] = field(default_factory=dict)
+    """The confirmed addresses, each with its position among the story's confirmations."""
+    unconfirmed: set[Place] = field(default_factory=set)
+    """The unconfirmed addresses. Those from older calls are neither confirmed nor unconfirmed."""
+    states_addresses: bool = False
+    """Whether the user has ever had a confirmed or unconfirmed address."""
+    former: set[Place] = field(default_factory=set)
+    merged_into: "User | None" = None
+    is_subscriber: bool = False
+    is_one_off: bool = False
+    goodbye: int | None = None
+    """The number of the message for which the user's erasure waits."""
+
+    @property
+    def is_guest(self) -> bool:
+        return mailbox_of(self.person) is not None
+
+    @property
+    def remaining(self) -> "User":
+        """The user to whom this user's ids lead."""
+        return self.merged_into or self
+
+    @property
+    def own_places(self) -> set[Place]:
+        """The places whose choices the user shares."""
+        return self.places - self.unconfirmed
+
+    @property
+    def has_confirmed_email(self) -> bool:
+        return any(place.channel == "email" for place in self.confirmed)
 
     def places_on(self, *channels: str) -> set[Place]:
         return {place for place in self.places if place.channel in channels}
 
     def addresses_for(self, switch: Switch) -> set[Place]:
         """The addresses with which an opt-out stays. A phone number only keeps those of text messages."""
-        return self.places_on("email", "sms") if switch.channel == "sms" else self.places_on("email")
+        channels = ("email", "sms") if switch.channel == "sms" else ("email",)
+        return self.places_on(*channels) - self.unconfirmed
 
     def has_muted(self, topic: str | None, channel: str, category: str) -> bool:
         return any(mute.covers(topic, channel, category) for mute in self.mutes)
@@ -104,12 +142,12 @@ class Refusal:
     """An opt-out. It holds for its users, and for everyone at its addresses."""
 
     switch: Switch
-    author: int
+    author: int | None
     users: set[int]
     addresses: set[Place]
 
     def binds(self, user: User) -> bool:
-        return user.number in self.users or bool(self.addresses & user.places)
+        return user.number in self.users or bool(self.addresses & user.own_places)
 
 
 class Suppression(NamedTuple):
@@ -128,6 +166,10 @@ class Consent:
         entry = self.suppressions.get(place)
         return entry is not None and now < entry.until and not (required and entry.reason == "unsubscribe")
 
+    def has_entry(self, place: Place, reason: str, now: float) -> bool:
+        entry = self.suppressions.get(place)
+        return entry is not None and now < entry.until and entry.reason == reason
+
     def has_refused(self, places: set[Place], channel: str, category: str, user: User | None = None) -> bool:
         return any(
             refusal.switch.covers(channel, category)
@@ -139,18 +181,24 @@ class Consent:
         present = set() if user.erased else user.addresses_for(switch)
         self.refusals.append(Refusal(switch, user.number, {user.number}, {*present, *addresses}))
 
+    def opt_out_address(self, address: Place, switch: Switch) -> None:
+        self.refusals.append(Refusal(switch, None, set(), {address}))
+
     def opt_in(self, user: User, switch: Switch, sharing: list[User]) -> None:
         """A yes ends the user's own opt-outs everywhere, and those of others at the user's addresses."""
         self.refusals = [one for one in self.refusals if (one.switch, one.author) != (switch, user.number)]
         for refusal in self.refusals:
             if refusal.switch == switch:
-                refusal.addresses -= user.places
+                refusal.addresses -= user.own_places
                 refusal.users -= {one.number for one in (user, *sharing)}
 
-    def move(self, user: User, places: set[Place]) -> None:
-        """Give a user other places. The user's opt-outs then hold at the old and the new addresses."""
-        binding = [refusal for refusal in self.refusals if refusal.binds(user)]
-        user.places = places
+    @contextmanager
+    def following(self, user: User, *merged: User) -> Iterator[None]:
+        """The block changes a user's addresses. The opt-outs then hold at the old and the new ones."""
+        binding = [one for one in self.refusals if any(map(one.binds, (user, *merged)))]
+        yield
         for refusal in binding:
             refusal.users.add(user.number)
             refusal.addresses |= user.addresses_for(refusal.switch)
+            if any(refusal.author == other.number for other in merged):
+                refusal.author = user.number

@@ -47,6 +47,13 @@ class Message:
     accepted: float
     due: float
     number: int = 0
+    created_for: int = 0
+    """The number of its user before any later merge."""
+    greets: str | None = None
+    """The person whom its broadcast read at the start. Other messages read the user at each attempt."""
+    arrival: Arrival | None = None
+    link_is_for_user: bool = True
+    """Otherwise its unsubscribe link only covers the address, because the user had confirmed another."""
     state: State = State.WAITING
     topic: str | None = None
     named: Place | None = None
@@ -72,6 +79,8 @@ class Message:
     attempts: int = 0
     attempted: float | None = None
     """When a provider last got it."""
+    counts_for: int | None = None
+    """The number of the user whose frequency cap counts that attempt."""
     handled: float | None = None
     """When a worker last handled the message, which can fail without an attempt."""
     is_parked: bool = False
@@ -129,7 +138,7 @@ def is_turned_off(message: Message, consent: Consent) -> bool:
 def verdict(message: Message, consent: Consent, now: float) -> State:
     """The state after an attempt, if no frequency cap applies and the provider accepts the message."""
     places, quiet_until = open_places(message, consent, now), message.quiet_until(now)
-    if message.has_expired(now):
+    if message.has_expired(now) or message.user.goodbye not in (None, message.number):
         return State.STOPPED
     if message.places and not places and message.channel in ("email", "sms"):
         return State.STOPPED  # A suppressed device or room is only left out.

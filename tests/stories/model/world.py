@@ -29,19 +29,37 @@ class World:
     """The names of messages that must reach each place in this order."""
     arrivals: list[Arrival] = field(default_factory=list)
     """The arrivals since the judge last looked."""
+    goodbyes: dict[Place, int] = field(default_factory=dict)
+    """The number of the message for which the erasure of an address waits, or has waited."""
+    confirmations: int = 0
+    response: list[str] = field(default_factory=list)
+    """What the last response that the judge checks must say, in any order."""
     doubts: Doubts = field(default_factory=Doubts, compare=False)
+
+    @property
+    def stored_users(self) -> list[User]:
+        return [user for user in self.users if not user.erased and not user.merged_into]
 
     def last_user(self, person: str) -> User | None:
         return next((user for user in reversed(self.users) if user.person == person), None)
 
     def user(self, person: str) -> User | None:
         user = self.last_user(person)
-        return None if user is None or user.erased else user
+        return None if user is None or user.erased else user.remaining
+
+    def names_of(self, user: User) -> set[str]:
+        """The names that lead to a user: its own, and those of merged users."""
+        return {one.person for one in self.users if self.user(one.person) is user}
+
+    def is_staying(self, person: str) -> bool:
+        """Whether the person has a user, for whom no erasure waits."""
+        user = self.user(person)
+        return user is not None and user.goodbye is None
 
     def sharing_with(self, user: User) -> list[User]:
-        """The other users who have this user's email address."""
-        others = (other for other in self.users if other is not user and not other.erased)
-        return [other for other in others if other.places & user.places_on("email")]
+        """The other users who have this user's email address, unless it is unconfirmed for either."""
+        others = (other for other in self.stored_users if other is not user)
+        return [other for other in others if other.own_places & user.own_places & user.places_on("email")]
 
     def store(self, person: str, places: set[Place]) -> User:
         self.users.append(User(person, len(self.users), {*places, Place("inbox", person)}))
@@ -49,16 +67,29 @@ class World:
 
     def add(self, message: Message) -> Message:
         message.number = len(self.messages)
+        message.created_for = message.user.number
         self.messages.append(message)
         return message
 
     def add_like(self, message: Message, **changes) -> Message:
         """A new message with the same content, which is due immediately and is never held."""
         fresh = {"state": State.WAITING, "accepted": self.now, "due": self.now, "may_be_held": False}
-        unsent = {"attempts": 0, "attempted": None, "is_parked": False, "reached": set(), "bounced": set()}
+        unsent = {
+            "attempts": 0,
+            "attempted": None,
+            "counts_for": None,
+            "arrival": None,
+            "is_parked": False,
+            "reached": set(),
+            "bounced": set(),
+        }
         return self.add(
             replace(
-                message, **fresh | unsent | {"first": None, "seen": False, "has_dead_letter": False} | changes
+                message,
+                **fresh
+                | unsent
+                | {"first": None, "seen": False, "has_dead_letter": False, "greets": None}
+                | changes,
             )
         )
 

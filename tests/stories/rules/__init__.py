@@ -7,8 +7,9 @@ from stories.rules.broadcasts import BROADCASTS
 from stories.rules.channels import ON_CHANNELS
 from stories.rules.consent import CONSENT
 from stories.rules.digests import DIGESTS
+from stories.rules.people import PEOPLE
 from stories.rules.requests import REQUESTS
 from stories.rules.times import TIMES
 from stories.rules.topics import TOPICS
 
-RULES = [*ON_CHANNELS, *CONSENT, *TOPICS, *TIMES, *REQUESTS, *DIGESTS, *BROADCASTS]
+RULES = [*ON_CHANNELS, *CONSENT, *TOPICS, *TIMES, *REQUESTS, *DIGESTS, *BROADCASTS, *PEOPLE]

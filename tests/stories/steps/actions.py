@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from stories.model import digests
+from stories.model import digests, identity
 from stories.model.people import topic_covers
 from stories.model.promise import Message, State
 from stories.model.world import World
@@ -108,16 +108,19 @@ class Remove(Action):
 
 
 class Erase(Action):
+    """`DELETE` a user. For a merged id, that is rejected."""
+
     who: str
 
-    async def perform(self, app, _):
-        await app.call("DELETE", app.user_path(self.who))
-        app.user_ids.pop(self.who, None)
+    async def perform(self, app, world):
+        user = world.last_user(self.who)
+        await app.call("DELETE", app.user_path(self.who), allow=(409,) if user.merged_into else ())
+        app.forget_ids(world.names_of(user))
 
     def apply(self, world):
-        user = world.user(self.who)
-        user.erased = True
-        world.cancel(world.of(user))
+        user = world.last_user(self.who)
+        if not user.merged_into:
+            identity.erase(world, user)
 
 
 class See(Action):

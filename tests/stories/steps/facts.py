@@ -3,12 +3,17 @@
 import math
 
 from stories.application import given
-from stories.model import digests
+from stories.model import digests, identity
 from stories.model.people import CHANNELS, FrequencyCap, Muting, Place, Quiet, Suppression, Switch
 from stories.model.promise import State
 from stories.stage import refusal
 from stories.steps.step import Step
 from stories.timetable import PERIODS, just_before
+
+
+def _has_guest(world, places: set[Place]) -> bool:
+    """Whether an older call would take over a guest or form a pair. The model knows neither."""
+    return any(identity.find_guest(world, place) for place in places)
 
 
 class Store(Step):
@@ -18,7 +23,7 @@ class Store(Step):
     zone: int = 0
 
     def is_possible(self, world):
-        return world.user(self.person) is None
+        return world.user(self.person) is None and not _has_guest(world, self._places(world))
 
     def _places(self, world):
         erased = world.last_user(self.person)
@@ -46,19 +51,32 @@ class Move(Step):
     def _places(self):
         return {Place(self.channel, name) for name in self.to}
 
+    def _is_unconfirmed(self, world):
+        user = world.user(self.who)
+        return self.channel in ("email", "sms") and user.states_addresses
+
+    def is_possible(self, world):
+        others = [user for user in world.stored_users if user is not world.user(self.who)]
+        if not super().is_possible(world) or any(one.places_on("push") & self._places() for one in others):
+            return False
+        return self._is_unconfirmed(world) or not _has_guest(world, self._places())
+
     async def perform(self, app, world):
+        user = world.user(self.who)
         if self.channel in ("email", "sms"):
             cleared = {"email" if self.channel == "email" else "phone": None}
             await app.call("PATCH", app.user_path(self.who), cleared | app.details(self._places()))
         elif self.channel in app.channels:
-            for place in world.user(self.who).places_on(self.channel) - self._places():
-                await app.call("DELETE", app.created[self.who, place])
+            for place in user.places_on(self.channel) - self._places():
+                await app.call("DELETE", app.created[user.person, place])
             for place in self._places():
-                await app.register(self.who, place)
+                await app.register(user.person, place)
 
     def apply(self, world):
         user = world.user(self.who)
-        world.consent.move(user, user.places - user.places_on(self.channel) | self._places())
+        identity.change_places(
+            world, user, self.channel, self._places(), unconfirmed=self._is_unconfirmed(world)
+        )
 
 
 class Turn(Step):
@@ -102,13 +120,17 @@ class Unsubscribe(Step):
 
     async def perform(self, app, world):
         email = self._email(world)
-        link = app.links[min(email.reached), self.person, email.text]
+        link = app.links[email.arrival]
         async with app.stage.http.post(link, data={"List-Unsubscribe": "One-Click"}) as response:
             assert response.status == 200
 
     def apply(self, world):
         email = self._email(world)
-        world.consent.opt_out(email.user, Switch("email", email.category), *email.reached)
+        switch = Switch("email", email.category)
+        if email.link_is_for_user:
+            world.consent.opt_out(email.user, switch, email.arrival.place)
+        else:
+            world.consent.opt_out_address(email.arrival.place, switch)
 
 
 class Suppress(Step):
@@ -219,10 +241,7 @@ class Every(Step):
             return
         user.every[self.category] = self.every
         held = [one for one in world.of(user) if one.state is State.HELD and one.category == self.category]
-        # Quiet hours may have kept a digest open that is due by both choices.
-        stays_due = any(one.due <= world.now for one in held) and world.doubts.maybe()
-        for event in held:
-            digests.hold(event, event.accepted if self.every is None or stays_due else world.now)
+        digests.reschedule(world, held)
 
 
 class Publish(Step):

@@ -1,12 +1,12 @@
 """Steps that ask for messages: requests, outbox rows, schedules and broadcasts."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 
 from stories.application import UnexpectedResponse, given
-from stories.model import digests
+from stories.model import digests, identity
 from stories.model.broadcasts import Mailing
-from stories.model.people import Place, User
+from stories.model.people import Place, User, mailbox_of
 from stories.model.promise import Message, State, is_turned_off
 from stories.model.world import World
 from stories.steps.step import Step
@@ -18,12 +18,15 @@ class Send(Step):
 
     name: str
     to: tuple[str, ...] = ("ada",)
+    """People, or addresses such as `ada@`."""
     channel: str = "email"
     category: str = "news"
     topic: str | None = None
     actor: str | None = None
     by: str = "id"
     """How `to` names a person: by our `id`, the `user id` of Tidings, the `address`, or `id and address`."""
+    mailbox: str | None = None
+    """The address beside the id, if it is not the user's confirmed one."""
     also: str | None = None
     fallback: str | None = None
     unless: str = "sent"
@@ -49,13 +52,25 @@ class Send(Step):
         return bool(self.topic or self.actor or (len(self.to) > 1 and not self.batch))
 
     def is_possible(self, world):
-        users = [world.user(person) for person in self.to]
-        return all(user and not (self.by == "address" and world.sharing_with(user)) for user in users)
+        users = [world.user(person) for person in self.to if not mailbox_of(person)]
+        return all(user and self._can_name(world, user) for user in users)
+
+    def _can_name(self, world: World, user: User) -> bool:
+        if self.by == "address":
+            return any(identity.find_by_address(world, one) is user for one in user.places_on("email"))
+        return self.mailbox is None or user.has_confirmed_email
 
     def addresses(self, world) -> dict[str, set[Place]]:
         """The addresses that the request names for each person."""
+        return {person: self._addresses_of(world, person) for person in self.to}
+
+    def _addresses_of(self, world: World, person: str) -> set[Place]:
+        if address := mailbox_of(person):
+            return {address}
+        if self.mailbox:
+            return {Place("email", self.mailbox)}
         named = {"address": ("email",), "id and address": ("email", "sms")}.get(self.by, ())
-        return {person: world.user(person).places_on(*named) for person in self.to}
+        return world.user(person).places_on(*named)
 
     def body(self, app, world) -> dict:
         to = [app.recipient(one, places, self.by) for one, places in self.addresses(world).items()]
@@ -94,6 +109,7 @@ class Send(Step):
         response = await app.call("POST", path, body)
         if response.get("refused"):
             raise UnexpectedResponse(f"The batch got {response}")
+        app.created[self.name] = response.get("id")
         app.requests[self.name] = (self, path, body)
 
     def apply(self, world):
@@ -101,24 +117,34 @@ class Send(Step):
 
     def accept(self, world: World, addresses: dict[str, set[Place]]) -> None:
         """Create the messages (recipients.md and idempotency.md in docs/reference)."""
-        followers = [user for user in world.users if self.topic in user.follows and not user.erased]
-        users = [world.user(person) for person in self.to] if self.to else followers
+        recipients = self._find_recipients(world, addresses)
         had_key = [
-            user for (key, user), end in world.dedupe_keys.items() if key == self.key and world.now < end
+            world.users[user].remaining.number
+            for (key, user), end in world.dedupe_keys.items()
+            if key == self.key and world.now < end
         ]
         if had_key and not self.is_event:
             return
-        for user in users:
-            if user is None or user.person == self.actor or user.number in had_key:
+        for user, named in recipients:
+            if user is world.user(self.actor) or user.number in had_key:
                 continue
-            messages = [
-                self._message(world, user, one, addresses.get(user.person, ())) for one in self.channels
-            ]
+            messages = [self._message(world, user, one, named) for one in self.channels]
             if all(message.is_muted for message in messages):
                 continue
             if self.key:
                 world.dedupe_keys[self.key, user.number] = world.now + DEDUPE_WINDOW
             self._enter(world, messages)
+
+    def _find_recipients(self, world: World, addresses: dict) -> list[tuple[User, set[Place]]]:
+        """The users, with their named addresses. If a list has a user twice, the first entry counts."""
+        if not self.to:
+            return [(user, set()) for user in world.stored_users if self.topic in user.follows]
+        recipients = []
+        for person in self.to:
+            user = identity.find_recipient(world, person) if addresses else world.user(person)
+            if user and (self.batch or all(user is not other for other, _ in recipients)):
+                recipients.append((user, addresses.get(person, set())))
+        return recipients
 
     def _message(self, world: World, user: User, channel: str, addresses) -> Message:
         due = just_before(self.at) - (user.zone if self.local else 0) if self.at else world.now
@@ -207,9 +233,19 @@ class Row:
         if self.send.at is None or just_before(self.send.at) <= world.now:
             del world.later[self.send.name]
             for person, places in self.addresses.items():
-                if (places or self.send.channel == "inbox") and world.user(person) is None:
-                    world.store(person, places)
+                if (places or self.send.channel == "inbox") and not (
+                    mailbox_of(person) or world.user(person)
+                ):
+                    _store_again(world, person, places)
             self.send.accept(world, self.addresses)
+
+
+def _store_again(world: World, person: str, places: set[Place]) -> None:
+    """A new id in `to` takes over the guest at its address, which has the effects of a merge."""
+    user = world.store(person, places)
+    for place in places:
+        if guest := identity.find_guest(world, place):
+            identity.merge(world, user, guest)
 
 
 class Schedule(Step):
@@ -234,7 +270,9 @@ class Schedule(Step):
 
     def apply(self, world):
         times = [time for time in ACTS.values() if ACTS[self.send.at] <= time <= ACTS[self.last]]
-        world.later[self.send.name] = Recurrence(self.send, world.user(self.send.to[0]), times)
+        world.later[self.send.name] = Recurrence(
+            self.send, identity.find_recipient(world, self.send.to[0]), times
+        )
 
 
 @dataclass
@@ -253,7 +291,7 @@ class Recurrence:
         if world.now in self.times:
             self.times.remove(world.now)
             if not self.paused and not self.user.erased:
-                self.send.accept(world, {})
+                replace(self.send, to=(self.user.remaining.person,)).accept(world, {})
 
 
 class Broadcast(Step):
@@ -266,6 +304,9 @@ class Broadcast(Step):
     warm_up: str | None = None
     """The period in which it may send one message: `hour` or `day`."""
     once_per_address: bool = False
+    audience: str | None = None
+    """`subscribers`, or `everyone` with an email address. It replaces the list of the people in `to`."""
+    skip_one_off: bool = False
     starts_work = True
 
     @property
@@ -273,7 +314,7 @@ class Broadcast(Step):
         return [self.channel]
 
     def is_possible(self, world):
-        return all(world.user(person) for person in self.to)
+        return bool(self.audience) or all(world.user(person) for person in self.to)
 
     def notification(self, app, revision: int) -> dict:
         return app.content(self.name, self.category, revision) | given(
@@ -281,13 +322,14 @@ class Broadcast(Step):
         )
 
     async def perform(self, app, _):
-        audience = app.own(self.name)
-        await app.call("PUT", f"/v1/audiences/{audience}", {"name": audience})
-        await app.call(
-            "POST", f"/v1/audiences/{audience}/members", {"add": [app.own(one) for one in self.to]}
-        )
+        audience = await app.put_audience(self.audience or self.name)
+        if not self.audience:
+            await app.call(
+                "POST", f"/v1/audiences/{audience}/members", {"add": [app.own(one) for one in self.to]}
+            )
         body = given(
-            request_id=audience,
+            request_id=app.own(self.name),
+            skip_one_off=self.skip_one_off or None,
             audience=audience,
             notification=self.notification(app, 1),
             send_at=app.just_before(self.at),
@@ -308,7 +350,9 @@ class Broadcast(Step):
             version=world.version,
             warm_up=PERIODS.get(self.warm_up),
             once_per_address=self.once_per_address,
-            remaining=[world.user(person) for person in self.to],
+            remaining=[] if self.audience else [world.user(person) for person in self.to],
+            audience=self.audience,
+            skip_one_off=self.skip_one_off,
         )
 
 

@@ -10,7 +10,8 @@ class Step:
     """One thing that happens. `perform` does it to Tidings, and `apply` says what the manual makes of it.
 
     Both get the world as it was before the step. `perform` only reads what an application would know,
-    such as a user's address.
+    such as a user's address. If it returns what the response says, the judge compares that with
+    `world.response` after `apply`.
     """
 
     starts_work = False
@@ -28,11 +29,11 @@ class Step:
         return f"{type(self).__name__}({', '.join(first + rest)})"
 
     def is_possible(self, world: World) -> bool:
-        """A step about an erased person is left out."""
+        """A step about a person who is erased, or soon will be, is left out."""
         person = getattr(self, "who", None)
-        return person is None or world.user(person) is not None
+        return person is None or world.is_staying(person)
 
-    async def perform(self, app: Application, world: World) -> None:
+    async def perform(self, app: Application, world: World) -> list[str] | None:
         raise NotImplementedError
 
     def apply(self, world: World) -> None:
