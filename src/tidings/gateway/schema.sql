@@ -188,6 +188,7 @@ CREATE TABLE broadcasts (
     retry_after uuid,
     retry_up_to uuid,
     warm_up_period jsonb,
+    skip_one_off boolean DEFAULT false NOT NULL,
     CONSTRAINT broadcasts_owner_key_key UNIQUE (owner, key),
     CONSTRAINT broadcasts_pkey PRIMARY KEY (id)
 );
@@ -450,6 +451,18 @@ CREATE TABLE kept_secrets (
     CONSTRAINT kept_secrets_pkey PRIMARY KEY (notification_id)
 );
 CREATE INDEX kept_secrets_due ON kept_secrets (until);
+
+
+CREATE TABLE merges (
+    number bigint NOT NULL,
+    user_id text NOT NULL,
+    merged_into text NOT NULL,
+    merged_at timestamptz NOT NULL,
+    CONSTRAINT merges_pkey PRIMARY KEY (number),
+    CONSTRAINT merges_user_id_key UNIQUE (user_id)
+);
+CREATE INDEX merges_by_remaining_user ON merges (merged_into);
+CREATE INDEX merges_by_time ON merges (merged_at);
 
 
 CREATE TABLE migrations (
@@ -1090,6 +1103,18 @@ CREATE FUNCTION note_earlier_release() RETURNS trigger
 begin
     update earlier_release set until = greatest(until, now() + interval '3 minutes');
     return null;
+end
+$$;
+
+
+CREATE FUNCTION other_user_ids(asked text) RETURNS text[]
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'gateway'
+    AS $$
+declare
+    remaining text := coalesce((select merged_into from merges where user_id = asked), asked);
+begin
+    return array_remove(remaining || array(select user_id from merges where merged_into = remaining), asked);
 end
 $$;
 

@@ -71,6 +71,22 @@ CREATE INDEX items_unread ON items (user_id, sandbox, arrived)
 CREATE INDEX items_unseen ON items (user_id, sandbox)
     WHERE ((seen_at IS NULL) AND (archived_at IS NULL) AND (NOT hidden));
 CREATE TRIGGER hide_if_closed BEFORE INSERT ON items FOR EACH ROW EXECUTE FUNCTION hide_if_closed();
+CREATE TRIGGER note_late_messages AFTER INSERT ON items
+    REFERENCING NEW TABLE AS added
+    FOR EACH STATEMENT
+    EXECUTE FUNCTION note_late_messages();
+
+
+CREATE TABLE merges (
+    number bigint NOT NULL,
+    user_id uuid NOT NULL,
+    merged_into uuid NOT NULL,
+    is_due boolean DEFAULT true NOT NULL,
+    CONSTRAINT merges_pkey PRIMARY KEY (number),
+    CONSTRAINT merges_user_id_key UNIQUE (user_id)
+);
+CREATE INDEX merges_by_remaining_user ON merges (merged_into);
+CREATE INDEX merges_due ON merges (number) WHERE is_due;
 
 
 CREATE TABLE migrations (
@@ -111,6 +127,17 @@ begin
         new.content := '';
     end if;
     return new;
+end
+$$;
+
+
+CREATE FUNCTION note_late_messages() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'inbox'
+    AS $$
+begin
+    update merges set is_due = true where user_id = any(array(select user_id from added)) and not is_due;
+    return null;
 end
 $$;
 

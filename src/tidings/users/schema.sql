@@ -29,6 +29,7 @@ CREATE TABLE audiences (
     number bigint NOT NULL,
     name text NOT NULL,
     filter json,
+    category text,
     CONSTRAINT audiences_number_key UNIQUE (number),
     CONSTRAINT audiences_pkey PRIMARY KEY (id)
 );
@@ -117,6 +118,12 @@ CREATE TABLE destinations (
 CREATE INDEX destinations_by_key ON destinations (key);
 
 
+CREATE TABLE erased_addresses (
+    digest bytea NOT NULL,
+    CONSTRAINT erased_addresses_pkey PRIMARY KEY (digest)
+);
+
+
 CREATE TABLE erasures (
     number bigint NOT NULL,
     user_id uuid NOT NULL,
@@ -140,6 +147,27 @@ CREATE INDEX followers_by_user ON followers (user_id, topic);
 CREATE TABLE guest_takeovers (
     by_default boolean NOT NULL
 );
+
+
+CREATE TABLE left_addresses (
+    address text NOT NULL,
+    user_id uuid NOT NULL,
+    left_at timestamptz DEFAULT now() NOT NULL,
+    CONSTRAINT left_addresses_pkey PRIMARY KEY (address)
+);
+CREATE INDEX left_addresses_by_user ON left_addresses (user_id);
+
+
+CREATE TABLE merges (
+    number bigint NOT NULL,
+    user_id uuid NOT NULL,
+    merged_into uuid NOT NULL,
+    merged_at timestamptz DEFAULT now() NOT NULL,
+    gave_external_id boolean DEFAULT false NOT NULL,
+    CONSTRAINT merges_pkey PRIMARY KEY (number),
+    CONSTRAINT merges_user_id_key UNIQUE (user_id)
+);
+ALTER TABLE merges ALTER COLUMN number ADD GENERATED ALWAYS AS IDENTITY;
 
 
 CREATE TABLE migrations (
@@ -183,6 +211,20 @@ CREATE TABLE opt_outs_to_spread (
     user_id uuid NOT NULL,
     CONSTRAINT opt_outs_to_spread_pkey PRIMARY KEY (user_id)
 );
+
+
+CREATE TABLE pending_erasures (
+    erasure_id uuid NOT NULL,
+    user_id uuid,
+    address text,
+    notification_ids uuid[] NOT NULL,
+    erase_by timestamptz NOT NULL,
+    actor text NOT NULL,
+    CONSTRAINT pending_erasures_check CHECK ((num_nonnulls(user_id, address) = 1)),
+    CONSTRAINT pending_erasures_address_key UNIQUE (address),
+    CONSTRAINT pending_erasures_user_id_key UNIQUE (user_id)
+);
+CREATE INDEX pending_erasures_by_id ON pending_erasures (erasure_id);
 
 
 CREATE TABLE placeholders (
@@ -348,6 +390,11 @@ CREATE TABLE users (
     former_addresses text[],
     inherited_details text[],
     matched_address_sha256 bytea,
+    merged_into uuid,
+    confirmations jsonb,
+    used_at timestamptz DEFAULT now() NOT NULL,
+    kept_by_put boolean DEFAULT false NOT NULL,
+    origin text,
     CONSTRAINT users_external_id_key UNIQUE (external_id),
     CONSTRAINT users_pkey PRIMARY KEY (id)
 );
@@ -366,6 +413,7 @@ CREATE INDEX users_by_fourth_name ON users ("substring"(search_form(name), '^\S+
     WHERE ((erased_at IS NULL) AND ("substring"(search_form(name), '^\S+\s+\S+\s+\S+\s+(\S.*)$') IS NOT
         NULL));
 CREATE INDEX users_by_locale ON users (locale, created_at DESC, id DESC) WHERE (erased_at IS NULL);
+CREATE INDEX users_by_merged_into ON users (merged_into) WHERE (merged_into IS NOT NULL);
 CREATE INDEX users_by_phone ON users (phone text_pattern_ops, created_at DESC, id DESC)
     WHERE ((erased_at IS NULL) AND (phone IS NOT NULL));
 CREATE INDEX users_by_second_name ON users ("substring"(search_form(name), '^\S+\s+(\S.*)$') text_pattern_ops)
@@ -377,6 +425,12 @@ CREATE TRIGGER drop_outdated_readings BEFORE UPDATE OF name, attributes, reading
     FOR EACH ROW
     WHEN ((new.readings <> '{}'::jsonb))
     EXECUTE FUNCTION drop_outdated_readings();
+CREATE TRIGGER end_confirmations BEFORE UPDATE OF email, phone, external_id, erased_at ON users
+    FOR EACH ROW
+    WHEN (((old.confirmations IS NOT NULL) AND ((((old.email IS DISTINCT FROM new.email) OR (old.phone IS
+        DISTINCT FROM new.phone)) OR (old.external_id IS DISTINCT FROM new.external_id)) OR (old.erased_at IS
+        DISTINCT FROM new.erased_at))))
+    EXECUTE FUNCTION end_confirmations();
 CREATE TRIGGER erase_destination_news AFTER UPDATE OF erased_at ON users
     FOR EACH ROW
     WHEN ((new.erased_at IS NOT NULL))
@@ -385,6 +439,10 @@ CREATE TRIGGER erase_destinations AFTER UPDATE OF erased_at ON users
     FOR EACH ROW
     WHEN ((new.erased_at IS NOT NULL))
     EXECUTE FUNCTION erase_destinations();
+CREATE TRIGGER erase_left_addresses AFTER UPDATE OF erased_at ON users
+    FOR EACH ROW
+    WHEN ((new.erased_at IS NOT NULL))
+    EXECUTE FUNCTION erase_left_addresses();
 CREATE TRIGGER erase_phone BEFORE UPDATE OF erased_at ON users
     FOR EACH ROW
     WHEN (((new.erased_at IS NOT NULL) AND (new.phone IS NOT NULL)))
@@ -403,6 +461,10 @@ CREATE TRIGGER keep_frequencies BEFORE UPDATE OF preferences ON users
 CREATE CONSTRAINT TRIGGER note_frequency AFTER UPDATE OF preferences ON users DEFERRABLE INITIALLY DEFERRED
     FOR EACH ROW
     WHEN ((frequencies_in(old.preferences) IS DISTINCT FROM frequencies_in(new.preferences)))
+    EXECUTE FUNCTION note_move();
+CREATE CONSTRAINT TRIGGER note_merge AFTER UPDATE OF merged_into ON users DEFERRABLE INITIALLY DEFERRED
+    FOR EACH ROW
+    WHEN ((old.merged_into IS DISTINCT FROM new.merged_into))
     EXECUTE FUNCTION note_move();
 CREATE CONSTRAINT TRIGGER note_move AFTER UPDATE OF time_zone ON users DEFERRABLE INITIALLY DEFERRED
     FOR EACH ROW
@@ -462,6 +524,30 @@ end
 $$;
 
 
+CREATE FUNCTION end_confirmations() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+declare
+    present text[] := array_remove(array[lower(new.email), new.phone], null);
+    former text;
+begin
+    foreach former in array array_remove(array[lower(old.email), old.phone], null) loop
+        continue when former = any(present) and new.erased_at is null;
+        new.confirmations := new.confirmations - former;
+        if old.confirmations ->> former is not null then
+            insert into left_addresses (address, user_id) values (former, new.id)
+            on conflict (address) do update set user_id = excluded.user_id, left_at = excluded.left_at;
+        end if;
+    end loop;
+    delete from left_addresses where user_id = new.id and address = any(present) and new.erased_at is null;
+    if new.erased_at is not null or new.external_id is null then
+        new.confirmations := null;
+    end if;
+    return new;
+end
+$$;
+
+
 CREATE FUNCTION erase_destination_news() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'users'
@@ -485,6 +571,20 @@ end
 $$;
 
 
+CREATE FUNCTION erase_left_addresses() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+begin
+    if new.merged_into is null then
+        delete from left_addresses where user_id = new.id;
+    else
+        update left_addresses set user_id = new.merged_into where user_id = new.id;
+    end if;
+    return null;
+end
+$$;
+
+
 CREATE FUNCTION erase_phone() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
@@ -500,7 +600,9 @@ CREATE FUNCTION erase_replies() RETURNS trigger
     SET search_path TO 'users'
     AS $$
 begin
-    update replies set deleted_at = now() where user_id = old.id or phone = old.phone;
+    if new.merged_into is null then
+        update replies set deleted_at = now() where user_id = old.id or phone = old.phone;
+    end if;
     return null;
 end
 $$;
@@ -641,12 +743,15 @@ $$;
 CREATE FUNCTION note_move() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'users'
+    SET enable_seqscan TO 'off'
     AS $$
+declare
+    ids uuid[] := new.id || array(select id from users where merged_into = new.id);
 begin
     -- Held until the commit, which comes next, so that no number appears below one that is there.
     perform pg_advisory_xact_lock(hashtext(current_schema || '.moves'));
-    delete from moves where user_id = new.id;
-    insert into moves (user_id) values (new.id);
+    delete from moves where user_id = any(ids);
+    insert into moves (user_id) select unnest(ids);
     return null;
 end
 $$;
