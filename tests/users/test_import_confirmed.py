@@ -12,7 +12,7 @@ from tidings.users.imports.responses import NDJSON
 from users.conftest import fresh_phone
 from users.test_import_adjustments import tried_and_imported
 from users.test_import_consent import fresh_address, imported, refused, stored
-from users.test_recipients import ids_of, person
+from users.test_recipients import ids_of, people_at, person
 
 
 async def identify(users: httpx.AsyncClient, name: str, /, **fields: object) -> dict[str, Any]:
@@ -187,9 +187,39 @@ async def test_account_and_its_bare_address_in_one_file(users, cell, created):
     assert (await person(users, address))["name"] == "Ada"
 
 
-async def test_import_names_a_guest_that_is_not_merged(users):
+@pytest.mark.parametrize("order", list(permutations(["accounts", "cleaned", "bounces"])), ids="-".join)
+async def test_accounts_and_bounces_give_one_user_in_any_order(users, order):
+    name = uuid4().hex
+    address = fresh_address()
+    for step in order:
+        if step == "accounts":
+            await imported(users, f"external_id,email,confirmed\n{name},{address},yes")
+        elif step == "cleaned":
+            content = f"Email Address,TAGS,CLEAN_TIME\n{address},vip,2020-03-04 10:00:00"
+            await imported(users, content, other_columns="attributes")
+        else:
+            content = f"email,reason\n{address},hard_bounce"
+            await users.post("/suppressions/import", content=content, headers={"Content-Type": "text/csv"})
+    (account,) = await people_at(users, address)
+    assert (account["external_id"], account["attributes"]["tags"]) == (name, "vip")
+    suppressions = (await users.get(f"/users/{name}/export")).json()["suppressions"]
+    assert [(one["reason"], one["expires_at"]) for one in suppressions] == [("hard_bounce", None)]
+
+
+async def test_import_does_not_merge_a_bounced_guest_whom_identify_has_refused(users):
+    name = uuid4().hex
     address = fresh_address()
     await imported(users, f"email,bounced\n{address},yes")
+    await identify(users, name, email=address)
+    result = await imported(users, f"external_id,email\n{name},{address}", confirmed=True)
+    assert result["adjustments"] == {"unmerged_guests": 1}
+
+
+async def test_import_names_a_guest_that_is_not_merged(users):
+    address = fresh_address()
+    await ids_of(users, address)
+    bounce = {"email": address, "reason": "hard_bounce", "source": "smtp: 550 5.1.1"}
+    (await users.post("/suppressions", json=bounce)).raise_for_status()
     guest = await stored(users, address)
     result = await imported(users, f"external_id,email\n{uuid4().hex},{address}", confirmed=True)
     assert result["adjustments"] == {"unmerged_guests": 1}

@@ -18,6 +18,8 @@ FIELD_COLUMNS: Final = ", ".join(FIELDS)
 field_values: Final = attrgetter(*FIELDS)
 """Returns the values of a `NewUser` for `FIELD_COLUMNS`."""
 FORMER_ADDRESS_DAYS: Final = 30
+IMPORT_SOURCE: Final = "import"
+"""The `source` of imported suppressions, unless their file names another."""
 SUPPRESSION_TABLES: Final = tuple(dict.fromkeys(kind.suppression_table for kind in ADDRESS_KINDS))
 
 

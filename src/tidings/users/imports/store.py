@@ -18,6 +18,7 @@ from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.postgres.session_limits import lock_timeout_sql
 from tidings.kit.postgres.session_plans import BY_KEY
 from tidings.kit.security.auth import Principal
+from tidings.users.addresses import IMPORT_SOURCE
 from tidings.users.audiences.members import add_members, lock_list
 from tidings.users.audiences.store import AUDIENCE
 from tidings.users.imports.batches import Stored
@@ -214,7 +215,7 @@ class ImportStore:
             await self._opt_outs.refuse(connection, refused)
         # These entries never expire: the other service may have stopped sending to the address years ago.
         suppressed = [
-            NewSuppression(email=one.person.email, reason=reason, source="import")
+            NewSuppression(email=one.person.email, reason=reason, source=IMPORT_SOURCE)
             for _, one in people
             if (reason := one.consent.suppressed) and one.person.email
         ]
@@ -236,7 +237,9 @@ def _statements_by_key(rows: Iterable[Row], caller: Principal) -> dict[str, list
     """The statements of each user's lines about addresses, by the keys of `_one_each`."""
     statements: dict[str, list[AddressStatement]] = {}
     for row in rows:
-        if row.person and (some := statements_of(row.person, actor=caller.owner, sandbox=caller.sandbox)):
+        if row.person is None:
+            continue
+        if some := statements_of(row.person, actor=caller.owner, sandbox=caller.sandbox, is_imported=True):
             statements.setdefault(_key_of_line(row.line, row.person), []).extend(some)
     return statements
 

@@ -14,6 +14,7 @@ from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault, Unprocessable
 from tidings.kit.formats.phone_numbers import is_phone
 from tidings.kit.http.spellings import normalize_input
+from tidings.users.addresses import IMPORT_SOURCE
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.columns import (
     IDENTIFYING,
@@ -226,7 +227,7 @@ def _row(
     line: int, given: object, *, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> SuppressionRow:
     if isinstance(given, dict):
-        given = {"source": "import", **({"reason": reason} if reason else {}), **given}
+        given = {"source": IMPORT_SOURCE, **({"reason": reason} if reason else {}), **given}
     written = msgspec.convert(normalize_input(given, NewSuppression), NewSuppression)
     try:
         entry = checked_suppression(written, phones)

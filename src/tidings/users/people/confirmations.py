@@ -14,7 +14,14 @@ from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users.people import NewUser, UnmergedGuest, UnmergedReason
 from tidings.kit.diagnosis.releases import FORMAT_WITH_MERGES, UpgradeGate
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import compared, confirmed_in, given_rows, is_address
+from tidings.users.addresses import (
+    IMPORT_SOURCE,
+    compared,
+    confirmed_at,
+    confirmed_in,
+    given_rows,
+    is_address,
+)
 from tidings.users.locks import lock_users
 from tidings.users.merges.store import Merger
 from tidings.users.older_calls.inherited import keep_confirmed_details
@@ -62,6 +69,11 @@ def _obstacle_sql(kind: AddressKind) -> str:
         f"{compared(one, f'users.{one.name}')} <> coalesce({compared(one, f'account.{one.name}')}, '')"
         for one in SINGLE_KINDS[: SINGLE_KINDS.index(kind)]
     ]
+    # An import states a confirmation from the past, so an imported bounce does not show a change of owner.
+    # It must be this transaction that confirms, or an import would merge a guest whom `identify` has refused.
+    are_both_imported = f"""
+        given.is_imported and source = '{IMPORT_SOURCE}' and {confirmed_at(kind, "account")} >= now()
+    """
     # An expired bounce still shows that the address was given up, unless the guest came later.
     return f"""case
         when {is_being_erased()} or {is_being_erased("account")} then 'erasure_pending'
@@ -70,6 +82,7 @@ def _obstacle_sql(kind: AddressKind) -> str:
             select from {kind.suppression_table}
             where {is_address(kind, "given.address")} and reason in ('hard_bounce', 'invalid')
                 and (expires_at is null or expires_at > users.created_at)
+                and ({are_both_imported}) is not true
             offset 0
         ) then 'bounced'
         when {IS_UNUSED} then 'unused'
@@ -84,7 +97,8 @@ _GUEST_IDS = " union all ".join(
 _MATCHES = " union all ".join(
     f"""
     select given.place, users.created_at, users.id, {_obstacle_sql(kind)} as reason
-    from {given_rows(_ADDRESS_TYPES | {"account_id": "uuid"})}, lateral ({_guests_sql(kind)}) as users,
+    from {given_rows(_ADDRESS_TYPES | {"account_id": "uuid", "is_imported": "bool"})},
+        lateral ({_guests_sql(kind)}) as users,
         lateral (select * from users where id = given.account_id limit 1) as account
     where account.external_id is not null
         and {compared(kind, f"account.{kind.name}")} = {compared(kind, "given.address")}
@@ -102,6 +116,7 @@ class AddressStatement:
     confirmed: bool
     actor: str
     no_merge: UnmergedReason | None = None
+    is_imported: bool = False
 
     def is_about(self, account: Mapping[str, Any]) -> bool:
         """Whether a row of `users` has this address."""
@@ -128,7 +143,9 @@ class GuestMatch:
     reason: UnmergedReason | None
 
 
-def statements_of(person: NewUser, *, actor: str, sandbox: bool) -> list[AddressStatement]:
+def statements_of(
+    person: NewUser, *, actor: str, sandbox: bool, is_imported: bool = False
+) -> list[AddressStatement]:
     """A statement for each address in a request with `confirmed`. `sandbox` means a test key."""
     if not isinstance(person.confirmed, bool):
         return []
@@ -138,7 +155,7 @@ def statements_of(person: NewUser, *, actor: str, sandbox: bool) -> list[Address
     elif sandbox:
         no_merge = "test_key"
     return [
-        AddressStatement(kind, address, person.confirmed, actor, no_merge)
+        AddressStatement(kind, address, person.confirmed, actor, no_merge, is_imported)
         for kind, address in person.addresses.items()
     ]
 
@@ -170,6 +187,7 @@ async def match_guests(connection: Connection, statements: Statements) -> list[G
         [one.kind.name for _, one in confirming],
         [one.address for _, one in confirming],
         [user_id for user_id, _ in confirming],
+        [one.is_imported for _, one in confirming],
     )
     # A guest whose email address has bounced is not merged through its phone number either.
     bounced = {row["id"] for row in rows if row["reason"] == "bounced"}
