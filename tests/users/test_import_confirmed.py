@@ -179,6 +179,21 @@ async def test_doubtful_confirmations_reject_the_file(users, header, query, word
     assert words in response.text
 
 
+@pytest.mark.parametrize("kind", ["text/csv", NDJSON])
+@pytest.mark.parametrize("column", ["confirmed", "email_verified", "PhoneNumberConfirmed"])
+async def test_confirmed_option_does_not_override_an_unread_column(users, kind, column):
+    line = {"external_id": uuid4().hex, "email": fresh_address(), "phone": fresh_phone(), column: "false"}
+    content = msgspec.json.encode(line) if kind == NDJSON else f"{','.join(line)}\n{','.join(line.values())}"
+    query = {"confirmed": True, "other_columns": "ignore"}
+    response = await users.post(
+        "/users/import", content=content, headers={"Content-Type": kind}, params=query
+    )
+    assert f"{column!r} is not read as a confirmation" in response.text
+    assert await stored(users, line["email"]) is None
+    (warning,) = (await imported(users, content, kind=kind, other_columns="ignore"))["warnings"]
+    assert "may get the data of the guest" in warning
+
+
 @pytest.mark.parametrize(("cell", "created"), [("yes", 1), ("no", 2)])
 async def test_account_and_its_bare_address_in_one_file(users, cell, created):
     address = fresh_address()

@@ -4,6 +4,7 @@ With `other_columns`, a column `confirmed` is one of the other columns unless th
 about a booking, and the merges that a confirmation causes cannot be undone.
 """
 
+import re
 from collections.abc import Sequence
 from typing import Final
 
@@ -11,9 +12,9 @@ from tidings.users.imports.consent import read_yes_or_no
 from tidings.users.imports.names import field_of, plain
 
 CONFIRMED: Final = "confirmed"
-UNREAD_KEY: Final = (
-    f"With other_columns, the key {CONFIRMED!r} does not say whether an address is confirmed. If it should, "
-    "import the file without other_columns. Otherwise move it into attributes"
+_UNREAD = (
+    "is not read as a confirmation, so an account with an unconfirmed address may get the data of the guest "
+    "at that address"
 )
 
 _YES = "confirmed verified bestätigt verifiziert confirmé vérifié confirmado verificado"
@@ -23,6 +24,7 @@ _NO = (
 )
 _WORDS = {plain(word): True for word in _YES.split()} | {plain(word): False for word in _NO.split()}
 _NAMES = {plain(form.format(word)) for word in _YES.split() for form in ("{}", "is {}", "{} at", "{} on")}
+_ADDRESS_WORDS = re.compile(r"email|address|phone|number")
 
 
 def find_confirming_column(names: Sequence[str]) -> int | None:
@@ -37,10 +39,30 @@ def find_confirming_column(names: Sequence[str]) -> int | None:
     return next((index for index, name in enumerate(letters) if name in _NAMES), None)
 
 
+def may_state_confirmation(name: str) -> bool:
+    """Whether a column or key has a name such as `confirmed`, `email_verified` or `phone_verified`."""
+    return _ADDRESS_WORDS.sub("", plain(name)) in _NAMES
+
+
+def find_doubtful_column(names: Sequence[str]) -> int | None:
+    """The index of the first column that may say whether an address of an account is confirmed."""
+    if "external_id" not in map(field_of, names):
+        return None
+    return next((index for index, name in enumerate(names) if may_state_confirmation(name)), None)
+
+
+def describe_unread_key(key: str) -> str:
+    """The advice for a key that may be about confirmed addresses, but is one of the other keys."""
+    return (
+        f"The key {key[:100]!r} {_UNREAD}. To state confirmations, use the key {CONFIRMED} without "
+        "other_columns. Otherwise move the key into attributes"
+    )
+
+
 def describe_unread_column(name: str) -> str:
     """The advice for a column that may be about confirmed addresses, but is one of the other columns."""
     return (
-        f"The column {name!r} is not read as a confirmation. If it says whether an address is confirmed, add "
+        f"The column {name!r} {_UNREAD}. If the column covers all addresses in a line, add "
         f"column={name}={CONFIRMED}. Otherwise add column={name}=attribute"
     )
 

@@ -18,7 +18,12 @@ from tidings.kit.http.spellings import normalize_input
 from tidings.users.addresses import FIELDS
 from tidings.users.imports.batches import MAX_WARNINGS, Report, note
 from tidings.users.imports.columns import IDENTIFYING, OtherColumns, name_warning
-from tidings.users.imports.confirmations import CONFIRMED, UNREAD_KEY, read_confirmation
+from tidings.users.imports.confirmations import (
+    CONFIRMED,
+    describe_unread_key,
+    may_state_confirmation,
+    read_confirmation,
+)
 from tidings.users.imports.consent import Consent, cell_warning, clear_consent_in, consent_in, count_reasons
 from tidings.users.imports.headers import Corrections, find_header
 from tidings.users.imports.languages import language_tag
@@ -146,14 +151,18 @@ def _of_object(line: int, given: object, *, options: Options, report: Report, wa
         for key, value in others.items()
         if (name := field_of(key)) in CONSENT
     ]
+    doubtful = next(filter(may_state_confirmation, others), None) if given.get("external_id") else None
     _warn_about_keys(line, others, report, warned)
+    if doubtful and CONFIRMED not in warned:
+        warned.add(CONFIRMED)
+        report.warnings.append(ImportFault(line=line, field="$", message=describe_unread_key(doubtful)))
     if options.others is OtherColumns.ATTRIBUTES and isinstance(own := given.get("attributes") or {}, dict):
         given["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
     if unclear := next((key for key in others if field_of(key) is None and may_refuse(key)), None):
         message = f"{unclear!r} may contain an opt-out. {about_consent(unclear)}"
         row = _at_fault(line, [FieldFault(field="$", message=message)])
-    elif options.confirmed and CONFIRMED in others:
-        row = _at_fault(line, [FieldFault(field=f"$.{CONFIRMED}", message=UNREAD_KEY)])
+    elif options.confirmed and doubtful:
+        row = _at_fault(line, [FieldFault(field="$", message=describe_unread_key(doubtful))])
     else:
         try:
             consent = consent_in(choices, has_phone=bool(given.get("phone")))
@@ -205,14 +214,13 @@ def kept_note(line: int, owner: Mapping[str, str]) -> ImportFault:
 
 
 def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, warned: set[str]) -> None:
-    """Warn once about each unknown key whose name or value looks like consent or a confirmation."""
+    """Warn once about each unknown key whose name or value looks like consent."""
     for key, value in others.items():
         if key in warned or len(warned) >= MAX_WARNINGS or field_of(key):
             continue
-        warning = name_warning(key) or cell_warning(key, value if isinstance(value, str) else "")
-        if warning or key == CONFIRMED:
+        if warning := name_warning(key) or cell_warning(key, value if isinstance(value, str) else ""):
             warned.add(key)
-            report.warnings.append(ImportFault(line=line, field="$", message=warning or UNREAD_KEY))
+            report.warnings.append(ImportFault(line=line, field="$", message=warning))
 
 
 def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, table: Table) -> Row:

@@ -23,7 +23,12 @@ from tidings.users.imports.columns import (
     suggestions,
     with_fields,
 )
-from tidings.users.imports.confirmations import CONFIRMED, describe_unread_column, find_confirming_column
+from tidings.users.imports.confirmations import (
+    CONFIRMED,
+    describe_unread_column,
+    find_confirming_column,
+    find_doubtful_column,
+)
 from tidings.users.imports.lines import Line, UnreadableImport, chained
 from tidings.users.imports.names import CONSENT, attribute_named, field_of, is_added
 from tidings.users.imports.surveys import LONGEST_EXAMPLE, MAX_EXAMPLES
@@ -73,8 +78,10 @@ async def find_header(
     names = _corrected(header, meant, others)
     confirming = [place for place, meaning in meant.items() if meaning == CONFIRMED]
     warnings = []
-    if not confirming and (found := find_confirming_column([name or "" for name in names])) is not None:
-        if others is OtherColumns.REFUSE:
+    is_strict = others is OtherColumns.REFUSE
+    find_column = find_confirming_column if is_strict else find_doubtful_column
+    if not confirming and (found := find_column([name or "" for name in names])) is not None:
+        if is_strict:
             confirming.append(found)
         elif confirms_all:
             raise UnreadableImport(header.line, describe_unread_column(header.cells[found]))
