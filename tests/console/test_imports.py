@@ -7,6 +7,7 @@ import pytest
 from playwright.async_api import expect
 
 from tidings.client.sdk import Tidings
+from tidings.contracts.users import NewUser
 from users.test_import_workbooks import as_xlsx
 
 
@@ -105,3 +106,17 @@ async def test_adjustments_are_shown_before_the_import(page):
     await choose(page, "two.csv", f"Customer ID,Email\n{tag},a@{tag}.example\n{tag},b@{tag}.example".encode())
     await page.get_by_text("Lines with a second address for one id").wait_for()
     await expect(page.get_by_role("row", name="Line 2 has the same external_id")).to_contain_text("3")
+
+
+async def test_unconfirmed_account_takes_over_no_guest(page, stack):
+    """The column `confirmed` is read as on the command line. Without that choice, the page warns."""
+    address = f"{uuid4().hex}@example.com"
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.users.add(NewUser(email=address))
+    await page.goto("/import-people")
+    await choose(page, "accounts.csv", f"external_id,email,confirmed\n{uuid4().hex},{address},no".encode())
+    await expect(page.get_by_label("Read confirmed as")).to_have_value("confirmed")
+    await expect(page.get_by_role("definition")).to_have_text(["1", "0", "0"])
+    await page.get_by_label("Read confirmed as").select_option("")
+    await page.get_by_text("read it as “Address is confirmed”").wait_for()
+    await expect(page.get_by_role("definition")).to_have_text(["0", "1", "0"])

@@ -131,7 +131,7 @@ class _ImportPage:
             upload.content, sheet=upload.sheet, encoding=upload.encoding
         )
         if len(self._corrections) != len(self._outline.columns):
-            self._corrections = [one.suggested or "" for one in self._outline.columns]
+            self._corrections = _suggest_corrections(self._outline)
             self._storing = False  # the person has not seen these columns
 
     async def _audience(self) -> str | None:
@@ -181,6 +181,15 @@ class _ImportPage:
             done=is_done,
             fault=fault,
         )
+
+
+def _suggest_corrections(outline: ImportOutline) -> list[str]:
+    """The first choice for each column. The page keeps other columns, so it has to name `confirmed`."""
+    names = [one.name.lower() for one in outline.columns]
+    corrections = [one.suggested or "" for one in outline.columns]
+    if "external_id" in names and "confirmed" in names:
+        corrections[names.index("confirmed")] = "confirmed"
+    return corrections
 
 
 def _shown(result: Imported, file: str, *, is_sample: bool) -> dict[str, Any]:
