@@ -48,3 +48,15 @@ async def test_managing_audiences(stack: Stack, tmp_path: Path) -> None:
     assert "(unknown_attribute)" in (await ask("show", f"{name}-x"))[1]
     await ask("delete", f"{name}-x")
     assert [(await ask("delete", one))[0] for one in (name, f"{name}-de", name)] == [1, 0, 0]
+
+
+async def test_category_of_a_list(stack: Stack) -> None:
+    """`--category` sets the category, which stays until an empty text clears it."""
+    command = ("audiences", "put", uuid4().hex, "--name", "Readers", "--home", str(stack.home))
+    for options, words in {
+        ("--category", "marketing"): "(a list in the category marketing)",
+        ("--category", "misspelt"): "unknown_category",
+        (): "(a list in the category marketing)",
+        ("--category", ""): "(a list)",
+    }.items():
+        assert words in (await run_command(*command, *options))[1]

@@ -3,6 +3,7 @@
 import csv
 import json
 from datetime import timedelta
+from uuid import uuid4
 
 import pytest
 
@@ -112,3 +113,23 @@ async def test_pausing_a_broadcast(stack: Stack, tmp_path) -> None:
     assert "0 users would get it again" in await ask("retry", the, "--dry-run")
     assert (await ask("resume", the)).startswith(f"{the}  scheduled")
     assert (await ask("stop", the)).startswith(f"{the}  stopped")
+
+
+async def test_skipping_one_off_recipients(stack: Stack) -> None:
+    """`--skip-one-off` leaves out an address that only got a notification."""
+    domain = f"{uuid4().hex}.example"
+    options = ("--subject", "News", "--text", "All is well.", "--home", str(stack.home))
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.users.add(NewUser(email=f"reader@{domain}"))
+        await tidings.audiences.put(
+            domain, NewAudience(name=domain, filter={"field": "domain", "is": domain})
+        )
+    assert (await run_command("send", "--to", f"invitee@{domain}", *options))[0] == 0
+
+    command = ("broadcasts", "start", "--audience", domain, "--dry-run", "--complete", *options)
+    _, shown = await run_command(*command)
+    assert "2 users would get it" in shown
+    assert "never subscribed" in shown
+    _, shown = await run_command(*command, "--skip-one-off")
+    assert "1 user would get it" in shown
+    assert "never subscribed" not in shown

@@ -29,3 +29,16 @@ async def test_followers(outbox, installation):
     await outbox.run("send")
     assert await is_sent_once(outbox, installation, followers)
     assert await outbox.state(null) == ("rejected", "invalid_request")
+
+
+async def test_row_confirms_an_address(outbox, installation):
+    """The guest is merged, although the account was stored as unconfirmed after the row was written."""
+    account = {"external_id": secrets.token_hex(6), "email": fresh_address()}
+    guest = (await installation.api.post("/v1/users", json={"email": account["email"]})).json()
+    row = await outbox.add(welcome(to=account | {"confirmed": True}))
+    (await installation.api.post("/v1/users/identify", json=account)).raise_for_status()
+    key = await installation.key("notifications:write", "notifications:read", "users:write")
+    await outbox.run("send", api_key=key["key"])
+    assert await is_sent_once(outbox, installation, row)
+    user = (await installation.api.get(f"/v1/users/{account['external_id']}")).json()
+    assert (user["confirmed"], user["merged_ids"]) == ({"email": True}, [guest["id"]])
