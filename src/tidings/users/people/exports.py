@@ -9,11 +9,7 @@ from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.push import normal_token
 from tidings.contracts.users import UserExport
 from tidings.kit.ids import now
-from tidings.users.addresses import (
-    SUPPRESSIONS,
-    compared,
-    is_address,
-)
+from tidings.users.addresses import SUPPRESSIONS, compared, is_address
 from tidings.users.older_calls.pairs import related_to
 from tidings.users.people.store import SELECT_LISTS, SELECT_MUTES, UserStore
 from tidings.users.people.topics import topics_of

@@ -15,9 +15,7 @@ from tidings.kit.errors import Gone
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import uuid_of
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import (
-    confirmed_in,
-)
+from tidings.users.addresses import confirmed_in
 from tidings.users.locks import lock_users
 from tidings.users.merged_ids import MERGED_IDS, remaining_id, remaining_ids
 from tidings.users.older_calls.pairs import PAIRED
