@@ -675,20 +675,38 @@ async def test_erasure_waits_for_a_goodbye(backend: type, copies: list[str]) -> 
     assert fake.calls[-1].body == {"external_id": "7", "after": fake.sent[0]["id"]}
 
 
+@both_backends
 @pytest.mark.usefixtures("remote")
-async def test_erasure_cannot_pass_a_goodbye_in_the_outbox() -> None:
-    """Before the commit it is refused, because the email would store the address again."""
+@pytest.mark.parametrize("on_commit", [True, False])
+async def test_erasure_in_a_transaction(backend: type, *, on_commit: bool) -> None:
+    """In a view with `ATOMIC_REQUESTS`, the goodbye is sent once, before the erasure."""
 
     @transaction.atomic
     def delete_account() -> None:
         goodbye = mail.EmailMessage("Goodbye", "Bye", to=["ada@example.com"])
-        erase = partial(tidings.erase, 7, after=OutboxEmailBackend().send_messages([goodbye]))
-        with pytest.raises(Refused, match="still in your outbox"):
+        erase = partial(tidings.erase, 7, after=backend().send_messages([goodbye]))
+        if on_commit:
+            transaction.on_commit(erase)
+        else:
             erase()
-        transaction.on_commit(erase)
 
     with fake_tidings() as fake:
         await in_django(delete_account)
+    _, erasure = (one for one in fake.calls if one.method == "POST")
+    assert erasure.body == {"external_id": "7", "after": fake.sent[0]["id"]}
+    assert await in_django(lambda: waiting_emails().count()) == 0
+
+
+async def test_erasure_cannot_pass_a_goodbye_in_the_outbox(remote: Remote) -> None:
+    """If the email was not accepted after the commit, the erasure retries it, and is refused until then."""
+    remote.replies(problem(401, "invalid_api_key"))
+    goodbye = await send(OutboxEmailBackend, mail.EmailMessage("Goodbye", "Bye", to=["ada@example.com"]))
+    erase = partial(tidings.erase, 7, after=goodbye)
+    with pytest.raises(Refused, match="still in your outbox"):
+        await in_django(erase)
+    assert {one.path for one in remote.asked} == {"/v1/notifications"}
+    with fake_tidings() as fake:
+        await in_django(erase)
     assert fake.calls[-1].body == {"external_id": "7", "after": fake.sent[0]["id"]}
 
 

@@ -1,5 +1,6 @@
 """The gateway's responses. Unknown fields are ignored. `docs/reference/states.md` lists every status."""
 
+from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 from uuid import UUID
@@ -62,6 +63,8 @@ class SentCount(int):
     """The notification of the first recipient, if Tidings has accepted one."""
     is_waiting = False
     """Whether the emails are still in the application's own database."""
+    send_now: Callable[[], None] | None = None
+    """Hands the waiting emails to Tidings, if their backend can do that."""
 
 
 class Step(msgspec.Struct, frozen=True, kw_only=True):

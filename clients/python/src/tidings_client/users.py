@@ -75,20 +75,23 @@ def as_erasure(
         fields["addresses"] = given
     if not fields:
         raise invalid("Name the person by `external_id`, by `addresses`, or by both")
-    notification_id = _read_notification_id(after)
+    notification_id = _resolve_notification_id(after)
     if notification_id is not None:
         fields["after"] = notification_id
     return fields
 
 
-def _read_notification_id(after: object) -> UUID | str | None:
+def _resolve_notification_id(after: object) -> UUID | str | None:
+    """The id of the last notification. An email in Django's outbox has none, so it is sent first."""
+    if isinstance(after, SentCount) and after.send_now:
+        after.send_now()
     match after:
         case None | UUID() | str():
             return after
         case SentCount(is_waiting=True):
             raise invalid(
-                "The email in `after` is still in your outbox, and would store the address again. Erase "
-                "once Tidings has it, or send it with `tidings.send`"
+                "Nothing was erased: the email in `after` is still in your outbox, and would store the "
+                "address again. Erase once Tidings has the email, or send it with `tidings.send`"
             )
         case Accepted() | Sent() | Notification() | SentCount():
             return after.id

@@ -18,6 +18,7 @@ import msgspec
 from django.core import mail
 from django.db import transaction
 from django.utils import timezone
+from django.utils.asyncio import async_unsafe
 
 from tidings_client.answers import SentCount
 from tidings_client.django import parts
@@ -56,14 +57,20 @@ class OutboxEmailBackend(TidingsBackend):
         _model().objects.bulk_create(rows)
         sent = SentCount(count)
         sent.is_waiting = bool(rows)
-        transaction.on_commit(partial(self._send_committed, rows, sent))
+        sent.send_now = partial(self._send_rows, rows, sent)
+        transaction.on_commit(partial(self._send_rows, rows, sent, PATIENCE_AFTER_COMMIT))
         return sent
 
-    def _send_committed(self, rows: "list[WaitingEmail]", sent: SentCount) -> None:
+    @async_unsafe
+    def _send_rows(self, rows: "list[WaitingEmail]", sent: SentCount, patience: float | None = None) -> None:
+        """Send those of the rows that still wait, and note the result in `sent`."""
+        waiting = [row for row in rows if row.pk and not row.problem]  # deleting a row clears its `pk`
         accepted: list[UUID | None] = []
-        send_waiting(rows, self.client(PATIENCE_AFTER_COMMIT), accepted)
-        sent.id = next(iter(accepted), None)
-        sent.is_waiting = not accepted and not all(row.problem for row in rows)
+        send_waiting(waiting, self.client(patience), accepted)
+        sent.id = sent.id or next(iter(accepted), None)
+        if accepted or all(row.problem for row in rows):
+            sent.is_waiting = False
+            sent.send_now = None
 
     def _rows(self, message: mail.EmailMessage, email: NewNotification) -> "list[WaitingEmail]":
         if (alias := getattr(self, "alias", None)) not in {None, "default"}:
