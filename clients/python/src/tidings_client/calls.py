@@ -56,7 +56,7 @@ def make_call(
     body: object = None,
     *,
     once: bool | UUID = False,
-    own_headers: Mapping[str, str] | None = None,
+    own_headers: Mapping[str, object] | None = None,
 ) -> Call:
     """A call with JSON or an `Upload`. `once`: with that key or a new one, so that it takes effect once.
 
