@@ -91,5 +91,8 @@ def test_double_keeps_accounts() -> None:
             tidings.merge(1, from_user=ada.id)
         with pytest.raises(Refused, match="Unknown field"):
             tidings.identify(1, verified=True)
+        for erase in (tidings.erase, tidings.erase_user):
+            with pytest.raises(Refused, match="merged_user"):
+                erase(2)
         assert tidings.erase(1).erased == [ada.id, twin.id]
         assert (tidings.find_user(2), tidings.erase(1).erased) == (None, [])

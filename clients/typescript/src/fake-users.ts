@@ -70,9 +70,13 @@ export class FakeUsers {
     return { user: this.find(name) ?? newUser(name), exported_at: new Date().toISOString() };
   }
 
-  /** Returns the erased ids. */
-  erase(user: User | undefined): string[] {
+  /** Erase the user who was found by `name`. Returns the erased ids. */
+  erase(user: User | undefined, name: unknown): string[] {
     if (!user) return [];
+    if (name !== user.id && name !== user.external_id) {
+      const detail = `This user was merged into the user ${user.id}, so nothing was erased`;
+      throw new Refused({ code: "merged_user", status: 409, detail });
+    }
     this.#users.delete(user.id);
     return [user.id, ...user.merged_ids ?? []];
   }

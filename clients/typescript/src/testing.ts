@@ -131,8 +131,10 @@ class FakeTidings {
     if (is("GET /v1/users/{user_id}/export")) return this.#users.export(name);
     if (is("POST /v1/users/erase")) {
       if (body.external_id == null) return { erased: [] };
-      this.#mutesOf(`${body.external_id}`).clear();
-      return { erased: this.#users.erase(this.#users.findOwn(body.external_id)) };
+      const mutes = this.#mutesOf(`${body.external_id}`);
+      const erased = this.#users.erase(this.#users.findOwn(body.external_id), body.external_id);
+      mutes.clear();
+      return { erased };
     }
     if (is("PUT /v1/users/external/{external_id}")) return this.#users.put(name, body);
     if (is("PATCH /v1/users/{user_id}")) return this.#users.patch(name, body);
@@ -141,8 +143,9 @@ class FakeTidings {
       return { users: user ? [user] : [] };
     }
     if (is("DELETE /v1/users/{user_id}")) {
-      this.#mutesOf(name).clear();
-      return void this.#users.erase(this.#users.find(name));
+      const mutes = this.#mutesOf(name);
+      this.#users.erase(this.#users.find(name), name);
+      return void mutes.clear();
     }
     if (is("POST /v1/users/{user_id}/tokens")) return { ...body, id, created_at, last_seen: created_at };
     if (is("DELETE /v1/users/{user_id}/tokens/{token_id}")) return undefined;

@@ -82,6 +82,8 @@ test("the double patches, merges, exports and erases accounts", async () => {
     assert.equal((await tidings.subscribe("news", 2)).user_id, ada.id);
     assert.equal((await tidings.unsubscribe("news", ADA)).subscribed, false);
     await assert.rejects(tidings.merge(1, { from: ada.id }), { code: "same_user" });
+    await assert.rejects(tidings.erase({ external_id: 2 }), { code: "merged_user" });
+    await assert.rejects(tidings.eraseUser(twin.id), { code: "merged_user" });
     assert.deepEqual(await tidings.erase({ external_id: 1 }), { erased: [ada.id, twin.id] });
     assert.equal(await tidings.findUser(2), undefined);
   } finally {

@@ -37,7 +37,7 @@ class FakeUsers:
         for kind in changes.keys() & {"email", "phone"}:
             stays_confirmed = changes[kind] == user.get(kind) and user["confirmed"].get(kind)
             confirmed[kind] = bool(is_confirmed or stays_confirmed) if changes[kind] else None
-        patched = {"attributes": {}} | _apply_patch(user, changes | {"confirmed": confirmed})
+        patched: Json = {"attributes": {}} | _apply_patch(user, changes | {"confirmed": confirmed})
         user.clear()
         user.update(patched)
         return user
@@ -78,11 +78,14 @@ class FakeUsers:
         user = self._by_external_id.get(request.get("external_id", ""))
         if not user:
             return {"erased": []}
-        self.delete(user["id"])
+        self.delete(request["external_id"])
         return {"erased": [user["id"], *user["merged_ids"]]}
 
     def delete(self, name: str) -> None:
         if user := self._look_up(name):
+            if name not in {user["id"], user["external_id"]}:
+                message = f"This user was merged into the user {user['id']}, so nothing was erased"
+                raise Refused(Problem(code="merged_user", status=409, detail=message))
             for external_id in self._list_external_ids(user):
                 del self._by_external_id[external_id]
 
