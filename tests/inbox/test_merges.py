@@ -17,11 +17,6 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id
 
 
-async def merge(world, into, merged):
-    """Merge two users without the gateway, as if that had died before it got the response."""
-    (await world.users.http.post(f"/users/{into}/merge", json={"from": merged})).raise_for_status()
-
-
 async def read_marks(client, path="/inbox"):
     """The title of each message, newest first, and whether it is read."""
     response = (await client.get(path)).raise_for_status()
@@ -55,7 +50,7 @@ async def test_messages_move_with_their_marks(inboxes, world, user_id, person):
     await inboxes.deliver(guest, "Test", sandbox=True)
     async with inboxes.open(guest) as old, inboxes.open(user_id, sandbox=True) as tests:
         await old.patch(f"/inbox/{second}", json={"read": True})
-        await merge(world, user_id, guest)
+        await world.merge_users(user_id, guest)
         await inboxes.deliver(guest, "Fifth")
         await inboxes.jobs.run("erasures", "merges")
         assert await read_marks(old) == []
@@ -70,8 +65,8 @@ async def test_late_messages_follow_a_chain(inboxes, world, settings, user_id, p
     first = await world.add_user()
     second = await world.add_user()
     [early] = await inboxes.deliver(first, "Early")
-    await merge(world, second, first)
-    await merge(world, user_id, second)
+    await world.merge_users(second, first)
+    await world.merge_users(user_id, second)
     await inboxes.jobs.run("erasures", "merges")
     await person.patch(f"/inbox/{early}", json={"read": True})
     content = msgspec.json.encode(KeptInbox(title="Late", body="")).decode()
@@ -88,7 +83,7 @@ async def test_interrupted_move_is_repeated(inboxes, world, admin, user_id, pers
     """If the connection breaks during a move, nothing has moved, and the next run moves everything."""
     guest = await world.add_user()
     await inboxes.deliver(guest, "Receipt")
-    await merge(world, user_id, guest)
+    await world.merge_users(user_id, guest)
     await inboxes.jobs.run("erasures")
     async with admin.transaction():
         await admin.execute("select from merges where user_id = $1 for update", guest)
@@ -107,7 +102,7 @@ async def test_erasure_after_a_merge(inboxes, world, admin, user_id, jobs_betwee
     """No message remains, however far the merge had come."""
     guest = await world.add_user()
     ids = [*await inboxes.deliver(guest, "Receipt"), *await inboxes.deliver(user_id, "Welcome")]
-    await merge(world, user_id, guest)
+    await world.merge_users(user_id, guest)
     await inboxes.jobs.run(*jobs_between)
     (await world.users.http.delete(f"/users/{user_id}")).raise_for_status()
     await inboxes.jobs.run("erasures", "merges")
@@ -118,10 +113,35 @@ async def test_back_end_needs_no_job(inboxes, world, user_id):
     """Immediately after a merge, the back end can withdraw and list the merged user's messages."""
     guest = await world.add_user()
     _, offer = await inboxes.deliver(guest, "Receipt", "Offer")
-    await merge(world, user_id, guest)
+    await world.merge_users(user_id, guest)
     async with inboxes.as_service("notifications:read", "notifications:write") as back_end:
         assert (await back_end.delete(f"/users/{user_id}/inbox/{offer}")).status_code == 204
         assert await read_marks(back_end, f"/users/{user_id}/inbox") == [("Receipt", False)]
+
+
+@pytest.mark.parametrize("by", ["reading", "withdrawing"])
+async def test_moved_message_stops_its_fallback(installation, world, by):
+    """The fallback waits under the merged id, and ends when the remaining user no longer needs it."""
+    api = installation.api
+    kept = await world.add_user(email=fresh_address())
+    merged = f"merged-{uuid4()}"
+    fallback = {"channel": "email", "after_seconds": 3600, "unless": "displayed"}
+    content = {"email": {"subject": "Offer", "text": "Only today"}}
+    sent = await deliver(installation, merged, "Offer", fallback=fallback, content=content)
+    await world.merge_users(kept, merged)
+    assert await read_marks(api, f"/v1/users/{kept}/inbox") == [("Offer", False)]
+    if by == "reading":
+        async with installation.browser(await installation.token_for({"user_id": kept})) as browser:
+            (await browser.patch(f"/v1/inbox/{sent}", json={"read": True})).raise_for_status()
+    else:
+        (await api.delete(f"/v1/users/{kept}/inbox/{sent}")).raise_for_status()
+    fallback_id = (await api.get(f"/v1/notifications/{sent}")).json()["fallback_id"]
+
+    async def has_ended():
+        status = (await api.get(f"/v1/notifications/{fallback_id}")).json()["status"]
+        return status == "cancelled"
+
+    await eventually(has_ended)
 
 
 async def test_open_bells_and_export(installation, world):
@@ -140,7 +160,7 @@ async def test_open_bells_and_export(installation, world):
         lines = new_stream.aiter_lines()
         await anext(line async for line in lines if line.startswith("data:"))
         (await old.post(f"/v1/inbox/{sent}/click", json={"action": "agree"})).raise_for_status()
-        await merge(world, kept, merged)
+        await world.merge_users(kept, merged)
         export = (await installation.api.get(f"/v1/users/{kept}/export")).json()
         await anext(line async for line in lines if sent in line)
         await old_stream.aread()
@@ -157,7 +177,7 @@ async def test_tokens_of_a_merged_user_stop_working(installation, world, is_stor
         await world.add_user(external_id=name, email=fresh_address())
     async with installation.browser(await installation.token_for(name, preferences=True)) as browser:
         assert (await browser.get("/v1/inbox")).is_success
-        await merge(world, kept, name)
+        await world.merge_users(kept, name)
         responses = [await browser.patch("/v1/inbox/preferences", json={"email": False})]
         responses += [await browser.get(f"/v1/inbox{part}") for part in ("/mutes", "/choices", "/counts", "")]
     assert {(one.status_code, one.json()["code"]) for one in responses} == {(401, "invalid_token")}
@@ -169,7 +189,7 @@ async def test_new_token_for_a_merged_id(installation, world):
     name = f"merged-{uuid4()}"
     await deliver(installation, kept, "Welcome")
     merged = await world.add_user(external_id=name)
-    await merge(world, kept, merged)
+    await world.merge_users(kept, merged)
     for recipient in (name, {"user_id": merged}):
         async with installation.browser(await installation.token_for(recipient)) as browser:
             assert await read_marks(browser, "/v1/inbox") == [("Welcome", False)]

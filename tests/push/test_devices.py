@@ -91,6 +91,20 @@ async def test_dead_device_is_removed(
     assert (again.status, again.reason) == (Status.FAILED, Reason.NO_PUSH_TOKEN)
 
 
+async def test_dead_device_of_a_merged_user_is_removed(
+    *, broker: Broker, reports: Reports, world: World, simulator: Simulator, user_id: str, token: str
+) -> None:
+    """A notification for the merged id reaches the remaining user's device, and the dead one goes."""
+    dead = f"dead-{uuid4()}"
+    merged = await world.add_user()
+    await world.add_device(merged, dead)
+    await world.merge_users(user_id, merged)
+    (await simulator.http.delete(f"/api/fcm/tokens/{dead}")).raise_for_status()
+    assert (await end_of(reports, await publish(broker, merged))).status is Status.SENT
+    await only_these_stay(world, user_id, token)
+    assert len(await pushes_to(simulator, token)) == 1
+
+
 async def test_dead_device_does_not_affect_others(
     *, broker: Broker, reports: Reports, world: World, simulator: Simulator, user_id: str, token: str
 ) -> None:

@@ -70,6 +70,11 @@ class World:
         """Create a user with the given fields. Returns the id."""
         return await self.users.add("/users", {"name": "Ada", **fields})
 
+    async def merge_users(self, into: str, merged: str) -> dict[str, Any]:
+        """Merge two users without a gateway, as if that had died. Returns the remaining user."""
+        response = await self.users.http.post(f"/users/{into}/merge", json={"from": merged})
+        return response.raise_for_status().json()["user"]
+
     async def add_device(self, user_id: str, token: str) -> str:
         """Register an FCM token. Returns the registration's id."""
         return await self.users.add(f"/users/{user_id}/tokens", {"provider": "fcm", "token": token})

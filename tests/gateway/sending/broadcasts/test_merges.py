@@ -10,10 +10,6 @@ from support.world import fresh_address
 from tidings.contracts.codes import Reason, Status
 
 
-async def merge(world, into, merged):
-    (await world.users.http.post(f"/users/{into}/merge", json={"from": merged})).raise_for_status()
-
-
 @pytest.mark.parametrize("once_per", ["address", "person"])
 @pytest.mark.parametrize("is_older_kept", [True, False])
 @pytest.mark.parametrize("is_first_sent", [True, False])
@@ -26,7 +22,7 @@ async def test_merged_recipients_get_one_notification(
     if is_first_sent:
         await make_due(admin, broadcast_id, ids[0])
         await caster.report(await caster.created(broadcast_id, 1))
-    await merge(audience.world, *(ids if is_older_kept else reversed(ids)))
+    await audience.world.merge_users(*(ids if is_older_kept else reversed(ids)))
     await make_due(admin, broadcast_id, *ids)
     await caster.send_all(broadcast_id)
     await caster.wait_for(broadcast_id, "finished", people=2, sent=1, skipped=1)
@@ -41,7 +37,7 @@ async def test_member_merged_into_another_user(caster, audience, world, admin):
     [member] = await audience.join(*people(1))
     broadcast_id = await listed(caster, audience)
     account = await world.add_user(email=fresh_address())
-    await merge(world, account, member)
+    await world.merge_users(account, member)
     export = (await caster.http.get(f"/v1/users/{account}/export")).json()
     assert [one["id"] for one in export["broadcasts"]] == [broadcast_id]
     await make_due(admin, broadcast_id, member)
@@ -57,8 +53,8 @@ async def test_merge_while_the_audience_is_listed(caster, audience, world, admin
     position = await world.add_user()
     first, second = await audience.join(*people(2))
     newer = await world.add_user(email=fresh_address())
-    await merge(world, older, first)
-    await merge(world, newer, second)
+    await world.merge_users(older, first)
+    await world.merge_users(newer, second)
     resume = "update broadcasts set listed_after = $2, listed_up_to = $3, listing_at = now() where id = $1"
     await admin.execute(resume, UUID(broadcast_id), position, second)
     await caster.wait_for(broadcast_id, complete=True, people=3)
@@ -73,7 +69,7 @@ async def test_repeat_for_a_person_who_got_it(caster, audience, world):
     await caster.report([failed], Status.FAILED, Reason.RECIPIENT_REFUSED)
     await caster.report([sent])
     await caster.wait_for(broadcast_id, "finished")
-    await merge(world, failed["user_id"], sent["user_id"])
+    await world.merge_users(failed["user_id"], sent["user_id"])
     await caster.http.run("receive_erasures")
     response = await caster.http.post(f"/v1/notifications/{failed['id']}/repeat", json={})
     assert response.json()["code"] == "already_sent"

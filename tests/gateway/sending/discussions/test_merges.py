@@ -1,20 +1,16 @@
 """The history and the waiting notifications of a merged user belong to the remaining user."""
 
 import re
+from dataclasses import replace
 from datetime import datetime, timedelta
 from uuid import uuid4
 
 import pytest
 
+from client.remote import problem, running_server
 from support.polling import eventually
 from support.world import fresh_address
 from tidings.kit.ids import now
-
-
-async def merge(discussion, into, merged):
-    """Merge two users without the gateway, as if that had died before it got the response."""
-    response = await discussion.world.users.http.post(f"/users/{into}/merge", json={"from": merged})
-    return response.raise_for_status().json()["user"]
 
 
 async def add_schedule(discussion, user_id):
@@ -33,8 +29,8 @@ async def test_search_follows_a_chain(discussion):
     """Each id finds the whole history immediately, also with further filters, and no other user's."""
     users = [await discussion.person() for _ in range(4)]
     sent = [await discussion.comment("1", user_id=one) for one in users]
-    await merge(discussion, users[1], users[0])
-    await merge(discussion, users[2], users[1])
+    await discussion.world.merge_users(users[1], users[0])
+    await discussion.world.merge_users(users[2], users[1])
     for user_id in users[:3]:
         for more in ({}, {"status": "scheduled"}, {"topic": discussion.prefix}):
             assert await discussion.find(user_id=user_id, **more) == sent[:3]
@@ -46,7 +42,7 @@ async def test_export_and_erasure_cover_all_ids(discussion):
     merged = await discussion.person()
     held = await discussion.comment("1", user_id=merged)
     schedule = await add_schedule(discussion, merged)
-    await merge(discussion, kept, merged)
+    await discussion.world.merge_users(kept, merged)
     export = await discussion.call("GET", f"users/{kept}/export")
     assert [one["id"] for one in (*export["notifications"], *export["schedules"])] == [held, schedule]
     await discussion.call("DELETE", f"users/{kept}")
@@ -60,7 +56,7 @@ async def test_cancel_covers_all_ids(discussion, by):
     kept = await discussion.person()
     merged = await discussion.person("1")
     held = await discussion.comment("1")
-    await merge(discussion, kept, merged)
+    await discussion.world.merge_users(kept, merged)
     if by == "filter":
         await discussion.call("POST", "notifications/cancel", {"filter": {"user_id": kept}})
     else:
@@ -68,12 +64,47 @@ async def test_cancel_covers_all_ids(discussion, by):
     assert await discussion.states(held) == ["cancelled"]
 
 
+@pytest.mark.parametrize("status", [503, 404], ids=["outage", "release 1.0"])
+async def test_search_and_cancel_without_the_list_of_merges(discussion, open_gateway, status):
+    """They still work if the user service cannot list merges, and use those that are known."""
+    kept = await discussion.person()
+    merged = await discussion.person()
+    held = await discussion.comment("1", user_id=merged)
+    await discussion.call("POST", f"users/{kept}/merge", {"from": merged})
+    async with running_server() as remotes:
+        users = remotes.fresh()
+        users.replies(problem(status, "error"))
+        async with open_gateway(users_url=users.url) as gateway:
+            alone = replace(discussion, gateway=gateway)
+            assert await alone.find(user_id=kept) == [held]
+            await alone.call("POST", "notifications/cancel", {"filter": {"user_id": kept}})
+    assert await discussion.states(held) == ["cancelled"]
+
+
+async def test_fallback_uses_the_remaining_user(discussion):
+    """A fallback that becomes due after the merge goes to the remaining user's address."""
+    kept = await discussion.person()
+    merged = await discussion.person()
+    request = {
+        "request_id": str(uuid4()),
+        "channel": "push",
+        "user_id": merged,
+        "content": {"push": {"title": "Offer"}, "email": {"subject": "Offer", "text": "Only today"}},
+        "fallback": {"channel": "email", "after_seconds": 3600},
+    }
+    first = await discussion.call("POST", "notifications", request)
+    fallback = (await discussion.read(first["id"]))["fallback_id"]
+    user = await discussion.world.merge_users(kept, merged)
+    await discussion.make_due(fallback)
+    assert (await discussion.wait_for(fallback, "sent"))["recipient"]["address"] == user["email"]
+
+
 async def test_digest_uses_the_remaining_user(discussion):
     """A waiting digest goes to the remaining user's address, and its repeat obeys that user's choice."""
     kept = await discussion.person()
     merged = await discussion.person("1")
     events = [await discussion.comment("1") for _ in range(2)]
-    user = await merge(discussion, kept, merged)
+    user = await discussion.world.merge_users(kept, merged)
     digest = await discussion.wait_for(await discussion.close(*events), "sent")
     assert (digest["user_id"], digest["recipient"]["address"]) == (merged, user["email"])
     await discussion.call("PATCH", f"users/{kept}/preferences", {"email": False})
@@ -87,7 +118,7 @@ async def test_dead_letter_is_found_and_replayed(discussion, admin):
     merged = await discussion.world.add_user()
     failed = await discussion.comment("1", template_id="mention", user_id=merged)
     await eventually(lambda: admin.fetchval("select id from dead_letters where notification_id = $1", failed))
-    user = await merge(discussion, kept, merged)
+    user = await discussion.world.merge_users(kept, merged)
     [letter] = (await discussion.call("GET", "dead-letters", user_id=kept))["dead_letters"]
     await discussion.call("POST", f"dead-letters/{letter['id']}/replay", {})
     [replay] = await discussion.find(replay_of=failed)
@@ -99,7 +130,7 @@ async def test_schedule_takes_the_remaining_time_zone(discussion):
     kept = await discussion.world.add_user(email=fresh_address(), time_zone="Asia/Tokyo")
     merged = await discussion.person()
     schedule = await add_schedule(discussion, merged)
-    await merge(discussion, kept, merged)
+    await discussion.world.merge_users(kept, merged)
     await discussion.gateway.run("moves")
 
     async def has_moved():
