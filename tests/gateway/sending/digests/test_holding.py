@@ -212,6 +212,15 @@ async def test_fallbacks_of_a_muted_channel_share_a_digest(comments):
     assert await comments.listed() == [fallbacks]
 
 
+async def test_event_with_a_fallback_waits_at_a_suppressed_address(comments):
+    """The suppression may end before the digest is due."""
+    users = comments.site.world.users.http
+    address = (await users.get(f"/users/{comments.user_id}")).json()["email"]
+    (await users.post("/suppressions", json={"email": address, "reason": "manual"})).raise_for_status()
+    first, _ = await comments.send_all(fallback={"channel": "push", "after_seconds": 10, "unless": "sent"})
+    assert await comments.states(first) == [WAITING]
+
+
 async def test_results_count_digested_events_apart(comments):
     """Events of a digest are `digested`, and only the others are `skipped`. Adding up changes nothing."""
     events, gateway = await comments.send(3), comments.site.gateway

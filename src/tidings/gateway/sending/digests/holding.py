@@ -21,10 +21,8 @@ from tidings.contracts.email import EmailParts
 from tidings.contracts.kept_contacts import LEASE_SECONDS
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
-from tidings.contracts.senders import choose_sender
 from tidings.contracts.templates import DEFAULT_CATEGORY, CompiledTemplate
 from tidings.contracts.users import Category, Contact
-from tidings.contracts.users.consent import find_obstacle
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
 from tidings.gateway.sending.digests.templates import is_stricter_about_duplicates
 from tidings.gateway.sending.digests.timing import due_time, period_of
@@ -175,9 +173,9 @@ def _needs_fallback(category: Category, contact: Contact, message: DeliveryMessa
 
     The notification then does not wait for a digest, so that its fallback follows.
     """
-    options = message.email or _NO_PARTS
-    sender = choose_sender(options.sender, category.sender, options.key_senders).id
-    return find_obstacle(contact, category, message.channel, sender, message.topic) is not None
+    channel = message.channel
+    is_reached = CHANNELS[channel].reaches(contact) and category.wanted(contact.preferences, channel)
+    return not is_reached or contact.has_muted(message.topic, category, channel)
 
 
 def key_prefix(category_id: str) -> bytes:
