@@ -13,10 +13,11 @@ from tidings.contracts.contents import NotificationContent
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
-from tidings.contracts.users import Contact, SuppressionReason, sender_key
+from tidings.contracts.users import Category, Contact, SuppressionReason
+from tidings.contracts.users.consent import find_refusal
 from tidings.delivery.channel import AddedValues, DeliveryChannel
 from tidings.delivery.outcome import Failed, Refused, Retry
-from tidings.delivery.preparation.consent import sender_of
+from tidings.delivery.preparation.consent import REASON_BY_OBSTACLE, sender_of
 from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.email.attachments import Attachments
 from tidings.email.composed_email import LARGE_BYTES, ComposedEmail, OutboundEmail, reader_of
@@ -154,25 +155,22 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         if not copies:
             return {}
         try:
-            found = await self.users.check_addresses(copies)
+            contacts = await self.users.contacts_at(copies)
         except (RemoteUnavailable, RemoteProblem) as error:
             return retry_for_service_outage("users", error)
-        category = self.users.categories.get(category_id)
-        switches = {
-            None: Reason.CHANNEL_SWITCHED_OFF,
-            sender_key(sender_of(message, category).id): Reason.CHANNEL_SWITCHED_OFF,
-            category_id: Reason.CATEGORY_SWITCHED_OFF,
-        }
-        left_out = {
-            address: Failed(switches[one.category], "The address has opted out of such emails")
-            for address, opt_outs in found.opt_outs.items()
-            for one in opt_outs
-            if one.channel is Channel.EMAIL
-            and one.category in switches
-            and not (category and category.required)
-        }
-        for address in copies:
-            if is_magic(address) or address in found.suppressed:
-                why = "belongs to the sandbox" if is_magic(address) else "is on the suppression list"
-                left_out[address] = Failed(Reason.ADDRESS_SUPPRESSED, f"The address {why}")
+        stored = self.users.categories.get(category_id)
+        sender = sender_of(message, stored).id
+        # The reader of a copy cannot opt in, so a category that is off by default counts as on.
+        category = Category(id=category_id, name=category_id, required=bool(stored and stored.required))
+        left_out = {}
+        for address, contact in contacts.items():
+            if is_magic(address):
+                left_out[address] = Failed(Reason.ADDRESS_SUPPRESSED, "The address belongs to the sandbox")
+            elif obstacle := find_refusal(contact, category, Channel.EMAIL, sender):
+                why = (
+                    "is on the suppression list"
+                    if obstacle.is_suppression
+                    else "has opted out of such emails"
+                )
+                left_out[address] = Failed(REASON_BY_OBSTACLE[obstacle.reason], f"The address {why}")
         return left_out

@@ -440,3 +440,16 @@ async def test_international_cc_needs_smtp(*, ways, simulator, reports, newslett
     async with open_handler(ways(provider_of(kind, simulator), smtp("smtp", simulator))) as handler:
         assert await handler.deliver(message) == Acknowledge()
     assert {(one.status, one.provider) for one in await steps(reports, message, 3)} == {(Status.SENT, "smtp")}
+
+
+@pytest.mark.parametrize(("reason", "copies"), [("unsubscribe", 1), ("complaint", 0)])
+async def test_required_copy_ignores_only_an_unsubscription(
+    *, world, handler, newsletter, new_message, message, copy, arrived, reason, copies
+):
+    for one in (reason, "unsubscribe"):
+        entry = {"email": copy.upper(), "reason": one}
+        (await world.users.http.post("/suppressions", json=entry)).raise_for_status()
+    await handler.deliver(newsletter)
+    assert await arrived() == [1, 1, 0]
+    await handler.deliver(new_message(email=message.email, **content_of("receipts")))
+    assert await arrived() == [2, 2, copies]

@@ -42,6 +42,8 @@ from tidings.contracts.users import (
     MovedDestination,
     Moves,
     NewSuppression,
+    Preferences,
+    StoredChoice,
     SuccessReport,
     SuppressionCheck,
     SuppressionFindings,
@@ -257,6 +259,29 @@ class UsersClient:
         """Which of at most 100 addresses are on the suppression list, for any reason, or have opt-outs."""
         query = SuppressionCheck(emails=list(emails))
         return await self._http.repeatable(SuppressionFindings, "POST", "/suppressions/check", body=query)
+
+    async def contacts_at(self, emails: Sequence[str]) -> dict[str, Contact]:
+        """A contact without a user for each of at most 100 addresses, with its suppression and opt-outs."""
+        found = await self.check_addresses(emails)
+        contacts = {}
+        for email in emails:
+            off = {one.category for one in found.opt_outs.get(email, ()) if one.channel is Channel.EMAIL}
+            categories = {one: StoredChoice(email=False) for one in off if one}
+            contacts[email] = Contact(
+                user_id=UUID(int=0),
+                email=email,
+                email_suppressed=await self._read_suppression_reason(email)
+                if email in found.suppressed
+                else None,
+                preferences=Preferences(email=None not in off, categories=categories),
+            )
+        return contacts
+
+    async def _read_suppression_reason(self, email: str) -> SuppressionReason | None:
+        page = await self._http.read(Suppressions, "/suppressions", params={"email": email})
+        reasons = [one.reason for one in page.suppressions]
+        # Any other reason stops more than an unsubscription does.
+        return min(reasons, key=lambda one: one is SuppressionReason.UNSUBSCRIBE, default=None)
 
     async def succeeded(self, **address: str | None) -> None:
         """Report that an address got a message. This ends a suppression that was only presumed."""

@@ -21,7 +21,7 @@ _SKIPPED_IF_REQUIRED = [
     Decision(step, Verdict.SKIPPED, REQUIRED)
     for step in (Step.CHANNEL_PREFERENCE, Step.CATEGORY_PREFERENCE, Step.QUIET_HOURS)
 ]
-_REASONS: dict[str, Reason] = {
+REASON_BY_OBSTACLE: dict[str, Reason] = {
     **{listed.value: Reason.ADDRESS_SUPPRESSED for listed in SuppressionReason},
     ObstacleReason.CHANNEL_SWITCHED_OFF: Reason.CHANNEL_SWITCHED_OFF,
     ObstacleReason.SENDER_SWITCHED_OFF: Reason.CHANNEL_SWITCHED_OFF,
@@ -85,7 +85,7 @@ def _suppress(obstacle: Obstacle, category: Category) -> Suppressed:
     spares_required = not obstacle.is_suppression or obstacle.reason == SuppressionReason.UNSUBSCRIBE
     if spares_required and isinstance(category, PlaceholderCategory):
         detail += f". {NO_CATEGORY}{category.id}"
-    return Suppressed(_REASONS[obstacle.reason], detail)
+    return Suppressed(REASON_BY_OBSTACLE[obstacle.reason], detail)
 
 
 def _trace_preferences(
