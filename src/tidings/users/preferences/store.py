@@ -71,14 +71,16 @@ class PreferencesStore:
         """These preferences with the opt-outs of an address."""
         return chosen(preferences, await self._refused_at(address))
 
-    async def refuse_at(self, address: str, refused: Sequence[Choice], *, subject: str, actor: str) -> None:
-        """Store opt-outs for an address alone. `subject` is that of the entry in the audit log."""
+    async def refuse_at(
+        self, address: str, refused: Sequence[Choice], *, action: str, subject: str, actor: str
+    ) -> None:
+        """Store opt-outs for an address alone. `action` and `subject` are for the audit log."""
         held = await self._refused_at(address)
         async with self._database.transaction() as connection:
             await self._opt_outs.note(connection, _NO_USER, refused, address)
             if new := [_name(one) for one in refused if one not in held]:
                 detail = {"fields": [], "refused": new}
-                await record(connection, actor, "preferences.changed", subject, detail)
+                await record(connection, actor, action, subject, detail)
 
     async def _refused_at(self, address: str) -> list[Choice]:
         found = (await self._opt_outs.at_addresses(self._database, [address])).get(address, ())

@@ -97,7 +97,9 @@ class SubscriptionStore:
                 members = [row["id"], *await paired_with(connection, row["id"])]
                 await _change_members(connection, audience_id, actor, remove=members)
         elif address:
-            await self.preferences.refuse_at(address, refused, subject=audience_id, actor=actor)
+            await self.preferences.refuse_at(
+                address, refused, action="address.unsubscribed", subject=audience_id, actor=actor
+            )
         return Subscription(
             user_id=user_id, audience=audience_id, category=category.id, channel=channel, subscribed=False
         )

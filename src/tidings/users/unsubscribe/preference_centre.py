@@ -257,7 +257,11 @@ class PreferenceCentre:
         if not visit.acts_for_user and visit.address is not None:
             refused = [one for one in choices_for(visit.preferences) if not one.wanted]
             await self.preferences.refuse_at(
-                visit.address, refused, subject=str(visit.user.id), actor=RECIPIENT
+                visit.address,
+                refused,
+                action="preferences.changed",
+                subject=str(visit.user.id),
+                actor=RECIPIENT,
             )
             preferences = chosen(visit.preferences, refused)
             contact = Contact(user_id=visit.user.id, preferences=preferences)
