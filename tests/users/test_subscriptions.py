@@ -85,6 +85,57 @@ async def test_other_categories_stay_off_at_a_former_address(users, add_user):
     assert await obstacles_of(users, await add_user(email=old)) == {"general": OFF, "tips": OFF}
 
 
+@pytest.fixture
+async def add_later_category(users):
+    name = f"later-{uuid4().hex}"
+
+    async def add_category():
+        (await users.put(f"/categories/{name}", json={"name": "Later"})).raise_for_status()
+        return name
+
+    yield add_category
+    await users.delete(f"/categories/{name}")
+
+
+@pytest.mark.parametrize("then", ["stays", "moves and is stored again", "is merged"])
+@pytest.mark.parametrize("off", [{"email": False}, {"categories": {"sender:default": {"email": False}}}])
+async def test_later_category_stays_off(users, add_user, add_later_category, off, then):
+    """This also holds for a caller who turns it on, but not for an opt-out from a single category."""
+    ada = await add_user(email=new_address())
+    bob = await add_user(email=new_address())
+    await choose(users, bob, categories={one: {"email": False} for one in ("general", "tips")})
+    await choose(users, ada, **off)
+    await change(users, "subscribe", ada)
+    if then == "is merged":
+        (await users.post(f"/users/{bob}/merge", json={"from": ada})).raise_for_status()
+    elif then != "stays":
+        address = new_address()
+        (await users.patch(f"/users/{ada}", json={"email": address})).raise_for_status()
+        (await users.delete(f"/users/{ada}")).raise_for_status()
+        ada = await add_user(email=address)
+    (await users.get(f"/users/{ada}/contact")).raise_for_status()
+
+    later = await add_later_category()
+
+    contact = (await users.get(f"/users/{ada}/contact")).json()
+    assert contact["preferences"]["categories"][later]["email"] is False
+    await choose(users, ada, by="caller", categories={later: {"email": True}})
+    assert set(await obstacles_of(users, ada)) == {"general", "tips", later}
+    assert (later in await obstacles_of(users, bob)) == (then == "is merged")
+
+
+async def test_category_that_is_stored_again_keeps_its_subscribers(users, add_user, add_later_category):
+    ada = await add_user(email=new_address())
+    await choose(users, ada, email=False)
+    await change(users, "subscribe", ada)
+    later = await add_later_category()
+    await change(users, "subscribe", ada, category=later)
+    await add_later_category()
+    (await users.delete(f"/categories/{later}")).raise_for_status()
+    await add_later_category()
+    assert later not in await obstacles_of(users, ada)
+
+
 async def test_complaint_remains_an_obstacle(users):
     address = new_address()
     await suppress(users, address, "complaint")
@@ -102,6 +153,8 @@ async def test_phone_number_subscribes_to_text_messages(users):
 async def test_unknown_address_only_leaves_its_opt_out(users, add_user):
     address = new_address()
     assert (await change(users, "unsubscribe", address))["user_id"] is None
+    log = await users.get("/audit-log", params={"action": "address.unsubscribed"})
+    assert {one["subject"] for one in log.json()["entries"]} == {"weekly"}
     assert (await users.get("/users", params={"email": address})).json()["users"] == []
     assert await obstacles_of(users, await add_user(email=address)) == {"marketing": OFF}
 

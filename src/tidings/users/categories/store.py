@@ -1,5 +1,7 @@
 """SQL for categories."""
 
+from collections.abc import Awaitable, Callable
+
 import asyncpg
 import msgspec
 
@@ -8,14 +10,17 @@ from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.users import Category, NewCategory
 from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict, Forbidden, invalid_field
-from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
+from tidings.users.opt_outs.store import extend_opt_outs
 
 BUILT_IN = frozenset({"transactional", "security"})
 """Always required, because services must be able to send such notifications."""
 MAX_CATEGORIES = 200
 """A limit, because every look-up of contacts returns all categories, without their translations."""
+PUT_SECONDS = 60.0
+"""A new category can need an opt-out for each of many recipients."""
 
 _OWN_COLUMNS = frozenset({Channel.EMAIL, Channel.PUSH})
 """The defaults for other channels are together in the column `channels`."""
@@ -26,6 +31,7 @@ _PAGE = "select * from categories where $1::text is null or id > $1 order by id 
 # Readers can continue. A second writer waits, so that it counts what the first one commits.
 _ONE_WRITER = "lock table categories in share row exclusive mode"
 _COUNT = "select count(*), count(*) filter (where id = $1) as known from categories"
+_IS_OPTIONAL = "select not required from categories where id = $1"
 _PUT = """
     insert into categories (
         id, name, description, required, email, push, channels, translations, sender, digest
@@ -43,6 +49,10 @@ _REMOVE = "delete from categories where id = $1 returning true"
 
 class CategoryStore(SqlStore):
     """The kinds of notification that users can turn on and off."""
+
+    def __init__(self, database: Database, forget_contacts: Callable[[Connection], Awaitable[None]]) -> None:
+        super().__init__(database)
+        self._forget_contacts = forget_contacts
 
     async def all(self) -> dict[str, Category]:
         """All categories by id, without translations; there are at most 200."""
@@ -76,7 +86,7 @@ class CategoryStore(SqlStore):
         digest = msgspec.to_builtins(new.digest)
         others = {channel: getattr(new, channel) for channel in Channel if channel not in _OWN_COLUMNS}
         fields = (new.name, new.description, new.required, new.email, new.push, others, translations)
-        async with self._database.transaction() as connection:
+        async with self._database.transaction(limit=PUT_SECONDS) as connection:
             await connection.execute(_ONE_WRITER)  # so no sender that is named here can be deleted meanwhile
             await _check_caller(connection, caller, category_id, new)
             await _check_sender(connection, new.sender)
@@ -86,9 +96,13 @@ class CategoryStore(SqlStore):
                     f"There are {MAX_CATEGORIES} categories, which is the limit. Delete one first",
                     code="too_many_categories",
                 )
+            was_optional = await connection.fetchval(_IS_OPTIONAL, category_id)
             (row,) = await connection.fetch(_PUT, category_id, *fields, new.sender, digest)
             action = "category.replaced" if counts["known"] else "category.created"
             await record(connection, caller.owner, action, category_id, msgspec.to_builtins(new))
+            if not (was_optional or new.required) and await extend_opt_outs(connection, _category(row)):
+                # The digest of an address does not lead back to its users.
+                await self._forget_contacts(connection)
         return _category(row), not counts["known"]
 
     async def remove(self, category_id: str, caller: Principal) -> None:

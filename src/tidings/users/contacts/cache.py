@@ -136,6 +136,10 @@ class ContactCache:
                 self._no_bars_until = self._resting_until
         await self._pause.begin(connection)
 
+    async def forget_all(self, connection: Connection) -> None:
+        """Stop using all cached contacts. Call this before `connection` commits."""
+        await self._pause.begin(connection)
+
     def _keys(self, user_ids: Collection[UUID]) -> list[str]:
         return [with_hash_tag(self._redis, contact_key(one), CONTACT_TAG) for one in user_ids]
 

@@ -1,4 +1,4 @@
-"""Pauses the contact cache in all processes, through PostgreSQL, after Redis has missed a change."""
+"""Pauses the contact cache in all processes, through PostgreSQL, while Redis may have outdated contacts."""
 
 import asyncio
 from contextvars import ContextVar

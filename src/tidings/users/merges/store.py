@@ -47,12 +47,20 @@ _KEEP_DEVICE_OPT_OUTS = """
     having count(*) = (select count(*) from push_tokens where user_id = device.user_id)
     on conflict do nothing
 """
+# If both users have an opt-out, only the row of the remaining user stays.
+_KEEP_NARROWING = f"""
+    update opt_outs set narrowed_from = least(opt_outs.narrowed_from, other.narrowed_from)
+    from {_PAIRS} join opt_outs other on other.subject = uuid_send(from_id)
+    where opt_outs.subject = uuid_send(into_id) and other.narrowed_from is not null
+        and (opt_outs.channel, opt_outs.category) = (other.channel, other.category)
+"""
 _MOVE_OPT_OUTS = f"""
     with moved as (
         delete from opt_outs using {_PAIRS} where subject = uuid_send(from_id)
-        returning uuid_send(into_id), channel, category, said_at, said_by
+        returning uuid_send(into_id), channel, category, said_at, said_by, narrowed_from
     )
-    insert into opt_outs (subject, channel, category, said_at, said_by) table moved on conflict do nothing
+    insert into opt_outs (subject, channel, category, said_at, said_by, narrowed_from)
+    table moved on conflict do nothing
 """
 # Replies from before a user was stored belong to the user by the number alone, which may give way.
 _CLAIM_REPLIES = f"""
@@ -98,6 +106,7 @@ _END_PLACEHOLDERS = """
 _MOVE_OWNED_ROWS: Final = (
     _KEEP_DEVICE_OPT_OUTS,
     _reassign_sql("opt_outs", "said_by"),
+    _KEEP_NARROWING,
     _MOVE_OPT_OUTS,
     _reassign_sql("push_tokens"),
     _reassign_sql("removed_push_tokens"),

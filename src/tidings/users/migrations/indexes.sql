@@ -29,5 +29,6 @@ create index users_by_former_address on users using gin (former_addresses) with 
     where former_addresses is not null;
 
 create index opt_outs_by_author on opt_outs (said_by) where said_by is not null;
+create index opt_outs_narrowed on opt_outs (narrowed_from) where narrowed_from is not null;
 
 create index users_by_merged_into on users (merged_into) where merged_into is not null;

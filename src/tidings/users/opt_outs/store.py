@@ -9,7 +9,8 @@ from asyncpg import Record
 from tidings.contracts.channels import SINGLE_KINDS, channels_with, kind_of
 from tidings.contracts.decoding import convert
 from tidings.contracts.definitions import AddressKind
-from tidings.contracts.users import OptOut
+from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.users import Category, OptOut, is_sender_key, sender_key
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import address_columns, is_address, is_unconfirmed
 from tidings.users.older_calls.pairs import PAIRED
@@ -104,8 +105,9 @@ def _address_for_row(kind: AddressKind) -> str:
 
 # New opt-outs use the current key. Earlier keys are only for opt-outs that were stored with them.
 _SPREAD = f"""
-    insert into opt_outs (subject, channel, category, said_by)
-    select distinct reached.subject, opt_outs.channel, opt_outs.category, coalesce(said_by, users.id)
+    insert into opt_outs (subject, channel, category, said_by, narrowed_from)
+    select distinct reached.subject, opt_outs.channel, opt_outs.category, coalesce(said_by, users.id),
+        narrowed_from
     from users join opt_outs on opt_outs.subject = uuid_send(users.id), lateral (
         select {DIGEST.format(pads="($2::bytea[])[1]", address="address")}
         from unnest(array[{", ".join(map(_address_for_row, SINGLE_KINDS))}]) as address
@@ -119,8 +121,8 @@ _SPREAD = f"""
 """
 
 _TAKE_OVER = f"""
-    insert into opt_outs (subject, channel, category, said_by)
-    select distinct uuid_send(users.id), opt_outs.channel, opt_outs.category, said_by
+    insert into opt_outs (subject, channel, category, said_by, narrowed_from)
+    select distinct uuid_send(users.id), opt_outs.channel, opt_outs.category, said_by, narrowed_from
     from users join opt_outs on opt_outs.subject = any(array({_DIGESTS % "$2"}))
     where users.id = any($1)
     order by 1, 2, 3
@@ -149,6 +151,27 @@ _NARROW = """
     from unnest($1::bytea[], $2::timestamptz[], $3::uuid[]) as lifted (subject, said_at, said_by),
         unnest($5::text[]) as category
     order by 1, 2, 3
+    on conflict do nothing
+"""
+
+# A statement of its own, because some of these opt-outs may have existed before. '' is the widest.
+_MARK_NARROWED = """
+    update opt_outs set narrowed_from = least(narrowed_from, $4)
+    where subject = any($1) and channel = $2 and category = any($3)
+"""
+
+# A category that is deleted and added again keeps its subscribers.
+_EXTEND = """
+    insert into opt_outs (subject, channel, category, said_at, said_by, narrowed_from)
+    select distinct on (subject, channel) subject, channel, $1::text, said_at, said_by, narrowed_from
+    from opt_outs
+    where narrowed_from in ('', $2) and not exists (
+        select from users
+        where id = case when length(subject) = 16 then encode(subject, 'hex')::uuid else said_by end
+            and preferences #> array['categories', $1, channel] = 'true'
+        offset 0
+    )
+    order by subject, channel, narrowed_from
     on conflict do nothing
 """
 
@@ -356,6 +379,12 @@ class OptOuts:
             await connection.execute(_LIFT_CHOICE, changed, path)
 
 
+async def extend_opt_outs(connection: Connection, category: Category) -> bool:
+    """Turn a new category off for recipients who want only certain ones; returns whether there are any."""
+    sender = sender_key(category.sender or DEFAULT_SENDER)
+    return await connection.execute(_EXTEND, category.id, sender) != "INSERT 0 0"
+
+
 async def _keep_exceptions(
     connection: Connection, lifted: Sequence[Record], wanted: Collection[Choice]
 ) -> None:
@@ -363,8 +392,13 @@ async def _keep_exceptions(
     for choice in wanted:
         if choice.except_for:
             rows = _rows_about(choice, lifted)
-            columns = [[row[name] for row in rows] for name in ("subject", "said_at", "said_by")]
-            await connection.execute(_NARROW, *columns, choice.channel, choice.except_for)
+            subjects = [row["subject"] for row in rows]
+            origins = [[row[name] for row in rows] for name in ("said_at", "said_by")]
+            await connection.execute(_NARROW, subjects, *origins, choice.channel, choice.except_for)
+            categories = [one for one in choice.except_for if not is_sender_key(one)]
+            await connection.execute(
+                _MARK_NARROWED, subjects, choice.channel, categories, choice.category or ""
+            )
 
 
 def _rows_about(choice: Choice, rows: Sequence[Record]) -> list[Record]:
