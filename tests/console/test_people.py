@@ -97,13 +97,31 @@ async def test_categories_that_do_not_arrive_are_not_shown_as_on(page, tidings, 
     before = await tidings.users.change_preferences(ada.id, PreferencesPatch(push=False))
     await page.goto(f"/people/{ada.id}/preferences")
     row = page.get_by_role("row").filter(has=page.locator('[value="marketing/inbox"]'))
-    for cause in ("Email not sent (suppressed)", "not sent (channel is off)", "not sent (not set up)"):
+    for cause in ("Email not sent (suppressed)", "not sent (channel is off)"):
         await expect(row).to_contain_text(cause)
-    await expect(row.get_by_role("checkbox")).to_have_count(1)
+    await expect(row.get_by_role("checkbox", checked=True)).to_have_count(len(Channel) - 2)
     await check()
     await page.get_by_role("button", name="Save preferences").click()
     await page.get_by_text("Saved.").wait_for()
     assert await tidings.users.preferences(ada.id) == before
+
+
+async def test_categories_that_do_not_arrive_can_be_turned_off(page, tidings, ada):
+    """They then stay off when the suppression ends, or the person gets a phone number."""
+    await tidings.suppressions.add(NewSuppression(email=ada.email, reason=SuppressionReason.HARD_BOUNCE))
+    await page.goto(f"/people/{ada.id}/preferences")
+    await page.locator('[name="off"][value="marketing/email"]').check()
+    await page.locator('[value="marketing/sms"]').uncheck()
+    await page.get_by_role("button", name="Save preferences").click()
+    await page.get_by_text("Saved.").wait_for()
+    choices = (await tidings.users.preferences(ada.id)).categories
+    assert {name: (one.email, one.sms) for name, one in choices.items()} == {"marketing": (False, False)}
+
+
+async def test_erasure_page_explains_an_unconfirmed_address(page, tidings, ada):
+    account = await tidings.users.add(NewUser(external_id=uuid4().hex, email=ada.email, confirmed=False))
+    await page.goto(f"/people/{account.id}/erase")
+    await page.get_by_text("has not confirmed").wait_for()
 
 
 async def test_two_users_are_merged_after_a_preview(page, tidings, ada, check):
@@ -127,6 +145,9 @@ async def test_two_users_are_merged_after_a_preview(page, tidings, ada, check):
     assert (await tidings.users.read(ada.id)).attributes == {"plan": "pro"}
     await page.goto(f"/people/{other.id}")
     assert page.url.endswith(f"/people/{ada.id}")
+    for tab in ("details", "erase"):
+        await page.goto(f"/people/{ada.id}/{tab}")
+        await page.get_by_text("also covers 1 merged user").wait_for()
 
 
 async def test_changing_preferences(page, tidings, ada, check):
@@ -140,7 +161,7 @@ async def test_changing_preferences(page, tidings, ada, check):
     await page.get_by_role("link", name="Preferences").click()
     letter = page.get_by_role("row").filter(has_text=news)
     await letter.get_by_text("email off since today (opted out)").wait_for()
-    await expect(letter.locator("label")).to_contain_text(["Push", "Inbox"])
+    assert await letter.get_by_role("checkbox").count() == len(Channel) - 1
     assert await letter.get_by_label("email").count() == 0
     # Another change to a switch meanwhile must stay.
     await tidings.users.change_preferences(ada.id, PreferencesPatch(push=False))

@@ -137,7 +137,7 @@ async def _preferences_page(
             known.categories,
             known.channels,
             choices.obstacles if choices else [],
-            form.texts("on") if form else None,
+            preference_rows.read_switches_on(form) if form else None,
         ),
         hours=[{**row, "quiet": quiet(row, with_quiet_hours)} for row in hours],
         with_quiet_hours=with_quiet_hours,

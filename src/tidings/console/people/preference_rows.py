@@ -38,7 +38,6 @@ BLOCKED_BECAUSE: Final[Mapping[str, str]] = {
     ObstacleReason.CHANNEL_SWITCHED_OFF: "channel is off",
     ObstacleReason.SENDER_SWITCHED_OFF: "sender is off",
     ObstacleReason.CATEGORY_SWITCHED_OFF: "off for this address",
-    ObstacleReason.NO_ADDRESS: "not set up",
 }
 
 
@@ -46,7 +45,8 @@ BLOCKED_BECAUSE: Final[Mapping[str, str]] = {
 class Switch:
     """One switch: whether the person gets this on a channel. Only the person can undo an own opt-out.
 
-    `blocked_because` says why nothing arrives although the switch itself is on.
+    `blocked_because` says why nothing arrives although the switch itself is on. A missing address does not
+    count, because any request can bring one.
     """
 
     name: str
@@ -77,7 +77,9 @@ def rows_of(
     """All switches. Those in `turned` have the state from the form."""
     refused = {(one.category, one.channel): one.since for one in user.opt_outs}
     blocked = {
-        (one.category, one.channel): BLOCKED_BECAUSE.get(one.reason, "suppressed") for one in obstacles
+        (one.category, one.channel): BLOCKED_BECAUSE.get(one.reason, "suppressed")
+        for one in obstacles
+        if one.reason != ObstacleReason.NO_ADDRESS
     }
 
     def switch(category: str | None, channel: Channel, *, on: bool) -> Switch:
@@ -130,6 +132,11 @@ def hours_in(form: Form) -> list[dict[str, Any]]:
     ]
 
 
+def read_switches_on(form: Form) -> set[str]:
+    """The names of the switches that are on. A blocked switch stays on, unless "Keep off" is selected."""
+    return set(form.texts("on")) - set(form.texts("off"))
+
+
 def change_in(form: Form) -> PreferencesPatch:
     """The changes in a form.
 
@@ -137,7 +144,8 @@ def change_in(form: Form) -> PreferencesPatch:
         ValidationError: quiet hours have no start or no end.
         Malformed: the form's record of what it showed is damaged.
     """
-    on, (switches, hours_were) = form.texts("on"), _shown_in(form)
+    on = read_switches_on(form)
+    switches, hours_were = _shown_in(form)
     turned = {name: name in on for name, was in switches.items() if (name in on) != (was == "on")}
     categories: dict[str, dict[str, Any]] = {}
     for name, value in turned.items():
