@@ -36,6 +36,7 @@ class Stack:
         self.port_base = port_base
         self.ready_file = home / "for-scripts.json"
         self.ready: dict[str, Any] = {}
+        self.options: Mapping[str, str] = {}
         self.http = http
         self._process = process
 
@@ -60,6 +61,7 @@ class Stack:
         arguments = up_arguments(home, base, **(options or {}))
         process = await start_command(home, *arguments, env={**PATIENT, **env})
         stack = cls(process, home, base, http_client())
+        stack.options = options or {}
         try:
             await eventually(stack._is_ready)
         except BaseException:

@@ -34,7 +34,8 @@ class Tidings:
     `url` is the address of the gateway. The attributes for the parts of the API exist inside the `async with`
     block, and share its connections. Each attempt of a call may take `seconds`. While the gateway is not
     responding, calls that are safe to repeat are retried, and so are sends. After five failures in a row,
-    calls to that part of the API fail immediately for five seconds.
+    calls to that part of the API fail immediately for five seconds. If the gateway asks for a delay of more
+    than `patience` seconds, the call is not retried.
 
     A call raises `RemoteProblem` if it is rejected, and `RemoteUnavailable` if it gets no response.
     """
@@ -62,10 +63,13 @@ class Tidings:
     diagnosis: DiagnosisClient
     providers: ProvidersClient
 
-    def __init__(self, url: str, api_key: str, *, seconds: float = TIMEOUT) -> None:
+    def __init__(
+        self, url: str, api_key: str, *, seconds: float = TIMEOUT, patience: float = PATIENCE
+    ) -> None:
         self._url = url
         self._api_key = api_key
         self._seconds = seconds
+        self._patience = patience
         self._open = AsyncExitStack()
 
     async def __aenter__(self) -> Self:
@@ -81,7 +85,7 @@ class Tidings:
                 self._url,
                 lambda: self._api_key,
                 seconds=self._seconds,
-                patience=PATIENCE,
+                patience=self._patience,
                 checks_numbers=True,
             )
 

@@ -16,7 +16,7 @@ from tidings.console.broadcasts.words import LATE, skipped_in, wall_clock
 from tidings.console.layout.forms import Form, kept_fields
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
-from tidings.console.layout.submitting import Rejection, optional, or_none, submit
+from tidings.console.layout.submitting import UPGRADING, Rejection, optional, or_none, submit
 from tidings.contracts.audiences import AudienceCount
 from tidings.contracts.broadcast_dry_runs import DryRunStatus
 from tidings.contracts.broadcasts import BroadcastPlan, NewBroadcastTest
@@ -28,6 +28,10 @@ USED: Final = "idempotency_key_reused"
 NO_ACCESS: Final = (HTTPStatus.UNAUTHORIZED, "missing_scope")
 REQUIRED: Final = "required_category"
 """The error if recipients cannot turn off the category. The person then has to confirm the category."""
+CANNOT_SKIP: Final = (
+    "Tidings is being upgraded, and cannot leave out one-off recipients yet. Continue after the upgrade, or "
+    "include them. A list has no one-off recipients"
+)
 COUNT_EVERY: Final = 1.0
 """Seconds between two updates of a complete count."""
 
@@ -110,7 +114,13 @@ async def _planned(context: RequestContext, draft: BroadcastDraft) -> StepView:
     if isinstance(plan, Rejection) and plan.code == REQUIRED:
         required = draft.content.category
         plan = await submit(client.plan(draft.request(confirm_required=True)), unless=NO_ACCESS)
-    return _rejected(plan) if isinstance(plan, Rejection) else StepView("check", plan=plan, required=required)
+    if not isinstance(plan, Rejection):
+        return StepView("check", plan=plan, required=required)
+    # A gateway of release 1.0 does not know the field.
+    is_upgrading = plan.code == UPGRADING or "skip_one_off" in plan.faults()
+    if is_upgrading and not draft.form.text("include_one_off"):
+        return StepView("who", {"": CANNOT_SKIP})
+    return _rejected(plan)
 
 
 async def _send(context: RequestContext, draft: BroadcastDraft) -> Response[Any]:

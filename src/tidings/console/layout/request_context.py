@@ -29,6 +29,8 @@ from tidings.contracts.sessions import CurrentSession
 REMEMBERED_SECONDS = 10
 """How long a person's name and permissions are cached. The gateway checks the session itself in each call."""
 CALL_SECONDS = 15.0
+MAX_RETRY_DELAY = 5.0
+"""If the gateway asks for a longer delay, as during an upgrade, the page says so instead of waiting."""
 
 AnyRequest = Request[Any, Any, Any]
 Alerts = Callable[["RequestContext"], Mapping[str, NavigationAlert]]
@@ -132,7 +134,9 @@ class RequestContexts:
 
     def api(self, credential: str) -> Tidings:
         """The public API with the permissions of a credential."""
-        return Tidings(self._url, credential, seconds=CALL_SECONDS).over(self._session)
+        return Tidings(self._url, credential, seconds=CALL_SECONDS, patience=MAX_RETRY_DELAY).over(
+            self._session
+        )
 
     async def open(self, request: AnyRequest) -> RequestContext:
         """The context of a request.
